@@ -1,8 +1,9 @@
 // Parses and validates the access file: identities with their permissions, hashed keys and JWT subjects, and the JWT
-// issuers. Operators edit this JSON by hand, so validation is strict and every error names the JSON path: a misspelled
-// `revoked` must not leave a key active. Errors never quote a value, which could be a misplaced secret.
+// issuers. Operators edit this JSON by hand, so validation is strict and every error names the JSON path and line: a
+// misspelled `revoked` must not leave a key active. Errors never quote a value, which could be a misplaced secret.
 import type { HashedKey } from './access-keys.ts'
-import { allLocks } from './permissions.ts'
+import { JsonSyntaxError, outlineJson } from './json-outline.ts'
+import type { JsonOutline } from './json-outline.ts'
 
 export interface AccessFile {
   readonly identities: Readonly<Record<string, IdentityEntry>>
@@ -25,6 +26,10 @@ export interface IdentityEntry {
 export interface KeyEntry extends HashedKey {
   readonly created?: string
   readonly revoked?: boolean
+  /** From this time on the key counts as revoked. See `parseExpiry`. */
+  readonly expires?: string
+  /** Free text, such as who has the key. */
+  readonly note?: string
 }
 
 export interface IssuerEntry {
@@ -35,26 +40,61 @@ export interface IssuerEntry {
   readonly keys?: string
 }
 
+export const scopedPermissions = ['read', 'hold', 'operate'] as const
+
+export const expiryForms = 'a date such as 2030-01-31, or a time with its zone such as 2030-01-31T12:00:00Z'
+
+/** Returns milliseconds since 1970, or null if the text is invalid. A date means the start of that day in UTC. */
+export function parseExpiry(text: string): number | null {
+  const day = /^(\d{4}-\d\d-\d\d)(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d))?$/.exec(text)?.[1]
+  const ms = Date.parse(text)
+  // `Date.parse` moves February 30 into March.
+  return day === undefined || Number.isNaN(ms) || !new Date(day).toISOString().startsWith(day) ? null : ms
+}
+
 /** Default quota per identity: a tenth of the cluster's capacity for sessions, or for locks without a session. */
 export const defaultQuota = 100_000
 
 export class AccessFileError extends Error {
   override readonly name = 'AccessFileError'
+  /** The JSON path of the invalid value, if there is one. */
+  readonly path: string
+
+  constructor(message: string, path = '') {
+    super(message)
+    this.path = path
+  }
 }
 
-/** Throws AccessFileError. */
-export function parseAccessFile(text: string): AccessFile {
+/** Throws AccessFileError. If `onDuplicate` is given, it receives the error for a duplicate name, and the last wins. */
+export function parseAccessFile(text: string, onDuplicate?: (message: string) => void): AccessFile {
   // Some Windows editors start a file with a byte order mark.
   const json = text.replace(/^\ufeff/, '')
-  let value: unknown
-  try {
-    value = JSON.parse(json)
-  } catch (error) {
-    const position = /at position (\d+)/.exec(String(error))?.[1]
-    const line = position === undefined ? '' : ` (line ${json.slice(0, Number(position)).split('\n').length})`
-    throw new AccessFileError(json.trim() === '' ? 'it is empty' : `it is not JSON${line}`)
+  const { lines, duplicate } = outline(json)
+  if (duplicate !== null) {
+    const message = `${describePath(duplicate.path)} appears twice (lines ${duplicate.firstLine} and ${duplicate.line})`
+    if (onDuplicate === undefined) throw new AccessFileError(message)
+    onDuplicate(message)
   }
-  return checkAccessFile(value)
+  try {
+    return checkAccessFile(JSON.parse(json))
+  } catch (error) {
+    if (!(error instanceof AccessFileError)) throw error
+    // A missing field has no line of its own, so the line of its object is used.
+    const line = lines.get(error.path) ?? lines.get(error.path.replace(/\.\w+$/, ''))
+    throw new AccessFileError(`${error.message} (line ${line})`, error.path)
+  }
+}
+
+function outline(json: string): JsonOutline {
+  if (json.trim() === '') throw new AccessFileError('it is empty')
+  if (json.slice(0, 4).includes('\0')) throw new AccessFileError('it is encoded as UTF-16: save it as UTF-8')
+  try {
+    return outlineJson(json)
+  } catch (error) {
+    if (!(error instanceof JsonSyntaxError)) throw error
+    throw new AccessFileError(`it is not JSON (${error.message})`)
+  }
 }
 
 /** Throws AccessFileError. */
@@ -69,7 +109,11 @@ export function checkAccessFile(value: unknown): AccessFile {
 type Validator = (value: unknown, path: string) => void
 
 function fail(path: string, rule: string): never {
-  throw new AccessFileError(`${path.slice(1).replace(/(hf_\w{12})_\w+/g, '$1_..') || 'it'} ${rule}`)
+  throw new AccessFileError(`${describePath(path)} ${rule}`, path)
+}
+
+function describePath(path: string): string {
+  return path.slice(1).replace(/(hf_\w{12})_\w+/g, '$1_..') || 'it'
 }
 
 const must =
@@ -120,8 +164,8 @@ const flag = must('true or false', (value) => typeof value === 'boolean')
 const scopes = optional(
   listOf((value, path) => {
     text(value, path)
-    if (value !== allLocks && String(value).includes('*'))
-      fail(path, 'is not a valid pattern: use a lock name, a prefix that ends in "/", or "*" alone')
+    if (/\*.|\p{Cs}/su.test(String(value)))
+      fail(path, 'is not a valid pattern: use a lock name, or a prefix that ends in "/" or "*"')
   }),
 )
 const key = record<KeyEntry>({
@@ -129,6 +173,8 @@ const key = record<KeyEntry>({
   sha256: matching('64 hexadecimal digits: the hash of the key, never the key', /^[0-9a-f]{64}$/),
   created: optional(text),
   revoked: optional(flag),
+  expires: optional(must(expiryForms, (value) => typeof value === 'string' && parseExpiry(value) !== null)),
+  note: optional(text),
 })
 const identity = record<IdentityEntry>({
   read: scopes,
@@ -166,6 +212,25 @@ function checkReferences({ identities, issuers = {} }: AccessFile): void {
     }
   }
 }
+
+/** Returns a warning for each scope that is valid, but probably matches no lock that its author meant. */
+export function scopeWarnings({ identities }: AccessFile): readonly string[] {
+  return Object.entries(identities).flatMap(([name, identity]) =>
+    scopedPermissions.flatMap((permission) =>
+      (identity[permission] ?? []).flatMap((scope, at) =>
+        scopeMistakes.flatMap(([pattern, why]) =>
+          pattern.test(scope) ? [`${describePath(`.identities.${name}.${permission}[${at}]`)} ${why}`] : [],
+        ),
+      ),
+    ),
+  )
+}
+
+const scopeMistakes: readonly (readonly [RegExp, string])[] = [
+  [/^\s|\s$/, 'starts or ends with white space, which is part of the name'],
+  [/,/, 'contains a comma, which is part of the name: give each scope separately'],
+  [/\ufffd/, 'contains an invalid character: save the file as UTF-8'],
+]
 
 /** Whether a download from this URL cannot be tampered with in transit: https, or http on loopback. */
 export function isSafeUrl(url: string): boolean {

@@ -7,7 +7,7 @@ import type { AccessDeps } from './issuer-keys.ts'
 import { hashKey, keyPrefix } from './access-keys.ts'
 import type { HashedKey } from './access-keys.ts'
 import { Policy } from './policy.ts'
-import type { Identity } from './policy.ts'
+import type { Identity, KnownKey } from './policy.ts'
 import { JwtVerifier } from './jwt.ts'
 import type { VerifiedJwt, CredentialFailure } from './jwt.ts'
 
@@ -16,7 +16,7 @@ export type Credential = { readonly kind: 'none' } | KeyCredential | VerifiedJwt
 interface KeyCredential extends HashedKey {
   readonly kind: 'key'
   /** Cached result, so that requests on one multiplexed connection compare the hash once per policy. */
-  cached: { readonly policy: Policy; readonly result: AuthnResult } | null
+  cached: { readonly policy: Policy; readonly result: AuthnResult; readonly validUntil: number } | null
 }
 
 /** The result of checking a credential against the current policy. */
@@ -30,14 +30,21 @@ export const noCredential = {
   why: 'this cluster needs a key: send "Authorization: Bearer <key>"',
 } as const
 
+export interface PolicyChange {
+  readonly before: Policy
+  readonly after: Policy
+}
+
 export class Access {
   readonly mode: AccessMode
   readonly jwts: JwtVerifier
-  readonly #listeners = new Set<(reduced: ReadonlySet<string>) => void>()
+  readonly #listeners = new Set<(change: PolicyChange) => void>()
+  readonly #now: () => number
   #policy: Policy
 
   constructor(mode: AccessMode, file: AccessFile, deps: AccessDeps) {
     this.mode = mode
+    this.#now = deps.now
     this.jwts = new JwtVerifier(deps)
     this.jwts.trust(file.issuers ?? {})
     this.#policy = new Policy(file)
@@ -47,17 +54,21 @@ export class Access {
     return this.#policy.digest
   }
 
+  /** When the next active key expires, in milliseconds since 1970; Infinity if none will. */
+  get nextKeyExpiry(): number {
+    return this.#policy.nextKeyExpiry(this.#now())
+  }
+
   /** Replaces the policy with the new content of the access file, and notifies the listeners. */
   update(file: AccessFile): void {
     const before = this.#policy
     this.#policy = new Policy(file)
     this.jwts.trust(file.issuers ?? {})
-    const reduced = before.identitiesReducedBy(this.#policy)
-    for (const changed of this.#listeners) changed(reduced)
+    for (const changed of this.#listeners) changed({ before, after: this.#policy })
   }
 
-  /** Calls `changed` after each reload with the identities that lost access. Returns the unsubscribe function. */
-  onChange(changed: (reduced: ReadonlySet<string>) => void): () => void {
+  /** Calls `changed` after each reload. Returns the unsubscribe function. */
+  onChange(changed: (change: PolicyChange) => void): () => void {
     this.#listeners.add(changed)
     return () => void this.#listeners.delete(changed)
   }
@@ -76,9 +87,7 @@ export class Access {
   authenticate(credential: Credential): AuthnResult {
     switch (credential.kind) {
       case 'key':
-        if (credential.cached?.policy !== this.#policy)
-          credential.cached = { policy: this.#policy, result: this.#authenticateKey(credential) }
-        return credential.cached.result
+        return this.#authenticateKeyCached(credential)
       case 'token':
         return this.#authenticateJwt(credential)
       case 'none':
@@ -89,19 +98,29 @@ export class Access {
     }
   }
 
-  #authenticateKey(key: HashedKey): AuthnResult {
+  #authenticateKeyCached(key: KeyCredential): AuthnResult {
+    const { cached } = key
+    if (cached?.policy === this.#policy && (cached.validUntil === Infinity || this.#now() < cached.validUntil))
+      return cached.result
     const known = this.#policy.findByKey(key)
+    const result = this.#authenticateKey(key, known)
+    const validUntil = known !== null && result.kind === 'proven' ? known.expiresAt : Infinity
+    key.cached = { policy: this.#policy, result, validUntil }
+    return result
+  }
+
+  #authenticateKey({ id }: HashedKey, known: KnownKey | null): AuthnResult {
     if (known === null)
       return {
         kind: 'wrong',
         why:
-          `the key ${key.id} is not in the access file of this node: it is mistyped, was removed, or belongs to ` +
+          `the key ${id} is not in the access file of this node: it is mistyped, was removed, or belongs to ` +
           'another cluster',
       }
-    const { identity, entry } = known
-    return entry.revoked === true
-      ? { kind: 'revoked', identity, why: `the key ${key.id} was revoked` }
-      : { kind: 'proven', identity }
+    const { identity, entry, expiresAt } = known
+    if (entry.revoked === true) return { kind: 'revoked', identity, why: `the key ${id} was revoked` }
+    if (this.#now() < expiresAt) return { kind: 'proven', identity }
+    return { kind: 'revoked', identity, why: `the key ${id} expired at ${new Date(expiresAt).toISOString()}` }
   }
 
   #authenticateJwt(token: VerifiedJwt): AuthnResult {

@@ -6,7 +6,7 @@
 export const permissionNames = ['read', 'hold', 'operate', 'administer'] as const
 export type Permission = (typeof permissionNames)[number]
 
-/** The scope that covers all locks. Any other scope is a lock name or, if it ends in `/`, a prefix. */
+/** The scope that covers all locks. Any other scope is a lock name or, if it ends in `/` or `*`, a prefix. */
 export const allLocks = '*'
 
 export type ScopesByPermission = Readonly<Partial<Record<Permission, readonly string[]>>>
@@ -14,69 +14,107 @@ export type ScopesByPermission = Readonly<Partial<Record<Permission, readonly st
 /** One lock, or all locks whose names start with a prefix. */
 export type LockRange = { readonly lock: string } | { readonly prefix: string }
 
+class ScopeSet {
+  /** Sorted in byte order, without overlaps. */
+  readonly ranges: readonly LockRange[]
+  readonly #locks = new Set<string>()
+  readonly #prefixes = new Set<string>()
+  readonly #prefixLengths = new Set<number>()
+
+  constructor(scopes: readonly string[]) {
+    // A prefix sorts before all that it covers, including the lock of the same name.
+    const sorted = scopes
+      .map(rangeOf)
+      .sort(
+        (a, b) =>
+          Buffer.compare(Buffer.from(startOf(a)), Buffer.from(startOf(b))) || Number('lock' in a) - Number('lock' in b),
+      )
+    const ranges: LockRange[] = []
+    for (const range of sorted) {
+      if (this.coversLock(startOf(range))) continue
+      ranges.push(range)
+      if ('lock' in range) this.#locks.add(range.lock)
+      else {
+        this.#prefixes.add(range.prefix)
+        this.#prefixLengths.add(range.prefix.length)
+      }
+    }
+    this.ranges = ranges
+  }
+
+  coversLock(lock: string): boolean {
+    return this.coversPrefix(lock) || this.#locks.has(lock)
+  }
+
+  /** Costs one lookup per distinct prefix length, regardless of the number of scopes. */
+  coversPrefix(prefix: string): boolean {
+    for (const length of this.#prefixLengths) if (this.#prefixes.has(prefix.slice(0, length))) return true
+    return false
+  }
+}
+
 export class Permissions {
   static readonly none = new Permissions({})
   static readonly all = new Permissions({ administer: [allLocks] })
 
-  readonly #scopes: Readonly<Record<Permission, ReadonlySet<string>>>
+  readonly #scopes: Readonly<Record<Permission, ScopeSet>>
 
   constructor({ read = [], hold = [], operate = [], administer = [] }: ScopesByPermission) {
     this.#scopes = {
-      read: withoutOverlaps([...read, ...hold, ...operate, ...administer]),
-      hold: withoutOverlaps([...hold, ...operate, ...administer]),
-      operate: withoutOverlaps([...operate, ...administer]),
-      administer: withoutOverlaps(administer),
+      read: new ScopeSet([...read, ...hold, ...operate, ...administer]),
+      hold: new ScopeSet([...hold, ...operate, ...administer]),
+      operate: new ScopeSet([...operate, ...administer]),
+      administer: new ScopeSet(administer),
     }
   }
 
   on(permission: Permission, lock: string): boolean {
-    return this.under(permission, lock) || this.#scopes[permission].has(lock)
-  }
-
-  /** Whether the permission covers every lock whose name starts with `prefix`. */
-  under(permission: Permission, prefix: string): boolean {
-    return coversPrefix(this.#scopes[permission], prefix)
+    return this.#scopes[permission].coversLock(lock)
   }
 
   onAll(permission: Permission): boolean {
-    return this.#scopes[permission].has(allLocks)
+    return this.#scopes[permission].coversPrefix('')
   }
 
   onSome(permission: Permission): boolean {
-    return this.#scopes[permission].size > 0
+    return this.#scopes[permission].ranges.length > 0
+  }
+
+  /** Whether the permission covers every lock that it covers in `other`. */
+  includes(other: Permissions, permission: Permission): boolean {
+    const own = this.#scopes[permission]
+    return other.#scopes[permission].ranges.every((range) =>
+      'lock' in range ? own.coversLock(range.lock) : own.coversPrefix(range.prefix),
+    )
   }
 
   isSameAs(other: Permissions, permission: Permission): boolean {
-    const [own, others] = [this.#scopes[permission], other.#scopes[permission]]
-    return own === others || (own.size === others.size && [...own].every((scope) => others.has(scope)))
+    return this === other || (this.includes(other, permission) && other.includes(this, permission))
   }
 
   /** The name ranges under `prefix` that the permission covers, in byte order. */
   within(permission: Permission, prefix: string): readonly LockRange[] {
-    if (this.under(permission, prefix)) return [{ prefix }]
-    const inside = this.scopes(permission).filter((scope) => scope.startsWith(prefix))
-    return inside.map((scope) => (scope.endsWith('/') ? { prefix: scope } : { lock: scope }))
+    const scopes = this.#scopes[permission]
+    if (scopes.coversPrefix(prefix)) return [{ prefix }]
+    return scopes.ranges.filter((range) => startOf(range).startsWith(prefix))
   }
 
   /** The scopes of the permission, including those of stronger ones. Sorted in byte order, without overlaps. */
   scopes(permission: Permission): readonly string[] {
-    return [...this.#scopes[permission]]
+    return this.#scopes[permission].ranges.map(scopeOf)
   }
 }
 
-/** Costs one lookup per slash in the name, regardless of the number of scopes. */
-function coversPrefix(scopes: ReadonlySet<string>, prefix: string): boolean {
-  if (scopes.size === 0) return false
-  if (scopes.has(allLocks)) return true
-  for (let slash = prefix.indexOf('/'); slash !== -1; slash = prefix.indexOf('/', slash + 1)) {
-    if (scopes.has(prefix.slice(0, slash + 1))) return true
-  }
-  return false
+function rangeOf(scope: string): LockRange {
+  if (scope.endsWith('*')) return { prefix: scope.slice(0, -1) }
+  return scope.endsWith('/') ? { prefix: scope } : { lock: scope }
 }
 
-function withoutOverlaps(scopes: readonly string[]): ReadonlySet<string> {
-  const all = new Set(scopes)
-  if (all.has(allLocks)) return new Set([allLocks])
-  const kept = scopes.filter((scope) => !coversPrefix(all, scope.slice(0, -1)))
-  return new Set(kept.sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b))))
+function scopeOf(range: LockRange): string {
+  if ('lock' in range) return range.lock
+  return range.prefix.endsWith('/') ? range.prefix : `${range.prefix}*`
+}
+
+function startOf(range: LockRange): string {
+  return 'lock' in range ? range.lock : range.prefix
 }

@@ -1,7 +1,8 @@
 // An immutable index of one version of the access file, which maps access keys and JWT subjects to identities. Every
 // reload creates a new policy.
 import { hash, timingSafeEqual } from 'node:crypto'
-import { defaultQuota } from './access-file.ts'
+import { isDeepStrictEqual } from 'node:util'
+import { defaultQuota, parseExpiry } from './access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from './access-file.ts'
 import type { HashedKey } from './access-keys.ts'
 import { allLocks, Permissions } from './permissions.ts'
@@ -12,39 +13,64 @@ export interface Identity {
   readonly limit: number
 }
 
-interface KnownKey {
+export interface KnownKey {
   readonly identity: Identity
   readonly entry: KeyEntry
   readonly sha256: Buffer
+  /** Milliseconds since 1970; Infinity if the key never expires. */
+  readonly expiresAt: number
 }
 
 export class Policy {
   /** Hash of the access file, ignoring white space. */
   readonly digest: string
+  readonly #file: AccessFile
   readonly #identities = new Map<string, Identity>()
   readonly #keys = new Map<string, KnownKey>()
   readonly #subjects = new Map<string, Identity>()
 
   constructor(file: AccessFile) {
+    this.#file = file
     this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
     for (const [name, given] of Object.entries(file.identities)) {
       const identity: Identity = { name, permissions: permissionsOf(given), limit: given.limit ?? defaultQuota }
       this.#identities.set(name, identity)
       for (const entry of given.keys ?? [])
-        this.#keys.set(entry.id, { identity, entry, sha256: Buffer.from(entry.sha256) })
+        this.#keys.set(entry.id, {
+          identity,
+          entry,
+          sha256: Buffer.from(entry.sha256),
+          expiresAt: parseExpiry(entry.expires ?? '') ?? Infinity,
+        })
       for (const [issuer, subjects] of Object.entries(given.subjects ?? {}))
         for (const subject of subjects) this.#subjects.set(`${issuer} ${subject}`, identity)
     }
   }
 
   /** Null if there is no key with this id and this hash. */
-  findByKey({ id, sha256 }: HashedKey): Pick<KnownKey, 'identity' | 'entry'> | null {
+  findByKey({ id, sha256 }: HashedKey): KnownKey | null {
     const known = this.#keys.get(id)
     return known !== undefined && timingSafeEqual(known.sha256, Buffer.from(sha256)) ? known : null
   }
 
   findBySubject(issuerName: string, subject: string): Identity | null {
     return this.#subjects.get(`${issuerName} ${subject}`) ?? null
+  }
+
+  /** When the first active key after `nowMs` expires; Infinity if none does. */
+  nextKeyExpiry(nowMs: number): number {
+    let next = Infinity
+    for (const { entry, expiresAt } of this.#keys.values())
+      if (entry.revoked !== true && expiresAt > nowMs) next = Math.min(next, expiresAt)
+    return next
+  }
+
+  /** The names of the identities and issuers that the policy `next` adds, changes or removes. */
+  changesIn(next: Policy): { readonly identities: readonly string[]; readonly issuers: readonly string[] } {
+    return {
+      identities: changedNames(this.#file.identities, next.#file.identities),
+      issuers: changedNames(this.#file.issuers, next.#file.issuers),
+    }
   }
 
   /** The identities that lose a key, a JWT subject or the permission to hold some lock under the policy `next`. */
@@ -58,10 +84,14 @@ export class Policy {
     for (const [subject, { name }] of this.#subjects) if (next.#subjects.get(subject)?.name !== name) names.add(name)
     for (const { name, permissions } of this.#identities.values()) {
       const now = next.#identities.get(name)?.permissions ?? Permissions.none
-      if (!permissions.scopes('hold').every((scope) => now.on('hold', scope))) names.add(name)
+      if (!now.includes(permissions, 'hold')) names.add(name)
     }
     return names
   }
+}
+
+function changedNames(before: Readonly<Record<string, object>> = {}, after: typeof before = {}): readonly string[] {
+  return Object.keys({ ...before, ...after }).filter((name) => !isDeepStrictEqual(before[name], after[name]))
 }
 
 export function permissionsOf({ read = [], hold = [], operate = [], administer }: IdentityEntry): Permissions {

@@ -3,7 +3,8 @@
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { ConfigSource } from '../base/config-source.ts'
-import { AccessFileError, parseAccessFile } from './access-file.ts'
+import { AccessFileError, parseAccessFile, scopeWarnings } from './access-file.ts'
+import type { AccessFile } from './access-file.ts'
 import { Access } from './access.ts'
 import type { AccessFlags } from './flags.ts'
 import type { AccessDeps } from './issuer-keys.ts'
@@ -11,7 +12,10 @@ import type { AccessDeps } from './issuer-keys.ts'
 /** Short enough for a key revocation to take full effect within a second. */
 const pollIntervalMs = 250
 
-type ReloadingAccessOptions = AccessFlags & Pick<AccessDeps, 'now' | 'report'>
+interface ReloadingAccessOptions extends AccessFlags, Pick<AccessDeps, 'now' | 'report'> {
+  /** The node's data is from a release that accepted duplicate names, so they must not keep it from starting yet. */
+  readonly isUpgrading?: boolean
+}
 
 export class ReloadingAccess {
   readonly access: Access
@@ -21,10 +25,17 @@ export class ReloadingAccess {
   readonly #source: ConfigSource
 
   private constructor(options: ReloadingAccessOptions, text: string) {
-    this.access = new Access(options.mode, parseAccessFile(text), { directory: dirname(options.file), ...options })
+    const { file, mode, isUpgrading = false, report } = options
     this.#options = options
     this.#text = text
-    this.#source = new ConfigSource('access_file', (message) => options.report('warn', message))
+    this.#source = new ConfigSource('access_file', (message) => report('warn', message))
+    const reportDuplicate = (message: string): void =>
+      this.#source.reject(
+        `in the access file ${file}, ${message}, and only the last is in force. Once the upgrade is finalized, this ` +
+          'node will not start with such a file',
+      )
+    const parsed = this.#parse(text, isUpgrading ? reportDuplicate : undefined)
+    this.access = new Access(mode, parsed, { directory: dirname(file), ...options })
   }
 
   /** The access file, and the keys of its issuers. */
@@ -57,7 +68,7 @@ export class ReloadingAccess {
       this.#text = null
       this.#text = await read(file)
       if (this.#text === before) return
-      this.access.update(parseAccessFile(this.#text))
+      this.access.update(this.#parse(this.#text))
       this.#source.accept()
       report('info', `the access file ${file} was read again and is in use; its digest is ${this.access.digest}`)
     } catch (error) {
@@ -66,6 +77,13 @@ export class ReloadingAccess {
         `the access file ${file} cannot be used, so its previous content stays in effect: ${error.message}`,
       )
     }
+  }
+
+  #parse(text: string, onDuplicate?: (message: string) => void): AccessFile {
+    const { file, report } = this.#options
+    const parsed = parseAccessFile(text, onDuplicate)
+    for (const warning of scopeWarnings(parsed)) report('warn', `in the access file ${file}, ${warning}`)
+    return parsed
   }
 }
 

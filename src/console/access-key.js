@@ -28,6 +28,6 @@ export function storeKey(key) {
  */
 export function mayOperate({ rights }, lock) {
   return rights.operate.some(
-    (scope) => scope === '*' || (scope.endsWith('/') ? lock?.startsWith(scope) : lock === scope),
+    (scope) => scope === '*' || (/[/*]$/.test(scope) ? lock?.startsWith(scope.replace(/\*$/, '')) : lock === scope),
   )
 }

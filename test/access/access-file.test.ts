@@ -2,7 +2,8 @@ import t from 'tap'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../support/fast-check.ts'
-import { AccessFileError, parseAccessFile } from '../../src/access/access-file.ts'
+import { AccessFileError, parseAccessFile, scopeWarnings } from '../../src/access/access-file.ts'
+import { JsonSyntaxError, outlineJson } from '../../src/access/json-outline.ts'
 import { ReloadingAccess } from '../../src/access/reloading-access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
 import { Policy } from '../../src/access/policy.ts'
@@ -12,16 +13,29 @@ import { exposureWarning, readConfig } from '../../src/server/config.ts'
 const { key, ...hashed } = createKey()
 const withAnn = (ann: unknown, more = {}): string => JSON.stringify({ identities: { ann }, ...more })
 
-t.test('an error in the access file names the JSON path and never quotes the value', async (t) => {
+t.test('an error in the access file names the JSON path and line, and never quotes the value', async (t) => {
   const cases: [string, RegExp][] = [
     ['', /^it is empty$/],
-    [key, /^it is not JSON$/],
-    ['{\n"identities": {},\n}', /^it is not JSON \(line 3\)$/],
-    ['{}', /^identities is missing$/],
-    [withAnn({ hold: 'team/' }), /^identities.ann.hold must be a list$/],
-    [withAnn({ hold: ['team/*'] }), /hold\[0\] is not a valid pattern/],
+    [key, /^it is not JSON \(line 1: expected a value\)$/],
+    ['{\n"identities": {},\n}', /^it is not JSON \(line 2: remove the comma before }\)$/],
+    ['{"a":\r\n[1,\r\n]}', /line 2: remove the comma before ]/],
+    ['// keys\n{}', /line 1: comments are not allowed/],
+    ['{\n\n"a": True}', /line 3: write true and false in lower case/],
+    ['{\n\u201cidentities\u201d: {}}', /line 2: use straight double quotes/],
+    ['{\n<<<<<<< HEAD\n', /line 2: a merge conflict is unresolved/],
+    ['{"a": 1\n"b": 2}', /line 2: expected a comma or }/],
+    ['['.repeat(100_000), /nested too deeply/],
+    [Buffer.from('\ufeff{}', 'utf16le').toString(), /UTF-16/],
+    ['{"identities": {\n"ann": {},\n"\\u0061nn": {}}}', /^identities.ann appears twice \(lines 2 and 3\)$/],
+    [withAnn({ keys: [{ revoked: true }] }).replace('true', 'true,"revoked":false'), /keys\[0\].revoked appears twice/],
+    ['{"identities": {"ann": {\n"keys": [\n{}]}}}', /^identities.ann.keys\[0\].id is missing \(line 3\)$/],
+    ['{}', /^identities is missing \(line 1\)$/],
+    [withAnn({ hold: 'team/' }), /^identities.ann.hold must be a list \(line 1\)$/],
+    [withAnn({ hold: ['team/*/x'] }), /hold\[0\] is not a valid pattern/],
     [withAnn({ keys: [{ ...hashed, revokd: true }] }), /keys\[0\].revokd is unknown/],
-    [withAnn({ keys: [{ ...hashed, sha256: key }] }), /never the key$/],
+    [withAnn({ keys: [{ ...hashed, sha256: key }] }), /never the key /],
+    [withAnn({ keys: [{ ...hashed, expires: '2030-02-30' }] }), /expires must be a date such as/],
+    [withAnn({ keys: [{ ...hashed, expires: '2030-01-01T12:00' }] }), /or a time with its zone/],
     [withAnn({ [key]: true }), /ann.hf_\w{12}_\.\. is unknown/],
     [withAnn({ keys: [hashed, hashed] }), /keys\[1\].id is the same as/],
     [withAnn({ subjects: { constructor: ['a'] } }), /not among the issuers/],
@@ -29,6 +43,31 @@ t.test('an error in the access file names the JSON path and never quotes the val
     ['{"identities": {"__proto__": {}}}', /is not a valid name/],
   ]
   for (const [text, message] of cases) t.throws(() => parseAccessFile(text), { name: 'AccessFileError', message })
+})
+
+t.test('the syntax check accepts exactly the texts that JSON.parse accepts', async (t) => {
+  const accepts = (parse: (text: string) => unknown, expected: new () => Error, text: string): boolean => {
+    try {
+      parse(text)
+      return true
+    } catch (error) {
+      if (error instanceof expected) return false
+      throw error
+    }
+  }
+  const insertion = fc.constantFrom('', ...'{}[],:"\\/-+.0eu \n\t\0\u00a0'.split(''))
+  const agree = (json: string, at: number, removed: number, inserted: string): boolean => {
+    const text = json.slice(0, at % json.length) + inserted + json.slice((at % json.length) + removed)
+    return accepts(outlineJson, JsonSyntaxError, text) === accepts(JSON.parse, SyntaxError, text)
+  }
+  t.doesNotThrow(() =>
+    fc.assert(fc.property(fc.json({ maxDepth: 4 }), fc.nat(), fc.nat(2), insertion, agree), { numRuns: 3000 }),
+  )
+})
+
+t.test('a scope that probably matches nothing is accepted with a warning', async (t) => {
+  const file = parseAccessFile(withAnn({ read: ['a b/', 'billing/ '], hold: ['a/,b/', 'b\ufffdro/'] }))
+  t.match(scopeWarnings(file), [/ann.read\[1\] starts or ends with white space/, /hold\[0\] contains a comma/, /UTF-8/])
 })
 
 t.test('any field value either is rejected with AccessFileError or yields a policy', async (t) => {
@@ -46,18 +85,44 @@ t.test('any field value either is rejected with AccessFileError or yields a poli
 t.test(
   'permissions are additive: a lock is covered if and only if some scope covers it, and is in exactly one range',
   async (t) => {
-    const name = fc.string({ unit: fc.constantFrom('a', 'b', '/'), minLength: 1, maxLength: 4 })
-    const agree = (read: string[], hold: string[], lock: string): boolean => {
-      const rights = new Permissions({ read, hold })
-      const covers = (scope: string) => (scope.endsWith('/') ? lock.startsWith(scope) : lock === scope)
-      const ranges = rights.within('read', '').filter((range) => covers('lock' in range ? range.lock : range.prefix))
-      return rights.on('hold', lock) === hold.some(covers) && ranges.length === Number([...read, ...hold].some(covers))
+    const name = fc.string({ unit: fc.constantFrom('a', ':', '/'), minLength: 1, maxLength: 3 })
+    const scopes = fc.array(fc.tuple(name, fc.constantFrom('', '*')).map((parts) => parts.join('')))
+    const agree = (read: string[], hold: string[], lock: string, listed: string): boolean => {
+      const permissions = new Permissions({ read, hold })
+      const covers = (scope: string) => (/[/*]$/.test(scope) ? lock.startsWith(scope.replace('*', '')) : lock === scope)
+      const prefix = listed.slice(1)
+      const all = permissions.within('read', prefix)
+      const starts = all.map((range) => ('lock' in range ? range.lock : range.prefix))
+      const ranges = all.filter((range) => ('lock' in range ? range.lock === lock : lock.startsWith(range.prefix)))
+      return (
+        permissions.on('hold', lock) === hold.some(covers) &&
+        permissions.scopes('hold').some(covers) === hold.some(covers) &&
+        ranges.length === Number(lock.startsWith(prefix) && [...read, ...hold].some(covers)) &&
+        starts.join() === starts.toSorted().join()
+      )
     }
-    t.doesNotThrow(() =>
-      fc.assert(fc.property(fc.array(name), fc.array(name), name, agree), { seed: 1, numRuns: 1000 }),
-    )
+    t.doesNotThrow(() => fc.assert(fc.property(scopes, scopes, name, name, agree), { numRuns: 2000 }))
   },
 )
+
+t.test('an identity loses access when a prefix becomes the lock of the same name, but not the reverse', async (t) => {
+  const policy = (scope: string) => new Policy({ identities: { ann: { hold: [scope] } } })
+  t.same([...policy('a:*').identitiesReducedBy(policy('a:'))], ['ann'])
+  t.same([...policy('a:').identitiesReducedBy(policy('a:*'))], [])
+  t.same([...policy('a/').identitiesReducedBy(policy('a/*'))], [])
+})
+
+t.test('a duplicate name keeps a node from starting, except during an upgrade, when it is reported', async (t) => {
+  const file = join(t.testdir({ file: '{"identities": {"ann": {}, "ann": {}}}' }), 'file')
+  const setup = { file, mode: 'require', now: Date.now, report: () => {} } as const
+  await t.rejects(ReloadingAccess.open(setup), /ann appears twice/)
+  const upgrading = await ReloadingAccess.open({ ...setup, isUpgrading: true })
+  await upgrading.reload()
+  t.match(upgrading.sources[0]?.error, /ann appears twice.* will not start/)
+  writeFileSync(file, withAnn({}))
+  await upgrading.reload()
+  t.equal(upgrading.sources[0]?.error, null)
+})
 
 t.test('a missing or half-written access file keeps the old policy and is logged once', async (t) => {
   const file = join(t.testdir({ file: `\ufeff${withAnn({ keys: [hashed] })}\r\n` }), 'file')
@@ -80,8 +145,10 @@ t.test('a missing or half-written access file keeps the old policy and is logged
   await t.rejects(ReloadingAccess.open(setup), /cannot be read \(ENOENT\)/, 'but no node starts with it')
   writeFileSync(file, '{"identi')
   t.equal(await standing(), 'proven')
+  t.match(kept.sources, [{ name: 'access_file', error: /not JSON/ }])
   writeFileSync(file, withAnn({ keys: [{ ...hashed, revoked: true }] }))
   t.equal(await standing(), 'revoked')
+  t.equal(kept.sources[0]?.error, null)
   t.match(reports, [/stays in effect.*ENOENT/, /stays in effect.*not JSON/, /is in use/])
 })
 

@@ -21,14 +21,28 @@ t.test(
     const written = readFileSync(file, 'utf8')
     t.notMatch(written + first.err + revoked.out, first.out.slice(16, 40))
     t.equal(statSync(file).mode & 0o777, 0o640)
-    t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b\nann +\w{12} +\d{4}-/)
+    t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b +- +-\nann +\w{12} +\d{4}-/)
     t.match(await key('add anne'), { code: 112, err: /this identity is not in .* yet/ })
-    t.match(await key('add ann --hold c/*'), { code: 112, out: /^$/, err: /is not a valid pattern/ })
+    t.match(await key('add ann --hold c*/'), { code: 112, out: /^$/, err: /is not a valid pattern/ })
     writeFileSync(`${file}.new`, '')
     t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
     t.equal(readFileSync(file, 'utf8'), written)
   },
 )
+
+t.test('a key can have an expiry and a note, and revoking an identity covers its tokens', async (t) => {
+  const file = join(temporaryDirectory(t), 'access.json')
+  const key = (words: string) => holdfast(t, ['key', ...words.split(' ')], { HOLDFAST_ACCESS_FILE: file })
+  const identities = { ann: { subjects: { k8s: ['a'] } }, bob: { subjects: { k8s: ['ann', 'b'] } } }
+  writeFileSync(file, JSON.stringify({ identities, issuers: { k8s: { issuer: 'https://k.example', audience: 'h' } } }))
+  t.match(await key('add ann --expires 2001-01-01'), { code: 112, err: /must be in the future/ })
+  t.match(await key('add ann --hold a/,b/ --expires 90d --note laptop'), { code: 0, err: /contains a comma/ })
+  t.match((await key('ls')).out, /\nann .* \d{4}-\S+Z +laptop\n/)
+  t.match((await key('revoke ann')).out, /^revoked key \w+ of ann\nremoved subject a \(issuer k8s\) of ann;.*\n$/)
+  await key('remove b')
+  const { ann, bob } = JSON.parse(readFileSync(file, 'utf8')).identities
+  t.same([ann.subjects, bob.subjects], [{ k8s: [] }, { k8s: ['ann'] }])
+})
 
 t.test(
   'a node certificate is valid for its member and keeps its hosts on renewal; an existing CA is never overwritten',

@@ -1,14 +1,25 @@
 // `holdfast key`: creates, lists, revokes and removes access keys. It edits the access file and contacts no node, so a
 // cluster needs no way to hand out a first key, and operators cannot lock themselves out.
-import { Option } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
-import { AccessFileError, checkAccessFile, defaultQuota, parseAccessFile } from '../../access/access-file.ts'
+import {
+  AccessFileError,
+  checkAccessFile,
+  defaultQuota,
+  expiryForms,
+  parseAccessFile,
+  parseExpiry,
+  scopedPermissions,
+  scopeWarnings,
+} from '../../access/access-file.ts'
 import type { AccessFile, IdentityEntry, KeyEntry } from '../../access/access-file.ts'
 import { createKey, hashKey } from '../../access/access-keys.ts'
 import { Failure } from '../common/failures.ts'
 import { count, withExamples } from '../common/flags.ts'
+import { parseDuration } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
 import { printable, tableLines } from '../output/table.ts'
+import type { Cell } from '../output/table.ts'
 import { readText, replaceFile } from '../common/files.ts'
 
 interface FileFlags {
@@ -16,10 +27,8 @@ interface FileFlags {
   readonly json: boolean
 }
 
-type AddFlags = FileFlags & Omit<IdentityEntry, 'keys' | 'subjects'>
+type AddFlags = FileFlags & Omit<IdentityEntry, 'keys' | 'subjects'> & Pick<KeyEntry, 'expires' | 'note'>
 type Identities = Map<string, IdentityEntry>
-
-const scopedPermissions = ['read', 'hold', 'operate'] as const
 
 export function addKey(program: Command): void {
   const key = withExamples(
@@ -43,10 +52,11 @@ export function addKey(program: Command): void {
     'create a key and print it once; permissions are added to those that the identity already has',
     "add billing --hold billing/ --read '*' > billing.key",
     'add admin --administer > admin.key',
+    "add billing --expires 90d --note 'for the invoice workers' > billing.key",
   )
     .option(
       '--read <scope>',
-      "allow reading these locks: a name, a prefix ending in /, or '*'; repeatable",
+      "allow reading these locks: a name, a prefix such as team/ or 'team:*', or '*' for all; repeatable",
       appendScope,
     )
     .option('--hold <scope>', 'allow reading and acquiring these locks; repeatable', appendScope)
@@ -61,30 +71,47 @@ export function addKey(program: Command): void {
       `quota of sessions, locks and waiting requests for the identity (default: ${defaultQuota})`,
       count({ min: 0 }),
     )
+    .option(
+      '--expires <when>',
+      'revoke the key after a duration such as 90d, or at a date or time in RFC 3339 format',
+      parseWhen,
+    )
+    .option('--note <text>', 'text to store with the key, such as who has it')
     .action(add)
   subcommand('ls', 'list identities with their keys and permissions', 'ls').action(list)
   subcommand(
-    'revoke <key-id|identity>',
-    'revoke a key, or all keys of an identity; a revoked key can only release locks',
+    'revoke <key-id|subject|identity>',
+    'revoke a key, a JWT subject, or all of those of an identity; a revoked key can only release locks, and a subject is deleted',
     'revoke billing',
   ).action((which: string, flags: FileFlags) =>
     changeKeys(which, flags, 'revoked', (entry) => [{ ...entry, revoked: true }]),
   )
-  subcommand('remove <key-id|identity>', 'delete a key, or all keys of an identity', 'remove 3f9c1a7be042').action(
-    (which: string, flags: FileFlags) => changeKeys(which, flags, 'removed', () => []),
-  )
+  subcommand(
+    'remove <key-id|subject|identity>',
+    'delete a key, a JWT subject, or all of those of an identity',
+    'remove 3f9c1a7be042',
+  ).action((which: string, flags: FileFlags) => changeKeys(which, flags, 'removed', () => []))
 }
 
-function add(name: string, { file, json, ...given }: AddFlags): void {
+function parseWhen(text: string): string {
+  const durationMs = parseDuration(text)
+  const at = new Date(durationMs === null ? (parseExpiry(text) ?? NaN) : Date.now() + durationMs)
+  if (!(at.getUTCFullYear() <= 9999)) throw new InvalidArgumentError(`Expected a duration such as 90d, ${expiryForms}.`)
+  if (at.getTime() <= Date.now()) throw new InvalidArgumentError('The time must be in the future.')
+  return at.toISOString()
+}
+
+function add(name: string, { file, json, expires, note, ...given }: AddFlags): void {
   const { key, id, sha256 } = createKey()
-  change(file, { mayBeNew: true }, (identities) => {
+  const written = change(file, { mayBeNew: true }, (identities) => {
     if (!identities.has(name) && permissionsText(given) === '')
       throw new Failure(
         'usage',
         `this identity is not in ${file} yet and needs a permission. Add --read, --hold, --operate or --administer`,
       )
     const { keys = [], ...before } = identities.get(name) ?? {}
-    const entry = { ...before, ...given, keys: [...keys, { id, sha256, created: new Date().toISOString() }] }
+    const added = { id, sha256, created: new Date().toISOString(), ...(expires && { expires }), ...(note && { note }) }
+    const entry = { ...before, ...given, keys: [...keys, added] }
     for (const permission of scopedPermissions)
       if (given[permission]) entry[permission] = [...new Set([...(before[permission] ?? []), ...given[permission]])]
     identities.set(name, entry)
@@ -94,6 +121,7 @@ function add(name: string, { file, json, ...given }: AddFlags): void {
   output.remark(
     `created key ${id} for ${name}; it will not be shown again. Copy ${file}, which has its hash, to every node`,
   )
+  for (const warning of scopeWarnings(written)) output.remark(warning)
 }
 
 function changeKeys(
@@ -104,40 +132,67 @@ function changeKeys(
 ): void {
   // Accept a full key as well as its id: a user who finds a leaked key will paste all of it.
   const which = hashKey(keyOrIdentity.trim())?.id ?? keyOrIdentity
-  const changed: { identity: string; id: string }[] = []
+  const keys: { identity: string; id: string }[] = []
+  const subjects: { identity: string; issuer: string; subject: string }[] = []
   change(flags.file, { mayBeNew: false }, (identities) => {
+    // A subject that has the name of an identity may belong to another identity.
+    const isIdentity = identities.has(which)
     for (const [identity, entry] of identities) {
-      const keys = entry.keys?.flatMap((each) => {
-        if (each.id !== which && identity !== which) return [each]
-        changed.push({ identity, id: each.id })
+      const isSelected = (name: string): boolean => (isIdentity ? identity : name) === which
+      const keptKeys = entry.keys?.flatMap((each) => {
+        if (!isSelected(each.id)) return [each]
+        keys.push({ identity, id: each.id })
         return replaceKey(each)
       })
-      if (keys !== undefined) identities.set(identity, { ...entry, keys })
+      const keptSubjects = Object.entries(entry.subjects ?? {}).map(([issuer, all]) => {
+        subjects.push(...all.filter(isSelected).map((subject) => ({ identity, issuer, subject })))
+        return [issuer, all.filter((subject) => !isSelected(subject))] as const
+      })
+      identities.set(identity, {
+        ...entry,
+        ...(keptKeys && { keys: keptKeys }),
+        ...(entry.subjects && { subjects: Object.fromEntries(keptSubjects) }),
+      })
     }
-    if (changed.length === 0)
-      throw new Failure('usage', `${flags.file} has no matching key. Run \`holdfast key ls\` to list the keys`)
+    if (keys.length + subjects.length === 0)
+      throw new Failure('usage', `${flags.file} has no matching key or subject. Run \`holdfast key ls\` to list them`)
   })
   const output = new Output(flags)
-  output.result({ [pastTense]: changed }, () =>
-    changed.map(({ identity, id }) => `${pastTense} key ${id} of ${identity}`),
-  )
+  output.result({ [pastTense]: keys, ...(subjects.length > 0 && { removedSubjects: subjects }) }, () => [
+    ...keys.map(({ identity, id }) => `${pastTense} key ${id} of ${identity}`),
+    ...subjects.map(({ identity, issuer, subject }) =>
+      printable(`removed subject ${subject} (issuer ${issuer}) of ${identity}; its tokens will be rejected`),
+    ),
+  ])
   output.remark(`copy ${flags.file} to every node to apply the change`)
 }
 
 function list(flags: FileFlags): void {
   const file = read(flags.file, { mayBeNew: false })
   const rows = Object.entries(file.identities).flatMap(([name, entry]) => {
-    const keys = (entry.keys ?? []).map(({ id, created, revoked }) => [
-      revoked ? `${id} (revoked)` : id,
+    const row = (credential: string | null, { created, expires, note }: Partial<KeyEntry> = {}): readonly Cell[] => [
+      name,
+      credential,
       created?.slice(0, 10) ?? null,
-    ])
+      entry.limit ?? defaultQuota,
+      permissionsText(entry),
+      expires?.replace(/\.\d+/, '') ?? null,
+      note ?? null,
+    ]
+    const keys = (entry.keys ?? []).map((key) => row(keyText(key), key))
     const subjects = Object.entries(entry.subjects ?? {}).flatMap(([issuer, all]) =>
-      all.map((one) => [`${issuer}: ${one}`, null]),
+      all.map((one) => row(`${issuer}: ${one}`)),
     )
-    const credentials = keys.length + subjects.length > 0 ? [...keys, ...subjects] : [[null, null]]
-    return credentials.map((proof) => [name, ...proof, entry.limit ?? defaultQuota, permissionsText(entry)])
+    return keys.length + subjects.length > 0 ? [...keys, ...subjects] : [row(null)]
   })
-  new Output(flags).result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'PERMISSIONS'], rows))
+  const output = new Output(flags)
+  output.result(file, () => tableLines(['IDENTITY', 'KEY', 'CREATED', 'LIMIT', 'PERMISSIONS', 'EXPIRES', 'NOTE'], rows))
+  for (const warning of scopeWarnings(file)) output.remark(warning)
+}
+
+function keyText({ id, revoked, expires = '' }: KeyEntry): string {
+  if (revoked === true) return `${id} (revoked)`
+  return (parseExpiry(expires) ?? Infinity) <= Date.now() ? `${id} (expired)` : id
 }
 
 function permissionsText(entry: IdentityEntry): string {
@@ -147,17 +202,19 @@ function permissionsText(entry: IdentityEntry): string {
     .join('; ')
 }
 
-function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): void {
+function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identities: Identities) => void): AccessFile {
+  let after: AccessFile = { identities: {} }
   // The access file is world-readable, because it holds no secrets and the node may run as another user.
   replaceFile(file, 0o644, () => {
     const before = read(file, how)
     const identities = new Map(Object.entries(before.identities))
     edit(identities)
-    const after = validate('nothing was done', () =>
+    after = validate('nothing was done', () =>
       checkAccessFile({ ...before, identities: Object.fromEntries(identities) }),
     )
     return `${JSON.stringify(after, null, 2)}\n`
   })
+  return after
 }
 
 function read(file: string, { mayBeNew }: { readonly mayBeNew: boolean }): AccessFile {

@@ -31,10 +31,10 @@ export class Reauthorizer {
     this.#node = node
     this.#after = after
     this.#checkStreamsPeriodically()
-    this.#stopListening = access.onChange((curtailed) => {
+    this.#stopListening = access.onChange(({ before, after }) => {
       for (const [auth, end] of this.#waits) this.#endIf(auth.denial(auth.reauthenticate()), auth, end)
       this.#checkStreams()
-      for (const identity of curtailed) this.#endWaitsSoon(identity)
+      for (const identity of before.identitiesReducedBy(after)) this.#endWaitsSoon(identity)
     })
   }
 
