@@ -1,7 +1,7 @@
 // The audit log, one line of JSON per event. It records operator actions, actions on another identity's locks, and
 // denials. Actions are always written. Any caller can cause the other events at any rate, so those are throttled. Lines
 // count toward their identity's quota, so that one identity can neither fill the disk nor crowd out the lines of others.
-import { appendFileSync, chmodSync, existsSync } from 'node:fs'
+import { appendFileSync, chmodSync, existsSync, statSync } from 'node:fs'
 import { isAtQuota } from '../../base/quota.ts'
 import { Pool } from '../core/pool.ts'
 import type { Input } from '../core/responder.ts'
@@ -109,13 +109,14 @@ export class AuditLog {
 export function auditSink(file: string | null, warn: (message: string) => void): AuditSink {
   const toStdout: AuditSink = (line) => void process.stdout.write(line)
   if (file === null) return toStdout
+  appendFileSync(file, '', { mode: 0o640 })
+  const { mode } = statSync(file)
   const append: AuditSink = (line) => {
-    const isNew = !existsSync(file)
-    appendFileSync(file, line, { mode: 0o600 })
-    // The node's umask excludes its group, through which a log shipper reads this file.
-    if (isNew) chmodSync(file, 0o640)
+    const wasRotated = !existsSync(file)
+    appendFileSync(file, line)
+    // The node has tightened its umask since it started, which would lock out a log shipper in the file's group.
+    if (wasRotated) chmodSync(file, mode)
   }
-  append('')
   let isFailing = false
   return (line) => {
     try {
