@@ -10,9 +10,14 @@ const notRenewingHint = 'More than half of the TTL has passed since the last ren
 /** @type {Record<Holder['mode'], string>} */
 export const modeNames = { exclusive: 'exclusive', shared: 'shared', permits: 'semaphore', resting: 'cooldown' }
 
-/** @param {{ owner: string | null, identity?: string, session?: string | null }} request */
+/**
+ * The authenticated identity comes first, because a client can choose any owner name.
+ * @param {{ owner: string | null, identity?: string, session?: string | null }} request
+ */
 export function ownerName({ owner, identity, session }) {
-  const text = owner || identity || session
+  if (identity && owner)
+    return html`<${Name} text=${identity} /> <span class="quiet">(<${Name} text=${owner} />)</span>`
+  const text = identity || owner || session
   return text ? html`<${Name} text=${text} />` : html`<span class="quiet">anonymous</span>`
 }
 
@@ -39,7 +44,7 @@ export function heldMs({ holders: [first] }) {
 /** The name of the first holder, for sorting. @param {LockSummary} lock */
 export function holderText({ holders: [first] }) {
   if (first === undefined || first.mode === 'resting') return undefined
-  return first.owner || first.identity || first.session || undefined
+  return first.identity || first.owner || first.session || undefined
 }
 
 /** @param {Pick<Holder, 'mode' | 'permits' | 'limit'>} share */

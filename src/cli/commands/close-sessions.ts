@@ -14,6 +14,8 @@ import { tableLines } from '../output/table.ts'
 import type { SessionSummary } from '../output/lock-tables.ts'
 
 interface CloseFlags extends ConnectionFlags {
+  readonly identity?: string
+  readonly name?: string
   readonly owner?: string
   readonly prefix?: string
   readonly holding?: string
@@ -23,7 +25,7 @@ interface CloseFlags extends ConnectionFlags {
 }
 
 /** A session without its metadata, which could add up to gigabytes over all sessions. */
-type SelectedSession = Pick<SessionSummary, 'session' | 'name' | 'requests'>
+type SelectedSession = Pick<SessionSummary, 'session' | 'name' | 'identity' | 'requests'>
 
 /** Concurrent requests: enough to fill batched log entries, and few enough not to starve other clients. */
 const concurrencyMax = 64
@@ -32,7 +34,7 @@ export function addCloseSessions(program: Command): void {
   const command = withExamples(
     program.command('close-sessions'),
     'holdfast close-sessions --prefix worker-7: --dry-run  # list the matching sessions',
-    'holdfast close-sessions --revoke --owner billing',
+    'holdfast close-sessions --revoke --identity billing',
     'holdfast close-sessions s-42 s-43',
   )
     .summary('close sessions and release their locks')
@@ -45,7 +47,13 @@ export function addCloseSessions(program: Command): void {
       'reject renewals instead of closing; each lock stays held until it is released or expires',
       false,
     )
-    .option('--owner <name>', 'select sessions with this name or identity', notEmpty)
+    .option('--identity <identity>', 'select sessions that this authenticated identity opened', notEmpty)
+    .option('--name <name>', 'select sessions with this name, which any client can choose', notEmpty)
+    .option(
+      '--owner <name>',
+      'select sessions of this identity, and sessions with this name that have no identity',
+      notEmpty,
+    )
     .option('--prefix <text>', 'select sessions whose names start with this text', notEmpty)
     .option('--holding <prefix>', 'select sessions that hold or wait for a lock with this prefix', notEmpty)
     .option('--reason <text>', 'reason to record in the audit log and, with --revoke, to send to the holders')
@@ -60,25 +68,33 @@ function notEmpty(text: string): string {
 }
 
 async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise<void> {
-  if (ids.length === 0 && (flags.owner ?? flags.prefix ?? flags.holding) === undefined)
+  if (ids.length === 0 && (flags.identity ?? flags.name ?? flags.owner ?? flags.prefix ?? flags.holding) === undefined)
     throw new Failure(
       'usage',
-      'no sessions selected. Specify session IDs, --owner, --prefix or --holding. Nothing was done',
+      'no sessions selected. Specify session IDs, --identity, --name, --owner, --prefix or --holding. Nothing was done',
     )
   const wrong = ids.find((id) => !/^s-\d+$/.test(id))
   if (wrong !== undefined)
     throw new Failure(
       'usage',
-      `${JSON.stringify(wrong)} is not a session ID. To select sessions by name, use --owner. Nothing was done`,
+      `${JSON.stringify(wrong)} is not a session ID. To select sessions by name, use --name. Nothing was done`,
     )
   await requireOneCluster(flags)
   await using store = openConnection(flags)
   const { operations } = store
-  const sessions = await selectSessions(operations, new Set(ids), flags)
+  const matching = await selectSessions(operations, new Set(ids), flags)
+  // A client can name its session after another identity.
+  const sessions = matching.filter(
+    ({ identity }) => flags.owner === undefined || (identity ?? flags.owner) === flags.owner,
+  )
   const output = new Output(flags)
+  if (sessions.length < matching.length)
+    output.remark(
+      `skipped ${matching.length - sessions.length} with this name but another identity. To select sessions by name, use --name`,
+    )
   if (flags.dryRun) {
-    const rows = sessions.map(({ session, name, requests }) => [session, name, requests])
-    return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS'], rows))
+    const rows = sessions.map(({ session, name, identity, requests }) => [session, name, requests, identity ?? null])
+    return output.result({ closed: 0, sessions }, () => tableLines(['SESSION', 'NAME', 'REQUESTS', 'IDENTITY'], rows))
   }
   const done = flags.revoke ? 'revoked' : 'closed'
   let count = 0
@@ -108,16 +124,21 @@ async function closeByForce(operations: Operations, session: string, { reason }:
 async function selectSessions(
   operations: Operations,
   ids: ReadonlySet<string>,
-  { owner, prefix, holding }: CloseFlags,
+  flags: CloseFlags,
 ): Promise<readonly SelectedSession[]> {
+  const { owner, prefix, holding } = flags
   const isSelected = ({ session, name, identity }: SessionSummary): boolean =>
     (ids.size === 0 || ids.has(session)) &&
+    (flags.identity === undefined || identity === flags.identity) &&
+    (flags.name === undefined || name === flags.name) &&
     (owner === undefined || name === owner || identity === owner) &&
     (prefix === undefined || name?.startsWith(prefix) === true)
   const { items } = await readPages<SelectedSession>(Infinity, async (page) => {
     const { sessions, cursor } = await operations.sessions(page)
     return {
-      items: sessions.filter(isSelected).map(({ session, name, requests }) => ({ session, name, requests })),
+      items: sessions
+        .filter(isSelected)
+        .map(({ session, name, identity, requests }) => ({ session, name, identity, requests })),
       cursor,
     }
   })

@@ -6,6 +6,7 @@ import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { ownerText } from '../output/lock-tables.ts'
 import { Output } from '../output/output.ts'
 import { cellMax, printable, tableLines } from '../output/table.ts'
 import type { Cell } from '../output/table.ts'
@@ -75,8 +76,15 @@ const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION']
 
 function runRow(run: RunInfo | null): readonly Cell[] {
   if (run === null) return runHeader.map(() => null)
-  const { name, state, attempt, maxAttempts, owner, startedAt, endedAt, endedBy = 'released' } = run
+  const { name, state, attempt, maxAttempts, startedAt, endedAt, endedBy = 'released' } = run
   const how = endedBy === 'released' ? state : `${state} (${endedBy})`
   const took = endedAt === undefined ? null : durationText(Date.parse(endedAt) - Date.parse(startedAt))
-  return [name, how.replaceAll('_', ' '), `${attempt} of ${maxAttempts}`, owner, startedAt.replace(/\.\d+/, ''), took]
+  return [
+    name,
+    how.replaceAll('_', ' '),
+    `${attempt} of ${maxAttempts}`,
+    ownerText(run, '-'),
+    startedAt.replace(/\.\d+/, ''),
+    took,
+  ]
 }

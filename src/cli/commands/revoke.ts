@@ -7,6 +7,7 @@ import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { count, plainText, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { ownerText } from '../output/lock-tables.ts'
 import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
@@ -77,10 +78,7 @@ function revokedLines(
   if (revoked === 0) return [`${lock} was not held`]
   const more = (count: number): readonly string[] => (count > 0 ? [`and ${count} more`] : [])
   return [
-    ...holders.map(
-      ({ owner, session, token, heldMs }) =>
-        `revoked ${lock} from ${owner ?? session ?? 'an unnamed client'} (token ${token}, held for ${durationText(heldMs)})`,
-    ),
+    ...holders.map((holder) => `revoked ${lock} from ${formerHolderText(holder)}`),
     ...more(revoked - holders.length),
     ...sessions.map(
       ({ session, requests }) =>
@@ -93,10 +91,12 @@ function revokedLines(
 
 function brokenLines(lock: string, { ended, holders }: BreakResult): readonly string[] {
   if (ended === 0) return [`${lock} was not held`]
-  const lines = holders.map(({ mode, owner, session, token, heldMs }) =>
-    mode === 'resting'
-      ? `ended the cooldown of ${lock}`
-      : `took ${lock} from ${owner ?? session ?? 'an unnamed client'} (token ${token}, held for ${durationText(heldMs)})`,
+  const lines = holders.map((holder) =>
+    holder.mode === 'resting' ? `ended the cooldown of ${lock}` : `took ${lock} from ${formerHolderText(holder)}`,
   )
   return ended > holders.length ? [...lines, `and ${ended - holders.length} more`] : lines
+}
+
+function formerHolderText(holder: BreakResult['holders'][number]): string {
+  return `${ownerText(holder, 'an unnamed client')} (token ${holder.token}, held for ${durationText(holder.heldMs)})`
 }

@@ -36,7 +36,7 @@ import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
 import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
-import { holderState } from '../output/lock-tables.ts'
+import { holderState, ownerText } from '../output/lock-tables.ts'
 
 export interface RunFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimitFlags, MultiLockFlags {
   readonly ttl: number
@@ -303,7 +303,7 @@ async function waitReason(client: LockClient, name: string, signal: AbortSignal)
     if (isEnclosingRun(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
     const state = holderState(holder)
     if (holder.mode === 'resting') return `waiting: ${printable(name)} is ${state}`
-    return `waiting: ${printable(name)} is held by ${printable(holder.owner ?? 'an unnamed client')} (token ${holder.token})${state === null ? '' : `: ${state}`}`
+    return `waiting: ${printable(name)} is held by ${printable(ownerText(holder, 'an unnamed client'))} (token ${holder.token})${state === null ? '' : `: ${state}`}`
   } catch (error) {
     if (!isHoldfastError(error)) throw error
     return `still trying: ${failureOf(error).message}`

@@ -7,6 +7,7 @@ import { openConnection } from '../common/connection.ts'
 import { failureOf } from '../common/failures.ts'
 import { pollOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { ownerText } from '../output/lock-tables.ts'
 import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
@@ -89,7 +90,7 @@ async function subscribe(
 function eventText(event: WatchEvent): string {
   if (!('lock' in event)) return event.type
   const what = `${event.type.padEnd('released'.length)}  ${printable(event.lock)}`
-  if ('waiter' in event) return `${what}  ${nameOf(event.waiter)}`
+  if ('waiter' in event) return `${what}  ${printable(ownerText(event.waiter))}`
   if (event.holder.mode === 'resting') return what
   const why = event.reason ?? event.endedBy ?? event.type
   return `${what}  ${holderText(event.holder)}${why === event.type ? '' : `  (${printable(why)})`}`
@@ -98,9 +99,5 @@ function eventText(event: WatchEvent): string {
 function holderText(holder: Holder): string {
   const value = holder.metadata?.['value'] ?? null
   const valueText = value === null ? '' : `  ${printable(typeof value === 'string' ? value : JSON.stringify(value))}`
-  return `${nameOf(holder)}  token ${holder.token}${valueText}`
-}
-
-function nameOf({ owner, session }: Pick<Holder, 'owner' | 'session'>): string {
-  return printable(owner ?? session ?? 'somebody')
+  return `${printable(ownerText(holder))}  token ${holder.token}${valueText}`
 }

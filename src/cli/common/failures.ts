@@ -3,6 +3,7 @@
 import { isHoldfastError } from '../../client/internal.ts'
 import type { ErrorCode, HoldfastError } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
+import { ownerText } from '../output/lock-tables.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { printable } from '../output/table.ts'
 
@@ -148,7 +149,7 @@ function describeError(error: HoldfastError): string {
   const { lock, holders = [], queueLength = 0 } = error.details
   const [holder] = holders
   if (holder === undefined) return detail
-  const owner = holder.owner ?? holder.session ?? 'an unnamed client'
+  const owner = ownerText(holder, 'an unnamed client')
   const waiting = queueLength === 0 ? '' : `, ${queueLength} waiting`
   return `${lock ?? 'the lock'} is held by ${owner} (token ${holder.token}, for ${durationText(holder.heldMs)}${waiting})`
 }

@@ -49,9 +49,12 @@ function timeoutText({ waitEndsInMs, attended }: Waiter): string | null {
 }
 
 /** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
-function ownerText({ owner, session, identity }: Pick<Holder, 'owner' | 'session' | 'identity'>): string {
-  const name = owner ?? session
-  if (identity === undefined) return name ?? 'unnamed'
+export function ownerText(
+  { owner, session, identity }: Pick<Holder, 'owner' | 'identity'> & Partial<Pick<Holder, 'session'>>,
+  unnamed = 'unnamed',
+): string {
+  const name = owner ?? session ?? null
+  if (identity === undefined) return name ?? unnamed
   return name === null ? identity : `${identity} (${name})`
 }
 

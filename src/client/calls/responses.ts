@@ -369,10 +369,14 @@ function detailsIn(body: Readonly<Record<string, unknown>>): Details {
 }
 
 /**
- * Names the holders for an error message. Holders choose their own names, so these are quoted to prevent log injection
- * through line breaks.
+ * Names the holders for an error message. Holders choose their own names, so these follow the identity, and are quoted
+ * to prevent log injection through line breaks.
  */
 function heldBy(holders: readonly Holder[] = []): string {
-  const names = holders.map(({ owner, session }) => JSON.stringify(owner ?? session))
+  const names = holders.map(({ owner, session, identity }) => {
+    const name = JSON.stringify(owner ?? session)
+    if (identity === undefined) return name
+    return (owner ?? session) === null ? identity : `${identity} (${name})`
+  })
   return names.length === 0 ? '' : `, held by ${names.join(' and ')}`
 }
