@@ -18,6 +18,11 @@ export class LineReader {
     this.#bytesMax = bytesMax
   }
 
+  /** Whether a line has begun, but its newline has not arrived. */
+  get isMidLine(): boolean {
+    return this.#partialBytes > 0
+  }
+
   /** Returns the lines that `chunk` completes. After it throws a LineError, the reader must not be used again. */
   take(chunk: Uint8Array): readonly string[] {
     const end = chunk.lastIndexOf(newLine)

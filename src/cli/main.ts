@@ -2,6 +2,7 @@
 // The entry point of the `holdfast` CLI: parses the command line, runs one command, and exits with the matching code
 // (common/exit-codes.ts). A failure is reported as one line on stderr.
 import { CommanderError } from 'commander'
+import { printableJson } from '../base/printable-json.ts'
 import { exitCodes } from './common/exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './common/failures.ts'
 import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
@@ -37,7 +38,7 @@ function exitWithFailure(error: unknown): never {
     exitAsBug(bug)
   }
   const ownArguments = process.argv.slice(2, process.argv.includes('--') ? process.argv.indexOf('--') : undefined)
-  const text = ownArguments.includes('--json') ? JSON.stringify(failureAsJson(failure)) : `holdfast: ${failure.message}`
+  const text = ownArguments.includes('--json') ? printableJson(failureAsJson(failure)) : `holdfast: ${failure.message}`
   writeErr(`${text.replaceAll('\n', ' ')}\n`)
   process.exit(exitCodes[failure.ending].code)
 }

@@ -1,4 +1,5 @@
 // Formats the lines of the log, and rate-limits repeated messages.
+import { printableJson } from '../base/printable-json.ts'
 import type { LogFormat } from '../server/flags.ts'
 
 /** A line as pino produces it. */
@@ -18,9 +19,9 @@ function levelName({ level }: LogLine): string {
 }
 
 export function formatLine(line: LogLine, format: LogFormat): string {
-  if (format === 'json') return JSON.stringify(line)
+  if (format === 'json') return printableJson(line)
   const readable = { ...line, level: levelName(line), time: new Date(line.time).toISOString() }
-  if (format === 'json-words') return JSON.stringify(readable)
+  if (format === 'json-words') return printableJson(readable)
   const { level, time, node, msg, ...details } = readable
   const more = Object.keys(details).length === 0 ? '' : ` ${JSON.stringify(details)}`
   return escaped(`${time} ${level.padEnd(5)} ${node} ${msg}${more}`)

@@ -5,6 +5,7 @@
 // non-blocking, which causes EAGAIN errors in other programs that share it.
 import { writeSync } from 'node:fs'
 import { constants } from 'node:os'
+import { printableJson } from '../../base/printable-json.ts'
 
 export class Output {
   readonly isJson: boolean
@@ -15,13 +16,13 @@ export class Output {
 
   /** Prints the result: `value` as one line of JSON with `--json`, or else the text from `lines`. */
   result(value: unknown, lines: () => readonly string[]): void {
-    const text = this.isJson ? [JSON.stringify(value)] : lines()
+    const text = this.isJson ? [printableJson(value)] : lines()
     if (text.length > 0) writeOut(`${text.join('\n')}\n`)
   }
 
   /** Prints a diagnostic line on stderr, as JSON with `--json`. */
   remark(line: string): void {
-    writeErr(this.isJson ? `${JSON.stringify({ remark: line })}\n` : `holdfast: ${line}\n`)
+    writeErr(this.isJson ? `${printableJson({ remark: line })}\n` : `holdfast: ${line}\n`)
   }
 }
 

@@ -42,7 +42,9 @@ function rejectPlaintext(socket: Socket): void {
   )
   // Closing with an unread request would send a reset, which could discard the response.
   socket.resume()
-  socket.setTimeout(lingerMs, () => socket.destroy())
+  // Unlike an idle timeout, this also ends a connection that keeps sending.
+  const timer = setTimeout(() => socket.destroy(), lingerMs)
+  socket.once('close', () => clearTimeout(timer))
 }
 
 const lingerMs = 1000

@@ -37,6 +37,8 @@ const envelopeBytes = 16 * 1024
 const lineBytesMax = limits.renewalBodyBytesMax + envelopeBytes
 /** A client that reads nothing for this long, while responses are pending, is disconnected. */
 const idleMs = 60_000
+/** The longest time for sending one line, as for an HTTP request. */
+const lineTimeoutMs = 60_000
 /** The time for sending the last responses, and for the client to close its end. */
 const lingerMs = 1000
 
@@ -68,6 +70,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   /** What the client was last told of the cluster and its leader. */
   #announced: { readonly cluster: string | null; readonly leader: string | null } | null = null
   #isEnding = false
+  #lineTimer: NodeJS.Timeout | null = null
 
   constructor(
     app: FastifyInstance,
@@ -164,11 +167,28 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     try {
       const lines = this.#reader.take(chunk)
       this.#unread = this.#unread.length === 0 ? lines : [...this.#unread, ...lines]
+      this.#timeLine(lines.length > 0)
       this.#work()
     } catch (error) {
       if (!(error instanceof LineError || error instanceof ProtocolError)) throw error
       this.#closeWithError(error.message)
     }
+  }
+
+  /** Disconnects a client that does not finish a line, because the part that has arrived takes up memory. */
+  #timeLine(hasLineEnded: boolean): void {
+    if (hasLineEnded) this.#stopLineTimer()
+    if (!this.#reader.isMidLine) return
+    this.#lineTimer ??= setTimeout(() => {
+      // A client cannot finish its line while the connection is not read.
+      if (this.#socket.isPaused()) this.#timeLine(true)
+      else this.#closeWithError(`a line was incomplete after ${lineTimeoutMs / 1000} s`)
+    }, lineTimeoutMs)
+  }
+
+  #stopLineTimer(): void {
+    if (this.#lineTimer !== null) clearTimeout(this.#lineTimer)
+    this.#lineTimer = null
   }
 
   /** Starts calls until the connection reaches one of its limits. */
@@ -272,6 +292,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
 
   #onClose(): void {
     this.#isEnding = true
+    this.#stopLineTimer()
     this.#unread = []
     for (const [id, responder] of this.#open) {
       this.#open.delete(id)

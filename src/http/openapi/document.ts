@@ -14,6 +14,13 @@ import type { Route } from '../routes.ts'
 import { bodyExamples, parameterExamples } from './examples.ts'
 import { describeRoute } from './routes.ts'
 
+/** The page shares its origin with the console, and so could read the stored key. It may run only its own scripts. */
+const pagePolicy = [
+  "default-src 'none'",
+  ...["script-src 'self'", "style-src 'self' 'unsafe-inline'", "img-src 'self' data:", "connect-src 'self'"],
+  ...["base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
+].join('; ')
+
 /** Must be called before the routes are added. Returns the route of the document. */
 export async function addOpenApi(app: FastifyInstance): Promise<Route> {
   await app.register(swagger, {
@@ -38,7 +45,7 @@ export async function addOpenApi(app: FastifyInstance): Promise<Route> {
       buildLocalReference: ({ $id }, _base, _fragment, i) => (typeof $id === 'string' ? $id : `schema-${i}`),
     },
   })
-  await app.register(swaggerUi, { routePrefix: '/docs' })
+  await app.register(swaggerUi, { routePrefix: '/docs', staticCSP: pagePolicy })
   const readDocument = operation({
     name: 'openApi',
     summary: 'The OpenAPI document',

@@ -2,6 +2,7 @@
 // denials. Actions are always written. Any caller can cause the other events at any rate, so those are throttled. Lines
 // count toward their identity's quota, so that one identity can neither fill the disk nor crowd out the lines of others.
 import { appendFileSync, chmodSync, existsSync, statSync } from 'node:fs'
+import { printableJson } from '../../base/printable-json.ts'
 import { isAtQuota } from '../../base/quota.ts'
 import { Pool } from '../core/pool.ts'
 import type { Input } from '../core/responder.ts'
@@ -98,7 +99,7 @@ export class AuditLog {
   }
 
   #line(fields: object): void {
-    this.#write(`${JSON.stringify({ log: 'audit', time: new Date().toISOString(), node: this.#node, ...fields })}\n`)
+    this.#write(`${printableJson({ log: 'audit', time: new Date().toISOString(), node: this.#node, ...fields })}\n`)
   }
 }
 

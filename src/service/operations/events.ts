@@ -17,6 +17,9 @@ import { operation } from './operation.ts'
 import type { Call } from './operation.ts'
 import { eventId, showEvent } from './views.ts'
 
+/** A listener whose events are all hidden gets a progress notice as often as an idle one. */
+const hiddenProgressMs = 3000
+
 /**
  * A stream begins with a linearizable read. Its initial state is therefore current, and this node has applied every
  * event that another node has sent to the listener. A cursor that is still ahead was never issued (H61).
@@ -122,7 +125,7 @@ function listenCounted(call: Call, feed: EventFeed, interest: Subscription, outl
 
 /** Sends only events of locks that the caller may read, for as long as it may. Returns a function that unsubscribes. */
 function listenAuthorized(
-  { auth, backend: { reauthorizer } }: Call,
+  { auth, backend: { reauthorizer, wallClock } }: Call,
   feed: EventFeed,
   interest: Subscription,
   outlet: EventSink,
@@ -131,6 +134,7 @@ function listenAuthorized(
   const { permissions } = auth
   const exact = exactlyReadable(permissions, interest.selection)
   let cursor = interest.after
+  let sentAt = -Infinity
   reauthorizer.watchStream(auth, ({ code }) => {
     leave()
     // After a change of permissions the listener must start over, to get the state of the locks that it may now read.
@@ -145,6 +149,9 @@ function listenAuthorized(
     send: (page) => {
       cursor = page.at(-1)?.cursor ?? null
       const shown = exact === null ? readablePart(permissions, page) : page
+      // One notice for each hidden page would tell the listener when the locks of other identities change.
+      if (shown.length === 0 && Math.abs(wallClock() - sentAt) < hiddenProgressMs) return
+      sentAt = wallClock()
       outlet.send(shown.length > 0 ? shown : [{ cursor, event: { type: 'progress' } }])
     },
     end: () => {

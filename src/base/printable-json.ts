@@ -1,0 +1,9 @@
+// Serializes JSON that people read in a terminal, such as log lines and command output.
+
+/** Like `JSON.stringify`, but also escapes the characters that control a terminal or reverse the text direction. */
+export function printableJson(value: unknown): string {
+  return JSON.stringify(value).replaceAll(
+    /[\u007f-\u009f\p{Bidi_Control}\u2028\u2029]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
+}
