@@ -8,6 +8,7 @@ export type ServedReplica = Pick<
   | 'call'
   | 'read'
   | 'longReads'
+  | 'reruns'
   | 'transfer'
   | 'readiness'
   | 'hasState'

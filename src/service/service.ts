@@ -4,6 +4,8 @@
 import { Readable } from 'node:stream'
 import type { Access } from '../access/access.ts'
 import type { ProblemDetails } from '../api/problem.ts'
+import { assert } from '../base/assert.ts'
+import { since } from '../lockfsm/state/version.ts'
 import type { ServedNode } from '../node/node-interface.ts'
 import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
@@ -22,6 +24,9 @@ import { InvalidRequest, NotReady, Rejection } from './core/rejections.ts'
 import { RawBody } from './core/responder.ts'
 import type { Input, Responder } from './core/responder.ts'
 import { validate } from './core/validation.ts'
+import { KeyQueues } from './key-queues.ts'
+import { KeyTransaction } from './key-transaction.ts'
+import type { KeyContext, Keys, TransactionOptions, TransactionResult, WatchResult } from './key-transaction.ts'
 import * as operations from './operations/index.ts'
 import type {
   AdminOperation,
@@ -46,6 +51,8 @@ export interface ServiceOptions {
   readonly after?: After
   /** Default: the clock of the machine. */
   readonly wallClock?: () => number
+  /** Rejects transactions that would leave a key without a TTL. Default: false. */
+  readonly requiresKeyTtl?: boolean
 }
 
 export class Service implements Backend {
@@ -58,9 +65,10 @@ export class Service implements Backend {
   readonly connections: Connections
   readonly reads: Reads
   readonly wallClock: () => number
+  readonly #keys: KeyContext
 
   constructor(node: ServedNode, options: ServiceOptions) {
-    const { log, access, audit = () => {}, clientsMax, after, wallClock = Date.now } = options
+    const { log, access, audit = () => {}, clientsMax, after, wallClock = Date.now, requiresKeyTtl = false } = options
     this.node = node
     this.log = log
     this.wallClock = wallClock
@@ -77,6 +85,13 @@ export class Service implements Backend {
         'denied.',
       () => this.authorizer.audit.denials,
     )
+    this.#keys = {
+      backend: this,
+      meter: this.metrics.meter('key_transaction'),
+      queues: new KeyQueues(),
+      requiresTtl: requiresKeyTtl,
+      checkVersion: () => this.#checkVersion({ feature: 'key support', since: since.keys }),
+    }
     // Creating the meters now exports their series before the first call.
     for (const { metric } of Object.values(operations)) if (metric !== undefined) this.metrics.meter(metric)
   }
@@ -97,6 +112,36 @@ export class Service implements Backend {
       if (error instanceof Rejection) this.reject(responder, error.problem)
       else responder.fail(error)
     }
+  }
+
+  /**
+   * Runs `body` as one linearizable transaction on Redis keys. It may run several times, so it must have no other
+   * effects. `done` is called once, possibly before this method returns. The returned function cancels the call: `done`
+   * is not called, and nothing more is submitted. Never throws.
+   */
+  transact<T>(
+    caller: Caller,
+    { owner, watched, deletesByName }: TransactionOptions,
+    body: (keys: Keys) => T,
+    done: (result: TransactionResult<T>) => void,
+  ): () => void {
+    return new KeyTransaction(this.#keys, { caller, owner, watched, deletesByName, body, done }).begin()
+  }
+
+  /** Reads the current state of these keys, for the `watched` option of `transact`. Cancels like `transact`. */
+  watchKeys(caller: Caller, names: readonly string[], done: (result: WatchResult) => void): () => void {
+    return new KeyTransaction(this.#keys, {
+      caller,
+      owner: null,
+      body: (draft) => {
+        for (const name of names) draft.get(name)
+        return draft.steps()
+      },
+      done: (result) => {
+        assert(result.kind === 'done' || result.kind === 'failed', 'a read without watched keys has a known outcome')
+        done(result)
+      },
+    }).begin()
   }
 
   /** Rejects a call that was not started, and counts it. Transports use this for input that they cannot parse. */
@@ -129,15 +174,15 @@ export class Service implements Backend {
     })
   }
 
-  #checkVersion({ feature, since }: VersionGate): void {
-    if (this.reads.hasVersion(since)) return
+  #checkVersion({ feature, since: needed }: VersionGate): void {
+    if (this.reads.hasVersion(needed)) return
     const version = clusterVersion(this.node)
     if (this.node.peerVersions.isFirstUpgradePending(version)) throw new NotReady(justBootstrapped)
     const [field = feature] = feature.split(' ')
     const advice = 'upgrade every node, then finalize the upgrade'
     throw new InvalidRequest(
       field,
-      `${feature} needs cluster version ${since}, and this cluster has ${version}: ${advice}`,
+      `${feature} needs cluster version ${needed}, and this cluster has ${version}: ${advice}`,
     )
   }
 }

@@ -5,6 +5,7 @@
 // conclude nothing from what the table lacks, such as a cluster version or a lock without an owner. A call that depends
 // on such a fact is interrupted, waits for the barrier, and starts again. Only calls that would be rejected, or that
 // reach a cluster of an older version, pay for it.
+import type { ProblemDetails } from '../../api/problem.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
@@ -39,7 +40,7 @@ const openMax = 10_000
 /** With more long reads in the queue, the last ones would wait until after their clients time out. */
 const longMax = 100
 
-const tooMany: Result = { problem: { code: 'overloaded', detail: 'too many reads are in progress' } }
+const tooMany = { problem: { code: 'overloaded', detail: 'too many reads are in progress' } } as const
 const interruption = new Error('this call needs a read barrier, and was not started by Reads.withBarrier')
 
 export class Reads {
@@ -76,6 +77,29 @@ export class Reads {
     }
   }
 
+  /** Calls `passed` with null once the lock table has everything that was committed before now. */
+  awaitBarrier(passed: (problem: ProblemDetails | null) => void): void {
+    const { replica } = this.#node
+    if (replica === null) return passed(noLeader(this.#node))
+    if (this.open >= openMax) return passed(tooMany.problem)
+    this.open++
+    const end = (problem: ProblemDetails | null): void => {
+      this.open--
+      passed(problem)
+    }
+    replica.read({ ready: () => end(null), noLeader: () => end(noLeader(this.#node)) })
+  }
+
+  /** Runs a part of a call that has already passed the barrier, so that `requireBarrier` returns. */
+  pastBarrier<T>(run: () => T): T {
+    this.#isBarrierPassed = true
+    try {
+      return run()
+    } finally {
+      this.#isBarrierPassed = false
+    }
+  }
+
   /** Returns only if the lock table has everything that was committed before the current call arrived. */
   requireBarrier(): void {
     if (this.#isBarrierPassed) return
@@ -90,15 +114,12 @@ export class Reads {
   }
 
   #restart(start: () => void): Result | 'restarted' {
-    this.#isBarrierPassed = true
     try {
-      start()
+      this.pastBarrier(start)
       return 'restarted'
     } catch (error) {
       if (error instanceof Rejection) return { problem: error.problem }
       throw error
-    } finally {
-      this.#isBarrierPassed = false
     }
   }
 

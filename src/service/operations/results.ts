@@ -118,7 +118,7 @@ const howItEnded: Readonly<Record<EndedBy, string>> = {
   unknown: 'it was not granted for this lock and session, or ended long ago',
 }
 
-function problemOf(refusal: Rejection, call: Call): ProblemDetails {
+export function problemOf(refusal: Rejection, call: Call): ProblemDetails {
   switch (refusal.code) {
     case 'session_unknown':
     case 'session_ended':

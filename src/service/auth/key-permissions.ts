@@ -1,0 +1,66 @@
+// The permissions of a key transaction. Its keys are known only after its body has run, so it is authorized then, as if
+// it were one native call for each kind of access: a read, an acquire, a renewal and a release.
+import type { ProblemDetails } from '../../api/problem.ts'
+import type { LockName } from '../../base/ids.ts'
+import type { KeyStep } from '../../lockfsm/state/command.ts'
+import { newestClusterVersion } from '../../lockfsm/state/version.ts'
+import type { Input } from '../core/responder.ts'
+import { AuthContext } from './authorizer.ts'
+import type { Authorizer, Caller, Protected } from './authorizer.ts'
+import type { Requirement } from './permissions.ts'
+
+const on = ({ body }: Input): readonly string[] => Object(body).locks
+const requiring = (requires: Requirement): Protected => ({ name: 'keyTransaction', requires })
+
+const operations = {
+  begin: requiring({ permission: 'read', on: 'someLock', only: 'ends' }),
+  store: requiring({ permission: 'hold', on }),
+  extend: requiring({ permission: 'hold', on, only: 'keeps' }),
+  delete: requiring({ permission: 'hold', on, only: 'ends' }),
+  read: requiring({ permission: 'read', on }),
+} as const
+
+type KeyAccess = keyof typeof operations
+
+export interface KeyDenial {
+  readonly auth: AuthContext
+  readonly problem: ProblemDetails
+}
+
+export function keysInput(locks: readonly LockName[]): Input {
+  return { params: {}, query: {}, body: { locks }, apiVersion: newestClusterVersion }
+}
+
+export function keyAuth(
+  authorizer: Authorizer,
+  caller: Caller,
+  access: KeyAccess,
+  locks: readonly LockName[],
+): AuthContext {
+  return new AuthContext(authorizer, caller, operations[access], keysInput(locks))
+}
+
+/** Returns the first denial for these steps, or null. Throws if it needs the read barrier. */
+export function keyDenial(authorizer: Authorizer, caller: Caller, steps: readonly KeyStep[]): KeyDenial | null {
+  if (authorizer.access === null) return null
+  for (const access of new Set(steps.map(accessOf))) {
+    const locks = steps.filter((step) => accessOf(step) === access).map(({ lock }) => lock)
+    const auth = keyAuth(authorizer, caller, access, locks)
+    const problem = auth.denial()
+    if (problem !== null) return { auth, problem }
+  }
+  return null
+}
+
+function accessOf({ change }: KeyStep): KeyAccess {
+  if (change === null) return 'read'
+  if (change.kind === 'delete') return 'delete'
+  return change.value === null ? 'extend' : 'store'
+}
+
+/** Redis clients treat a key's value as proof of holding it, so only a caller that may release the key sees it. */
+export function maySeeValue(auth: AuthContext, lock: LockName, owner: string | null): boolean {
+  const { permissions, identity } = auth
+  if (owner === null && identity === null) return true
+  return permissions.on(owner === null || owner === identity ? 'hold' : 'operate', lock)
+}
