@@ -1,4 +1,4 @@
-# Keeps a quorum available while Kubernetes nodes are drained.
+# Lets a drain or rollout.sh evict a ready pod only while all other pods are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

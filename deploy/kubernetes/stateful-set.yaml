@@ -8,10 +8,14 @@ spec:
   # Scaling does not change the cluster membership; use `holdfast members add` and `remove` as well.
   replicas: 3
   serviceName: nodes
-  # A node is not ready without a quorum, so pods must start in parallel. Updates still roll one pod at a time.
+  # A node is not ready without a quorum, so pods must start in parallel.
   podManagementPolicy: Parallel
-  # Lets a pod's new address propagate through DNS before the next pod is updated.
-  minReadySeconds: 30
+  # Run rollout.sh after every change. With RollingUpdate, the controller deletes a healthy pod even while a pod with a
+  # lower number is down, and ignores the disruption budget.
+  updateStrategy:
+    type: OnDelete
+    # Clears the options of an earlier RollingUpdate, which the API server rejects beside OnDelete.
+    rollingUpdate: null
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast
@@ -21,6 +25,8 @@ spec:
         app.kubernetes.io/name: holdfast
     spec:
       automountServiceAccountToken: false
+      # Covers the preStop hook and the graceful shutdown.
+      terminationGracePeriodSeconds: 45
       # Service links would add environment variables that begin with HOLDFAST_.
       enableServiceLinks: false
       securityContext:
@@ -56,8 +62,17 @@ spec:
             # The initial members. Do not change this when you add members.
             - name: HOLDFAST_MEMBERS
               value: holdfast-0=holdfast-0.$(DOMAIN):7200,holdfast-1=holdfast-1.$(DOMAIN):7200,holdfast-2=holdfast-2.$(DOMAIN):7200
+            # Uncomment this once the cluster is running, so that empty volumes never bootstrap a second cluster.
+            # - name: HOLDFAST_JOIN
+            #   value: holdfast-0.$(DOMAIN):7200,holdfast-1.$(DOMAIN):7200,holdfast-2.$(DOMAIN):7200
+            # Uncomment these if pods have only IPv6 addresses.
+            # - { name: HOLDFAST_HTTP, value: '[::]:7100' }
+            # - { name: HOLDFAST_PEER_LISTEN, value: '[::]:7200' }
             - { name: HOLDFAST_PEER_ADDRESS, value: '$(HOLDFAST_ID).$(DOMAIN):7200' }
             - { name: HOLDFAST_HTTP_URL, value: 'https://$(HOLDFAST_ID).$(DOMAIN):7100' }
+            # The addresses of the console behind the service `holdfast`.
+            - name: HOLDFAST_ALLOW_ORIGINS
+              value: https://holdfast.$(NAMESPACE).svc:7100,https://holdfast.$(NAMESPACE).svc.cluster.local:7100
             - { name: HOLDFAST_HTTP_CERT, value: /etc/holdfast/web/tls.crt }
             - { name: HOLDFAST_HTTP_KEY, value: /etc/holdfast/web/tls.key }
             - { name: HOLDFAST_PEER_CERT, value: /etc/holdfast/members/tls.crt }
@@ -84,6 +99,11 @@ spec:
             httpGet: { scheme: HTTPS, port: https, path: /readyz }
             periodSeconds: 2
             timeoutSeconds: 2
+          # A drain only counts ready pods, which may not be linked to one another yet. A hook can delay the stop until
+          # they are, but cannot prevent it.
+          lifecycle:
+            preStop:
+              exec: { command: [sh, -c, 'holdfast can-stop "$HOLDFAST_ID" --wait 30s --timeout 2s'] }
           # No CPU limit, because a throttled leader misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 1Gi }

@@ -20,12 +20,17 @@ const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatM
 export interface ContainerOptions {
   /** The container's host name. */
   readonly host: string
+  /** Gives the container a new IP address, while its host name keeps resolving to the old one. */
+  readonly hasMoved?: boolean
   readonly variables: Readonly<Record<string, string>>
   /** `source` is relative to the network's directory, and is created if it is missing. */
   readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
 }
 
 export interface Container {
+  readonly ip: string
+  /** Runs the words that follow it in the container, from the network's shell. */
+  readonly enter: readonly string[]
   readonly shell: Shell
   /** Returns the exit code. */
   stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
@@ -37,7 +42,9 @@ export class ContainerNetwork {
   readonly shell: Shell
   readonly #t: Test
   readonly #enter: readonly string[]
-  readonly #hosts: string[] = []
+  /** The IP address of each host, which also names its network namespace. */
+  readonly #ips = new Map<string, string>()
+  #ports = 0
 
   private constructor(t: Test, directory: string, pid: number | undefined) {
     const path = [`${directory}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
@@ -73,12 +80,14 @@ export class ContainerNetwork {
   }
 
   async start(setup: ContainerOptions): Promise<Container> {
-    if (!this.#hosts.includes(setup.host)) await this.#connect(setup.host)
+    const ip = (setup.hasMoved ? undefined : this.#ips.get(setup.host)) ?? (await this.#connect(setup.host))
     for (const { source } of setup.mounts) await this.shell(`install -d -o ${user} -g ${group} '${source}'`)
-    const inside = commandToEnter(setup)
+    const inside = commandToEnter(ip, setup)
     const child = this.serve([...inside, ...entrypoint], 'inherit')
     const ended = once(child, 'exit')
     return {
+      ip,
+      enter: inside,
       shell: shellThrough(...this.#enter, ...inside),
       stop: async (signal) => {
         const bubblewrap = await childOf(child.pid, /^bwrap$/)
@@ -88,17 +97,20 @@ export class ContainerNetwork {
     }
   }
 
-  async #connect(host: string): Promise<void> {
-    const number = this.#hosts.push(host)
-    appendFileSync(join(this.directory, 'hosts'), `192.0.2.${number} ${host}\n`)
-    await this.shell(`ip netns add ${host}
-      ip link add port${number} up master switch type veth peer name eth0 netns ${host}
-      ip -n ${host} address add 192.0.2.${number}/24 dev eth0
-      ip -n ${host} link set eth0 up; ip -n ${host} link set lo up`)
+  async #connect(host: string): Promise<string> {
+    const number = ++this.#ports
+    const ip = `192.0.2.${number}`
+    if (!this.#ips.has(host)) appendFileSync(join(this.directory, 'hosts'), `${ip} ${host}\n`)
+    this.#ips.set(host, ip)
+    await this.shell(`flock netns.lock ip netns add ${ip}
+      ip link add port${number} up master switch type veth peer name eth0 netns /run/netns/${ip}
+      ip -n ${ip} address add ${ip}/24 dev eth0
+      ip -n ${ip} link set eth0 up; ip -n ${ip} link set lo up`)
+    return ip
   }
 }
 
-function commandToEnter({ host, variables, mounts }: ContainerOptions): readonly string[] {
+function commandToEnter(ip: string, { variables, mounts }: ContainerOptions): readonly string[] {
   const system = ['/usr', '/lib', '/lib64', '/etc/hosts'].flatMap((path) => ['--ro-bind-try', path, path])
   // Create the parent directories explicitly, because those that bubblewrap creates implicitly are inaccessible to the
   // user.
@@ -106,7 +118,7 @@ function commandToEnter({ host, variables, mounts }: ContainerOptions): readonly
   return [
     // Bubblewrap drops the capability to kill another user's process, so an outer PID namespace lets the kernel do it.
     ...['unshare', '--pid', '--mount-proc', '--kill-child'],
-    ...['nsenter', `--net=/run/netns/${host}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
+    ...['nsenter', `--net=/run/netns/${ip}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
     ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],
     ...['--tmpfs', '/usr/local/bin', '--ro-bind', process.execPath, '/usr/local/bin/node'],
     ...['--symlink', '/opt/holdfast/build/src/cli/main.js', '/usr/local/bin/holdfast'],
