@@ -349,7 +349,7 @@ restart() {
     fi
   done
   for n in "${old[@]}" $leader; do
-    wait_for_others "$n"
+    wait_until_stoppable "$n"
     (with_node "$n" stop_node) >/dev/null
     (with_node "$n" start_node) || fail "n$n failed to restart, so no other node was restarted; see ./cluster.sh logs $n"
     wait_ready "$n"
@@ -357,22 +357,14 @@ restart() {
   done
 }
 
-# Waits until a quorum is ready without node N. Otherwise clients could not renew their locks while N restarts.
-wait_for_others() {
-  local other ready running deadline=$((SECONDS + 60))
-  while :; do
-    ready=0 running=0
-    for other in $nodes; do
-      [[ $other != "$1" ]] && is_running "$other" || continue
-      running=$((running + 1))
-      [[ $(http_status "$((http_base + other))" /readyz) != 200 ]] || ready=$((ready + 1))
-    done
-    ((ready * 2 <= size)) || return 0
-    ((running * 2 > size && SECONDS < deadline)) ||
-      fail "n$1 was not restarted: without it only $ready of $size nodes are ready, so locks would be lost.
-See ./cluster.sh status. To restart anyway, run ./cluster.sh down, then ./cluster.sh up"
-    sleep 0.1
-  done
+# Waits until the cluster keeps its quorum without node N. Otherwise clients could not renew their locks while N restarts.
+wait_until_stoppable() {
+  local other output running=0 wait=0s
+  for other in $nodes; do [[ $other == "$1" ]] || ! is_running "$other" || running=$((running + 1)); done
+  # Waiting helps only if enough nodes are running.
+  ((running * 2 <= size)) || wait=60s
+  output=$(holdfast can-stop "n$1" --wait $wait 2>&1) || fail "n$1 was not restarted: ${output##*holdfast: }
+To restart anyway, run ./cluster.sh down, then ./cluster.sh up"
 }
 
 # Prints the leader's node number, or nothing if there is no leader.

@@ -160,7 +160,7 @@ t.test('restart does not stop a node that is needed for quorum', async (t) => {
   await new Promise((resolve) => occupant.close(resolve))
   t.equal(code, 1)
   t.match(out, /n3 failed to start/)
-  t.match(err, /n[12] was not restarted: without it only 1 of 3 nodes are ready/)
+  t.match(err, /n[12] was not restarted: without n[12], only 1 of 3 voters .*: n3 is down/)
   t.same(pids().slice(0, 2), before.slice(0, 2))
   t.equal((await run('start', '3')).code, 0)
 })
