@@ -11,6 +11,11 @@ const unneeded = [
   // This page is for contributors, and its links need the source tree.
   /^src\/console\/README\.md$/,
   new RegExp(`/prebuilds/(?!${process.platform}-${process.arch})`),
+  // Both targets use glibc.
+  /\.musl\.node$/,
+  // Some dependencies publish their tests and the settings of their development tools.
+  /node_modules\/(@[^/]+\/)?[^/@]+\/(test|integration)$/,
+  /\/\.[^/]+$/,
   // Exclude LevelDB's sources, except for the license files.
   /\/classic-level\/deps\/.*\.\w+$/,
 ]

@@ -21,6 +21,7 @@ process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 const command = new Command('npm run pack:debian --')
   .option('--node <program>', 'the Node.js runtime to include', process.execPath)
   .option('--revision <number>', 'the Debian revision; increase it to repack a release with a newer Node.js', '1')
+  .option('--maintainer <contact>', 'who distributes the package', 'Holdfast contributors <holdfast@example.org>')
   .option('--compression <kind>', 'xz, gzip or none', 'xz')
   .option('--into <directory>', 'the output directory', 'build')
   .parse()
@@ -33,18 +34,22 @@ try {
   command.error(`No package was made: ${error.message}`)
 }
 
-function pack({ node, revision, compression, into }) {
+function pack({ node, revision, maintainer, compression, into }) {
   const runtime = findRuntime(node)
   if (runtime.license === null)
     process.stderr.write(`There is no LICENSE beside ${dirname(node)}, so do not pass this package on to others.\n`)
+  if (!/^[^<>\n]+ <[^<>@\s]+@[^<>@\s]+>$/.test(maintainer)) throw new Error('--maintainer must be NAME <ADDRESS>')
   const version = `${ownRelease}-${revision}`
   const architecture = shell('dpkg --print-architecture').trim()
   copyProgram(join(tree, 'usr/lib/holdfast'))
   copyRuntime(runtime, join(tree, 'usr/lib/holdfast/node'))
+  // Only Node.js is executed. It loads the scripts and libraries.
+  shell('find usr/lib/holdfast -type f ! -path usr/lib/holdfast/node/bin/node -exec chmod a-x {} +')
   addCommand()
   addService()
   addManual()
-  addControl({ Version: version, Architecture: architecture, 'Node-Version': runtime.version })
+  addChangelog({ version, maintainer, runtime })
+  addControl({ Version: version, Maintainer: maintainer, Architecture: architecture, 'Node-Version': runtime.version })
   shell('chmod -R u=rwX,go=rX .')
   const file = resolve(into, `holdfast_${version}_${architecture}.deb`)
   mkdirSync(into, { recursive: true })
@@ -74,7 +79,18 @@ function addManual() {
   copyManual({ from: '.', to: join(tree, folder) })
 }
 
+function addChangelog({ version, maintainer, runtime }) {
+  const entry = `holdfast (${version}) unstable; urgency=medium
+
+  * Holdfast ${ownRelease} with Node.js ${runtime.version}. See CHANGELOG.md.
+
+ -- ${maintainer}  ${new Date().toUTCString().replace('GMT', '+0000')}
+`
+  write('usr/share/doc/holdfast/changelog.Debian.gz', gzipSync(entry, { level: 9 }))
+}
+
 function addControl(fields) {
+  write('usr/share/lintian/overrides/holdfast', source('lintian-overrides'))
   const all = { ...fields, 'Installed-Size': parseInt(shell('du -sk .')) }
   const lines = Object.entries(all).map(([name, value]) => `${name}: ${value}\n`)
   write('DEBIAN/control', source('control') + lines.join(''))

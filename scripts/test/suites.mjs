@@ -171,6 +171,7 @@ export const suites = [
       debian('debootstrap'),
       debian('systemd-container', 'systemd-nspawn'),
       debian('buildah'),
+      debian('lintian'),
       cleanDebian,
     ],
   },

@@ -27,6 +27,12 @@ async function inventory(): Promise<readonly string[]> {
 }
 const before = new Set(await inventory())
 
+t.test('lintian finds no error in the package', async (t) => {
+  // Only this test's package is uncompressed.
+  const ignored = 'uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball'
+  await t.resolves(hostShell(`lintian --fail-on error --suppress-tags ${ignored} '${packages}'/holdfast_*.deb`))
+})
+
 t.test('the package installs without a system Node.js, and starts nothing', async (t) => {
   t.match(await follow('Install'), 'To run a node, read /etc/holdfast/node.conf')
   t.equal(await debian('holdfast --version'), ownRelease)
