@@ -43,6 +43,7 @@ export const suites = [
       ...['docs/commands', 'docs/reference', 'docs/secure', 'cluster/', 'examples/'],
       ...[
         'access',
+        'can-stop',
         'commands',
         'dev',
         'pid1',

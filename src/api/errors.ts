@@ -158,7 +158,7 @@ const rows = {
     title: 'Quorum at risk',
     meaning:
       'nothing was done: some voters are unavailable, so the change would put quorum at risk. `detail` explains ' +
-      'the risk; `force` overrides the check',
+      'the risk; for a membership change, `force` overrides the check',
   },
   upgrade_incomplete: {
     status: 409,

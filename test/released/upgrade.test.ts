@@ -51,7 +51,10 @@ for (const release of releases) {
       underLoad(t, { cluster, release }, async (progress) => {
         await roll(cluster, release, progress)
         await records.check(t, first)
-        await roll(cluster, current, progress, () => expectIncomplete(t, first, release))
+        await roll(cluster, current, progress, async () => {
+          await expectIncomplete(t, first, release)
+          await checkStops(t, cluster)
+        })
         const revokeEarlierSession = await useUnfinalizedCluster(t, cluster)
         await finalizeAndCrash(t, cluster, release)
         await revokeEarlierSession()
@@ -95,6 +98,19 @@ async function roll(cluster: MixedCluster, build: Build, progress: () => Promise
 async function expectIncomplete(t: Test, member: Member, release: Build): Promise<void> {
   const rejection = { status: 409, body: { code: 'upgrade_incomplete', detail: release.version } }
   t.match(await member.post(finalize), rejection, 'finalization is rejected while a member runs the release')
+}
+
+/** Runs `can-stop` against a node of each build, while only the last member still runs the release. */
+async function checkStops(t: Test, cluster: MixedCluster): Promise<void> {
+  const [upgraded, other, old] = [cluster.member(0), cluster.member(1), cluster.member(2)]
+  const canStop = async (at: Member, ...args: readonly string[]) =>
+    cluster.startCli(current, ['can-stop', ...args, '--endpoints', at.url]).exit
+  t.match(await canStop(upgraded, other.id, '--wait', '1m'), { code: 0 }, 'a member of the release counts')
+  t.match(await canStop(old, other.id, '--wait', '1m'), { code: 0 }, 'a node of the release can be asked')
+  await other.stop()
+  t.match(await canStop(old, upgraded.id), { code: 117, err: 'only 1 of 3 voters' })
+  other.start(current)
+  await other.ready()
 }
 
 /** Finalizes the upgrade, and checks that records from before and after it are read back from one checkpoint. */

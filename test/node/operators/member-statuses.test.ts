@@ -69,3 +69,21 @@ t.test('a silent member is left out after the timeout, and its late report is ig
   collect()
   t.same(results, ['n1,n2', 'n1', 'n1'], 'a stopping node responds without waiting')
 })
+
+t.test('a member reports its links, and is not ready while its disk is stalled', async (t) => {
+  const { host, core } = new DriverHarness([self, n2, n3])
+  const reportWith = ({ isReady, underWayMs }: { isReady: boolean; underWayMs: number }) => {
+    const sent: object[] = []
+    const statuses = new MemberStatuses({
+      ...{ self, host, core: { raft: core.raft, disk: { underWayMs } }, peerVersions: { releaseOf: () => null } },
+      ...{ certificates: () => [], configSources: () => [], isReady: () => isReady },
+      isConnected: (member) => member === n2,
+      send: (_to, frame) => void sent.push(frame),
+    })
+    statuses.receive(n2, { kind: 'statusRequest', id: 1 })
+    return sent[0]
+  }
+  t.has(reportWith({ isReady: true, underWayMs: 999 }), { isReady: true, linked: [n2] })
+  t.has(reportWith({ isReady: true, underWayMs: 1000 }), { isReady: false })
+  t.has(reportWith({ isReady: false, underWayMs: 0 }), { isReady: false })
+})
