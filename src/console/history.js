@@ -44,6 +44,8 @@ function describeEvent({ type, holder, waiter, endedBy = 'unknown', reason }) {
   if (type === 'resting') return `Cooldown started, and lasts ${duration(holder.expiresInMs)}`
   if (type === 'rested') return 'Cooldown ended'
   if (type === 'granted') return [ownerName(holder), ` acquired the lock with token ${holder.token}`]
+  if (type === 'changed' && holder.redisKey)
+    return [ownerName(holder), holder.neverExpires ? ' removed the TTL of its key' : ' gave its key a TTL']
   if (type === 'changed') return [ownerName(holder), ' changed its metadata or mode']
   const why = reason && html`: <q><${Name} text=${reason} /></q>`
   if (type === 'revoked')

@@ -53,8 +53,9 @@ export function modeText({ mode, permits, limit }) {
 }
 
 /** @param {Holder} holder */
-export function livenessBadge({ alive, silentMs = 0, revoked }) {
+export function livenessBadge({ alive, silentMs = 0, revoked, neverExpires }) {
   if (revoked) return badge('warn', 'revoked', 'The lease can no longer be renewed')
+  if (neverExpires) return badge('warn', 'never expires', 'This Redis key has no TTL')
   if (alive === undefined) return null
   return alive
     ? badge('good', 'active', 'The lease was granted or renewed recently')
@@ -62,7 +63,8 @@ export function livenessBadge({ alive, silentMs = 0, revoked }) {
 }
 
 /** @param {Holder} holder */
-export function endText({ expiresInMs, endsInMs = Infinity }) {
+export function endText({ expiresInMs, endsInMs = Infinity, neverExpires }) {
+  if (neverExpires) return 'never'
   if (endsInMs <= expiresInMs) return `in ${duration(endsInMs)} at the latest`
   const latest = endsInMs === Infinity ? '' : `, in ${duration(endsInMs)} at the latest`
   return `in ${duration(expiresInMs)} unless renewed${latest}`

@@ -55,6 +55,7 @@ function HolderCard({ lock, onAction }) {
       ${livenessBadge(holder)}${onAction && buttons(holder, onAction, ' this lock')}
     </div>
     ${definitionList({
+      'Held as': holder.redisKey ? 'Redis key' : null,
       Expires: endText(holder),
       'Last renewed': holder.silentMs === undefined ? null : `${duration(holder.silentMs)} ago`,
       'Revocation reason': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
@@ -94,14 +95,15 @@ function SharedHolders({ lock: { holders, holderCount: count = holders.length },
 }
 
 /**
- * Revoke is listed first because it is the safer action. It is hidden during a cooldown, when there is no holder.
+ * Revoke is listed first because it is the safer action. It is hidden during a cooldown, when there is no holder, and
+ * for a key without a TTL, which a revocation would never end.
  * @param {Holder} holder
  * @param {NonNullable<OnAction>} onAction
  */
 function buttons(holder, onAction, object = '') {
   const revoke = html`<button onClick=${() => onAction({ how: 'revoke', holder })}>Revoke${object}</button>`
   return html`<span class="actions">
-    ${holder.revoked || holder.mode === 'resting' ? null : revoke}
+    ${holder.revoked || holder.neverExpires || holder.mode === 'resting' ? null : revoke}
     <button onClick=${() => onAction({ how: 'break', holder })}>Break${object}</button>
   </span>`
 }
@@ -112,7 +114,10 @@ function Revoke({ path, lock, holder, onClose }) {
   const action = (/** @type {string} */ reason) =>
     call(`${path}/revoke`, { method: 'POST', body: { token: holder.token, reason } })
   return html`<${ConfirmDialog} label="Revoke this lock" action=${action} onClose=${onClose}>
-    <p><b>${ownerName(holder)}</b> is notified and can no longer renew <${Name} text=${lock.lock} />.</p>
+    <p>
+      <b>${ownerName(holder)}</b> ${holder.redisKey ? '' : 'is notified and '}can no longer renew
+      <${Name} text=${lock.lock} />.
+    </p>
     <p>The next holder gets the lock only after it is released or its lease expires, so the two never overlap.</p>
     ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
     ${holder.session && html`<p>If the holder uses an older client, all locks of its session are revoked.</p>`}
@@ -130,7 +135,7 @@ function Break({ path, lock, holder, onClose }) {
     ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
     <p>
       The holder keeps working until it notices, so it may overlap with the next holder unless the resource checks
-      fencing tokens. To avoid this, revoke the lock instead.
+      fencing tokens. ${holder.neverExpires ? 'Stop the holder first.' : 'To avoid this, revoke the lock instead.'}
     </p>
   <//>`
 }

@@ -36,3 +36,13 @@ t.test('show prints what each waiter waits for, and for how long', async (t) => 
     ],
   )
 })
+
+t.test('a Redis key is labeled, and one without a TTL never expires', async (t) => {
+  const show = (fields: object) =>
+    lockLines({ lock: 'x', holders: [{ ...holder, ...fields }], queueLength: 0, queue: [] })
+  t.equal(show({ redisKey: true })[1], 'x     report  7      50s   in 10s   0        Redis key')
+  t.equal(
+    show({ redisKey: true, neverExpires: true, expiresInMs: 3e12 })[1],
+    'x     report  7      50s   never    0        Redis key, never expires',
+  )
+})

@@ -3,6 +3,8 @@ import type { Page } from 'playwright-core'
 import t from 'tap'
 import type { Test } from 'tap'
 import { until } from '../support/processes/process-cluster.ts'
+import { createKey } from '../http/redis-keys.ts'
+import { startOneMember } from '../http/one-member.ts'
 import { findings } from './accessibility.ts'
 import { column, confirm, launch, open, visit } from './browser.ts'
 import { keys, startKeyedNode, writeAccessFile } from './keyed-node.ts'
@@ -168,4 +170,19 @@ t.test('a key that is revoked while a page is open is discarded, along with the 
   t.equal(await page.evaluate('sessionStorage.length'), 0)
   await enterKey(page, keys.admin.key)
   await t.resolves(page.getByText('Held by worker').waitFor(), 'another key goes on at the same place')
+})
+
+t.test('a Redis key without a TTL is shown as never expiring, and can only be broken', async (t) => {
+  const member = await startOneMember()
+  t.teardown(() => member[Symbol.asyncDispose]())
+  await createKey(member.node, 'report', Infinity)
+  const url = await member.app.listen({ host: '127.0.0.1', port: 0 })
+  const page = await open(t, browser, `${url}/#/locks`)
+  await page.getByRole('link', { name: 'report' }).click()
+  await page.getByText('never expires').waitFor()
+  await page.getByText('Redis key', { exact: true }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Revoke this lock' }).count(), 0)
+  await page.getByRole('button', { name: 'Break this lock' }).click()
+  await confirm(page, 'its holder is gone')
+  await page.getByText('This lock is not held.').waitFor()
 })

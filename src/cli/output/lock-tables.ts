@@ -28,9 +28,15 @@ export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): num
   return queueLength + severalCount
 }
 
-export function holderState({ mode, alive, silentMs = 0, expiresInMs, endsInMs, revoked }: Holder): string | null {
+function expiryText({ expiresInMs, neverExpires }: Holder): string {
+  return neverExpires === true ? 'never' : `in ${durationText(expiresInMs)}`
+}
+
+export function holderState(holder: Holder): string | null {
+  const { mode, alive, silentMs = 0, expiresInMs, endsInMs, revoked, redisKey, neverExpires } = holder
   if (mode === 'resting') return `in cooldown for another ${durationText(expiresInMs)}`
   if (revoked === true) return `revoked, ends within ${durationText(expiresInMs)}`
+  if (redisKey === true) return neverExpires === true ? 'Redis key, never expires' : 'Redis key'
   if (alive === false) return `not renewed for ${durationText(silentMs)}, expires in ${durationText(expiresInMs)}`
   const end = endsInMs === undefined ? null : `ends within ${durationText(endsInMs)}`
   if (alive === undefined) return end
@@ -85,8 +91,7 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
   } = summary
   const queueLength = waiterCount(summary)
   if (holder === undefined) return [lock, null, null, null, null, queueLength]
-  const { token, heldMs, expiresInMs } = holder
-  return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
+  return [lock, holderText(summary), holder.token, durationText(holder.heldMs), expiryText(holder), queueLength]
 }
 
 /** Renders the table of holders for a lock in shared mode or a semaphore. Returns no lines for an exclusive lock. */
@@ -97,7 +102,7 @@ function holderLines({ holders, holderCount = holders.length }: LockStatus): rea
     modeText(holder),
     holder.token,
     durationText(holder.heldMs),
-    `in ${durationText(holder.expiresInMs)}`,
+    expiryText(holder),
     holderState(holder),
   ])
   const rest = holderCount > holders.length ? [`and ${holderCount - holders.length} more`] : []

@@ -5,7 +5,7 @@ import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
 import type { NodeStatus } from './node-status.ts'
 import { truncate, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-import { holderState, holderText, waiterCount } from './lock-tables.ts'
+import { holderState, holderText, lockHeader, lockRow, waiterCount } from './lock-tables.ts'
 import type { LockSummary } from './lock-tables.ts'
 
 export interface Snapshot {
@@ -49,7 +49,7 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
   const heldRows = Math.min(held.length, availableRows - queueRows)
   const read = now.isCut ? ` of the first ${now.locks.length} by name` : ''
   lines.push(plain(''), title(`HELD ${held.length}${read}, longest first`))
-  lines.push(...titled(tableLines(heldHeader, held.slice(0, heldRows).map(heldCells), { cellMax })))
+  lines.push(...titled(tableLines(lockHeader, held.slice(0, heldRows).map(lockRow), { cellMax })))
   lines.push(plain(''), title(`QUEUES ${queues.length}${read}, ${waiting(queues)} waiting, longest first`))
   lines.push(...titled(tableLines(queueHeader, queues.slice(0, queueRows).map(queueCells), { cellMax })))
   return fit(lines, size)
@@ -82,16 +82,7 @@ function commitIndex({ nodes }: Snapshot): number | null {
   return indexes.length === 0 ? null : Math.max(...indexes)
 }
 
-const heldHeader = ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'WAITERS']
 const queueHeader = ['LOCK', 'WAITERS', 'HOLDER', 'TOKEN', 'HELD', 'STATE']
-
-function heldCells(summary: LockSummary): readonly Cell[] {
-  const [lock, queueLength] = [summary.lock, waiterCount(summary)]
-  const [holder] = summary.holders
-  if (holder === undefined) return [lock]
-  const { token, heldMs, expiresInMs } = holder
-  return [lock, holderText(summary), token, durationText(heldMs), `in ${durationText(expiresInMs)}`, queueLength]
-}
 
 function queueCells(summary: LockSummary): readonly Cell[] {
   const [lock, queueLength] = [summary.lock, waiterCount(summary)]

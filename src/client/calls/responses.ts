@@ -33,6 +33,8 @@ export const isHolder: Check<Holder> = shapeOf({
   sequence: isCount,
   heldMs: isCount,
   expiresInMs: isCount,
+  redisKey: orAbsent(isBoolean),
+  neverExpires: orAbsent(isBoolean),
   silentMs: orAbsent(isCount),
   alive: orAbsent(isBoolean),
   endsInMs: orAbsent(isCount),

@@ -33,6 +33,7 @@ export type Page = readonly PageItem[]
 export const pageBytes = 64 * 1024
 
 /** The approximate size of an event, both in memory and encoded. */
-export function eventBytes({ lock, owner, metadata }: Readonly<RawEvent>): number {
-  return 256 + lock.length + (owner?.length ?? 0) + (metadata?.length ?? 0)
+export function eventBytes({ lock, owner, metadata, options }: Readonly<RawEvent>): number {
+  // A key's value is never sent, but the history retains it with the options.
+  return 256 + lock.length + (owner?.length ?? 0) + (metadata?.length ?? options.key?.value.length ?? 0)
 }
