@@ -41,6 +41,7 @@ t.test('the lock table models use every kind of command that is not explicitly e
   explore(new LockSpace({ commands: 2, passes: 0, modes: 'runs' }, table), 1500)
   explore(new LockSpace({ commands: 2, passes: 0, modes: 'pair' }, table), 1500)
   explore(new LockSpace({ commands: 2, passes: 0, modes: 'revoked' }, table), 1500)
+  explore(new LockSpace({ commands: 2, passes: 0, modes: 'keys' }, table), 1500)
   t.same(missingCommands(applied, whyNotExplored), [])
 })
 

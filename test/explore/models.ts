@@ -54,6 +54,8 @@ export const models: Readonly<Record<string, Model>> = {
   pairOfLocks: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair' } },
   timedLocks: { kind: 'locks', bounds: { commands: 3, passes: 4, modes: 'timed' } },
   revokedLocks: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'revoked' } },
+  keys: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'keys' } },
+  keyBacklogs: { kind: 'locks', bounds: { commands: 3, passes: 2, modes: 'keys', phaseWorkMax: 1 } },
   pairBacklogs: { kind: 'locks', bounds: { commands: 4, passes: 1, modes: 'pair', phaseWorkMax: 1 } },
   runBacklogs: { kind: 'locks', bounds: { commands: 4, passes: 2, modes: 'runs', phaseWorkMax: 1 } },
   timedBacklogs: { kind: 'locks', bounds: { commands: 3, passes: 3, modes: 'timed', phaseWorkMax: 1 } },
@@ -72,7 +74,7 @@ const enumValues: Readonly<Record<string, readonly string[]>> = {
   writes: ['slow', 'instant'],
   turns: ['short', 'any'],
   from: ['nothing', 'elected', 'uncommitted', 'learner', 'alone'],
-  modes: ['exclusive', 'mixed', 'runs', 'pair', 'timed', 'revoked'],
+  modes: ['exclusive', 'mixed', 'runs', 'pair', 'timed', 'revoked', 'keys'],
 }
 
 export const boundNames: readonly string[] = [...Object.keys(smallest), 'passes', 'modes']
