@@ -6,7 +6,7 @@ import { problemBody } from '../api/problem.ts'
 import type { ProblemDetails } from '../api/problem.ts'
 import type { EventSink } from '../node/events/feed.ts'
 import type { ServedNode } from '../node/node-interface.ts'
-import { appliedIndex, leaderUrl } from '../service/core/node-status.ts'
+import { appliedIndex, leaderUrl, memberUrls } from '../service/core/node-status.ts'
 import { RawBody } from '../service/core/responder.ts'
 import type { Responder, Result } from '../service/core/responder.ts'
 import { isEventSource, openEventStream, sendDropped } from './events.ts'
@@ -142,9 +142,11 @@ export function writeCommonHeaders(
   write: (name: string, value: string) => void,
 ): void {
   const leader = leaderUrl(node)
+  const members = memberUrls(node)
   write('holdfast-index', String(index ?? appliedIndex(node)))
   if (node.bootstrapRecord !== null) write('holdfast-cluster', node.bootstrapRecord.clusterId)
   if (leader !== null) write('holdfast-leader', leader)
+  if (members !== null) write('holdfast-members', members)
 }
 
 export function addCommonHeaders(node: ServedNode, reply: FastifyReply): void {

@@ -120,6 +120,7 @@ async function remove(id: string, flags: ChangeFlags): Promise<void> {
     throw new Failure(cause.ending, `${cause.message}. ${consequence}`, { cause: cause.cause })
   })
   report(flags, changed, `removed ${id}`)
+  new Output(flags).remark(`update the endpoints of clients that list ${id}: a client needs a current member to start`)
 }
 
 function remarkIfSmallest(id: string, { members }: ClusterStatus, flags: ConnectionFlags): void {

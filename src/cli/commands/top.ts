@@ -70,10 +70,12 @@ async function top(flags: TopFlags): Promise<number> {
 
 async function takeSnapshot(store: Connection, { endpoints }: ConnectionFlags, signal: AbortSignal): Promise<Snapshot> {
   const environment = processEnvironment({ endpoints })
-  const [nodes, { items, isCut }] = await Promise.all([
-    queryNodes(environment, { endpoints, timeoutMs: responseMaxMs }),
-    readLocks(store, signal),
-  ])
+  const query = (urls: readonly string[]) => queryNodes(environment, { endpoints: urls, timeoutMs: responseMaxMs })
+  const [configured, { items, isCut }] = await Promise.all([query(endpoints), readLocks(store, signal)])
+  // All configured nodes may have been replaced since the command started.
+  const learned = store.operations.endpoints.filter((url) => !endpoints.includes(url))
+  const nodes =
+    learned.length > 0 && configured.every(({ kind }) => kind === 'silent') ? await query(learned) : configured
   environment.close()
   return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut }
 }

@@ -63,6 +63,7 @@ export class MuxConnection {
   #chunksReceived = 0
   #cluster: string | null = null
   #leader: string | null = null
+  #members: string | undefined
   #whyClosed = 'the connection was closed'
   /** Set once the node has sent its first line, which names its cluster. */
   #isOpen = false
@@ -187,15 +188,23 @@ export class MuxConnection {
     // Reconnect: behind a proxy, a new connection may reach a node that has a leader.
     if (isRecord(body) && body['code'] === 'no_leader') this.retire()
     const retryAfterMs = typeof retryAfterS === 'number' ? retryAfterS * 1000 : null
-    call.callbacks.response({ status, body, cluster: this.#cluster, leader: this.#leader, retryAfterMs })
+    call.callbacks.response({
+      status,
+      body,
+      cluster: this.#cluster,
+      leader: this.#leader,
+      members: this.#members,
+      retryAfterMs,
+    })
   }
 
-  #onNotice({ cluster, leader, closed, renew }: Readonly<Record<string, unknown>>): void {
+  #onNotice({ cluster, leader, members, closed, renew }: Readonly<Record<string, unknown>>): void {
     if (typeof closed === 'string') this.#whyClosed = closed
     if (isRenewalHint(renew)) this.#events.hint(renew)
     if (leader === undefined) return
     this.#cluster = typeof cluster === 'string' ? cluster : null
     this.#leader = typeof leader === 'string' ? leader : null
+    this.#members = typeof members === 'string' ? members : undefined
     if (!this.#isOpen) this.#onOpen()
   }
 

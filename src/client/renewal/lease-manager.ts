@@ -70,6 +70,10 @@ export interface LeaseManager {
   hold(lease: Lease): LeaseHandle
   /** Reports that the endpoints now belong to another cluster, which loses all leases. */
   moveTo(cluster: string): void
+  /** Passes the cluster's members to the renewer. */
+  setMembers(members: string): void
+  /** Called when the renewer learns of other members. */
+  onMembers?: (members: string) => void
   /** Renews the leases that the hint names immediately. */
   hint(hint: RenewalHint): void
   /** Forgets all leases, except those that were left to expire. */
@@ -112,7 +116,10 @@ interface ManagedLease {
 const reconnectAfterMs = { first: 100, max: 10_000 }
 
 export class RenewingLeaseManager implements LeaseManager {
+  onMembers?: (members: string) => void
   readonly #deps: LeaseManagerDeps
+  /** The latest member list, for a renewer that starts later. */
+  #members: string | null = null
   /** Null until the first lease is held, and while the renewer is down. */
   #link: RenewerLink | null = null
   readonly #held = new TransientMap<number, ManagedLease>()
@@ -168,9 +175,15 @@ export class RenewingLeaseManager implements LeaseManager {
   }
 
   moveTo(cluster: string): void {
+    this.#members = null
     this.#link?.post({ kind: 'moved', cluster })
     for (const held of [...this.#held.values(), ...this.#expiring.values()])
       if (this.#find(held.id) === held) this.#lose(held, { kind: 'moved' })
+  }
+
+  setMembers(members: string): void {
+    this.#members = members
+    this.#link?.post({ kind: 'members', members })
   }
 
   hint(hint: RenewalHint): void {
@@ -199,6 +212,7 @@ export class RenewingLeaseManager implements LeaseManager {
       received: (message) => this.#onMessage(message),
       crashed: () => this.#reconnect(),
     })
+    if (this.#members !== null) this.setMembers(this.#members)
     for (const held of this.#held.values()) this.#sendToRenewer(held)
     for (const held of this.#expiring.values()) this.#sendToRenewer(held)
   }
@@ -321,6 +335,10 @@ export class RenewingLeaseManager implements LeaseManager {
         }
         return
       }
+      case 'members':
+        this.#members = message.members
+        this.onMembers?.(message.members)
+        return
       case 'revoked':
         this.#find(message.id)?.lease.revoked?.(message.reason)
         return

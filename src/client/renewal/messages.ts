@@ -23,7 +23,14 @@ export interface LeaseToRenew {
   readonly isFixed?: true
 }
 
+/** Either thread may be idle while the members change, so each tells the other what it has learned. */
+interface MembersChanged {
+  readonly kind: 'members'
+  readonly members: string
+}
+
 export type ToRenewer =
+  | MembersChanged
   | { readonly kind: 'hold'; readonly lease: LeaseToRenew }
   /** Stop renewing this lease, and take no action at its deadline. */
   | { readonly kind: 'forget'; readonly id: number }
@@ -37,6 +44,7 @@ export type ToRenewer =
   | { readonly kind: 'moved'; readonly cluster: string }
 
 export type FromRenewer =
+  | MembersChanged
   | { readonly kind: 'renewed'; readonly sentAt: Instant; readonly leases: readonly LeaseRenewal[] }
   /** The lease is still held, but its renewals are failing. */
   | { readonly kind: 'late'; readonly id: number; readonly why: string | null }

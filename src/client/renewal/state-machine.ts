@@ -67,6 +67,8 @@ export function handleEvent(state: RenewalState, event: RenewalEvent, now: Insta
       if (event.cluster === state.endpoints.cluster) return
       state.endpoints.moveTo(event.cluster)
       return loseAll(state, now)
+    case 'members':
+      return state.endpoints.setMembers(event.members)
     case 'runOut': {
       const lease = state.leases.get(event.id)
       if (lease?.stage === 'held') lease.stage = 'running_out'

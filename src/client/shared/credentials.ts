@@ -2,6 +2,7 @@
 // runs, as Kubernetes does with tokens, so each thread rereads them itself. No error message contains a key.
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import type { ConnectionOptions } from 'node:tls'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import type { ClientOptions } from './types.ts'
@@ -78,9 +79,12 @@ export class Credentials {
   /**
    * The TLS options for a new connection. With a key, certificates are verified even if the process has disabled that.
    */
-  tlsOptions(): { readonly ca?: string; readonly rejectUnauthorized?: true } {
+  tlsOptions(): Pick<ConnectionOptions, 'ca' | 'allowPartialTrustChain' | 'rejectUnauthorized'> {
+    // OpenSSL reads only certificates that start a line, which they do not after `cat` of a file without a final newline.
+    const ca = this.#caCertificates?.read(0).replaceAll('-----BEGIN', '\n-----BEGIN')
     return {
-      ...(this.#caCertificates && { ca: this.#caCertificates.read(0) }),
+      // An intermediate CA in the file is trusted without its root, as it is by the nodes.
+      ...(ca !== undefined && { ca, allowPartialTrustChain: true }),
       ...(this.#key && { rejectUnauthorized: true }),
     }
   }

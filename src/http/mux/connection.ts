@@ -14,7 +14,7 @@ import { LineError, LineReader } from '../../base/line-reader.ts'
 import { TransientMap } from '../../base/transient.ts'
 import type { HintedConnection } from '../../node/events/renewal-hints.ts'
 import type { Caller } from '../../service/auth/authorizer.ts'
-import { appliedIndex, leaderUrl } from '../../service/core/node-status.ts'
+import { appliedIndex, leaderUrl, memberUrls } from '../../service/core/node-status.ts'
 import { InvalidRequest, Rejection } from '../../service/core/rejections.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
@@ -67,8 +67,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   #active = 0
   #activeBytes = 0
   #out = ''
-  /** What the client was last told of the cluster and its leader. */
-  #announced: { readonly cluster: string | null; readonly leader: string | null } | null = null
+  /** What the client was last told of the cluster, its leader and its members. */
+  #announced: Readonly<Record<'cluster' | 'leader' | 'members', string | null>> | null = null
   #isEnding = false
   #lineTimer: NodeJS.Timeout | null = null
 
@@ -268,12 +268,14 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     if (this.#socket instanceof Socket) this.#socket.setTimeout(idleMs)
   }
 
-  /** A line with the cluster id and the leader if either has changed, and otherwise an empty string. */
+  /** A line with the cluster id, the leader and the members if any has changed, and otherwise an empty string. */
   #announcement(): string {
     const cluster = this.#service.node.bootstrapRecord?.clusterId ?? null
     const leader = leaderUrl(this.#service.node)
-    if (this.#announced?.cluster === cluster && this.#announced.leader === leader) return ''
-    this.#announced = { cluster, leader }
+    const members = memberUrls(this.#service.node)
+    const last = this.#announced
+    if (last?.cluster === cluster && last.leader === leader && last.members === members) return ''
+    this.#announced = { cluster, leader, members }
     return `${JSON.stringify(this.#announced)}\n`
   }
 

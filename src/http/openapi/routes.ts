@@ -50,6 +50,10 @@ const responseHeaders = {
     type: 'string',
   },
   'Holdfast-Leader': { description: 'address of the leader; absent while none is known', type: 'string' },
+  'Holdfast-Members': {
+    description: 'comma-separated addresses of the voting members; absent while no leader is known',
+    type: 'string',
+  },
 }
 const retryAfter = { description: 'seconds to wait before trying again', type: 'integer' }
 const idempotencyHeader = {

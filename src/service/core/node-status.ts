@@ -20,8 +20,22 @@ export function clusterVersion(node: ServedNode): ClusterVersion {
 /** The leader's address for clients; null if there is no leader, or this node has had no handshake with it yet. */
 export function leaderUrl(node: ServedNode): string | null {
   const leader = node.replica?.leader ?? null
-  if (leader === null) return null
-  return leader === node.setup.self ? node.setup.httpUrl : node.peers.httpUrlOf(leader)
+  return leader === null ? null : urlOf(node, leader)
+}
+
+/** The voters' addresses for clients, separated by commas. Null without a leader, because the list may be outdated. */
+export function memberUrls(node: ServedNode): string | null {
+  if (node.replica === null || node.replica.leader === null) return null
+  let urls: string | null = null
+  for (const voter of node.replica.core.raft.voters) {
+    const url = urlOf(node, voter)
+    if (url !== null) urls = urls === null ? url : `${urls},${url}`
+  }
+  return urls
+}
+
+function urlOf({ setup, peers }: ServedNode, member: NodeId): string | null {
+  return member === setup.self ? setup.httpUrl : peers.httpUrlOf(member)
 }
 
 export function whyNotReady(node: ServedNode): string {

@@ -84,6 +84,8 @@ export class ManualLeaseManager implements LeaseManager {
 
   hint(): void {}
 
+  setMembers(): void {}
+
   moveTo(): void {
     for (const lease of this.held) lease.lose()
   }

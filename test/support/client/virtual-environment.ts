@@ -14,6 +14,7 @@ export type ScriptedResult =
       readonly afterMs?: number
       readonly cluster?: string
       readonly leader?: string
+      readonly members?: string
       readonly retryAfterMs?: number
     }
   | { readonly fails: Exclude<ExchangeFailure, 'aborted'>; readonly afterMs?: number; readonly wasStale?: boolean }
@@ -51,6 +52,13 @@ export class VirtualEnvironment implements Environment {
     const id = ++this.#lastTimer
     this.#timers.set(id, { atMs: this.nowMs + delayMs, fire })
     return { cancel: () => void this.#timers.delete(id) }
+  }
+
+  repeat(intervalMs: number, task: (signal: AbortSignal) => void): void {
+    this.setTimer(intervalMs, () => {
+      task(new AbortController().signal)
+      this.repeat(intervalMs, task)
+    })
   }
 
   wallClock(): number {
@@ -156,7 +164,7 @@ type ScriptedResponse = Extract<ScriptedResult, { status: number }>
 
 function responseOf(scripted: ScriptedResponse): ExchangeResponse {
   const { status, body = null, cluster = null, leader = null, retryAfterMs = null } = scripted
-  return { status, body, cluster, leader, retryAfterMs }
+  return { status, body, cluster, leader, members: scripted.members, retryAfterMs }
 }
 
 function isFields(body: unknown): body is Readonly<Record<string, unknown>> {
