@@ -9,6 +9,7 @@ import { electionMutants } from './elections.ts'
 import { eventMutants } from './events.ts'
 import { ownerMutants } from './owners.ts'
 import { holdTimeMutants } from './hold-times.ts'
+import { keyMutants } from './keys.ts'
 import { lockMutants } from './lockfsm.ts'
 import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...ownerMutants,
   ...runMutants,
   ...multiLockMutants,
+  ...keyMutants,
   ...backlogMutants,
   ...commandMutants,
   ...nodeMutants,
