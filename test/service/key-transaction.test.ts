@@ -71,7 +71,7 @@ t.test('invalid input fails the whole transaction, even if the body catches the 
   t.equal(leader.replica.lock.held, 128)
 })
 
-t.test('a remaining TTL counts from an entry that was stamped after the call arrived', async (t) => {
+t.test('H75 a remaining TTL counts from an entry that was stamped after the call arrived', async (t) => {
   const { time, follower } = await startKeyCluster(t)
   await follower.transact(acquire('a', 'mine', 10_000))
   const setAt = time.now()
@@ -83,7 +83,7 @@ t.test('a remaining TTL counts from an entry that was stamped after the call arr
   }
 })
 
-t.test('a key whose client hung up stays until its deadline, because a read may have shown it', async (t) => {
+t.test('H76 a key whose client hung up stays until its deadline, because a read may have shown it', async (t) => {
   const { time, leader, follower } = await startKeyCluster(t)
   const call = follower.begin(acquire('a', 'mine', 60_000))
   void call.result.then(() => t.fail('a canceled call gets no result'))
@@ -104,7 +104,7 @@ t.test('a call that is canceled before it is submitted has no effect', async (t)
   t.equal(leader.commands.length, 2)
 })
 
-t.test('a TTL is neither capped nor rounded, and its holder can shorten it', async (t) => {
+t.test('H77 a TTL is neither capped nor rounded, and its holder can shorten it', async (t) => {
   const { time, leader } = await startKeyCluster(t)
   await leader.transact(acquire('week', 'mine', 7 * dayMs))
   t.equal(await leader.transact((keys) => keys.ttlMs('week')), 7 * dayMs)
@@ -136,7 +136,7 @@ t.test('a required TTL is checked when the body has ended', async (t) => {
   t.match(await leader.transact((keys) => keys.expire('a', Infinity)), rejected)
 })
 
-t.test('a node that lags reports neither an empty result nor an error from its own table', async (t) => {
+t.test('H78 a node that lags reports neither an empty result nor an error from its own table', async (t) => {
   const { time, leader, follower, until } = await startKeyCluster(t)
   const heal = follower.isolate()
   await leader.transact((keys) => ['a', 'b'].every((name) => acquire(name, 'mine')(keys)))
@@ -161,7 +161,7 @@ t.test('a node that lags reports neither an empty result nor an error from its o
   t.equal(await follower.transact(valueOf('b')), 'mine')
 })
 
-t.test('a deletion by name deletes the key that a fresh table shows, and spares its successor', async (t) => {
+t.test('H79 a deletion by name deletes the key that a fresh table shows, and spares its successor', async (t) => {
   const { time, leader, follower, until } = await startKeyCluster(t)
   const handOver = (value: string) => (keys: Keys) => keys.delete('a') && keys.set('a', value, 60_000)
   await follower.transact(acquire('a', 'earlier'))
@@ -189,7 +189,7 @@ t.test('a deletion by name deletes the key that a fresh table shows, and spares 
   t.equal(await leader.transact(valueOf('a')), 'successor')
 })
 
-t.test('a write that may still commit is reported as unknown, and the calls behind it as not done', async (t) => {
+t.test('H80 a write that may still commit is reported as unknown, and the calls behind it as not done', async (t) => {
   const { time, leader, follower, until } = await startKeyCluster(t)
   const since = time.now()
   const heal = follower.isolate()
@@ -260,7 +260,7 @@ t.test('keys and native grants exclude each other', async (t) => {
   }
 })
 
-t.test('a client that polls for a key does not overtake native waiters', async (t) => {
+t.test('H81 a client that polls for a key does not overtake native waiters', async (t) => {
   const { time, leader, follower } = await startKeyCluster(t)
   await follower.transact(acquire('a', 'mine'))
   const waits = [1, 2].map(() => leader.native(operations.acquireLock, 'a', { waitMs: 10_000 }))
