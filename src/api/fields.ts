@@ -15,8 +15,8 @@ export const RequestId = Type.String({
   pattern: idPattern,
   description:
     'idempotency key: a retry with the same id has no additional effect. Without a session it must have at least ' +
-    `${limits.requestIdAloneMin} characters. Use a random value, because two callers with the same id are treated ` +
-    'as one',
+    `${limits.requestIdAloneMin} characters. Use a random value, because two callers with the same identity and ` +
+    'the same id are treated as one',
 })
 export const Token = Type.Integer({
   minimum: 1,

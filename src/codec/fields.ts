@@ -63,8 +63,8 @@ export const lock: Field<LockName> = { take: (reader) => asLockName(reader.text(
 export const otherLocks = orNull(listOf(lock))
 export const session: Field<SessionId> = { take: (reader) => asSessionId(reader.text(idMax)) }
 export const requestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax)) }
-/** In stored records, the request ID of a multi-lock may have a suffix that numbers its additional locks. */
-export const storedRequestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax + 3)) }
+/** A stored request ID may have an identity as its prefix, and a suffix that numbers the locks of a multi-lock. */
+export const storedRequestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(2 * idMax + 4)) }
 export const token: Field<Token> = { take: (reader) => asToken(reader.count()) }
 export const sequence: Field<Sequence> = { take: (reader) => asSequence(reader.count()) }
 /** Free text supplied by a client, such as an owner or session name. */

@@ -297,6 +297,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
     version: asClusterVersion(5),
     breaks: [{ lock, below: token, reason: 'stuck' }],
+    tombstoneCharges: null,
     sweep: {
       session: 3,
       sequence: 7,

@@ -54,6 +54,8 @@ export interface Bucket {
   readonly released: Map<Token, LockName>
   /** Sorted by block number. Every release in a block is also in the maps above. */
   readonly blocks: ReleaseBlock[]
+  /** The number and size of the tombstones that each identity has caused in this bucket (state/usage.ts). */
+  readonly charges: Map<string, { count: number; bytes: number }>
 }
 
 type BySession = Map<SessionId, Map<RequestId, PackedTombstone>>
@@ -219,12 +221,14 @@ function countReleased({ blocks, released }: Bucket, requests: ReadonlyMap<Reque
   return count
 }
 
-/** Drops every bucket whose tombstones are all more than 60 s old. */
-export function dropExpiredBuckets(tombstones: Tombstones, time: ClusterTime): void {
+/** Drops and returns every bucket whose tombstones are all more than 60 s old. */
+export function dropExpiredBuckets(tombstones: Tombstones, time: ClusterTime): readonly Bucket[] {
   const oldestKept = oldestBucketAt(time)
+  const dropped: Bucket[] = []
   for (;;) {
     const oldest = tombstones.buckets[0]
-    if (oldest === undefined || oldest.number >= oldestKept) return
+    if (oldest === undefined || oldest.number >= oldestKept) return dropped
+    dropped.push(oldest)
     tombstones.buckets.shift()
     tombstones.count -= oldest.count
     tombstones.nameBytes -= oldest.nameBytes
@@ -234,7 +238,7 @@ export function dropExpiredBuckets(tombstones: Tombstones, time: ClusterTime): v
 
 /** Returns when the oldest non-empty bucket will be dropped, or null if there are no tombstones. */
 export function nextBucketExpiry({ buckets }: Tombstones): ClusterTime | null {
-  const oldest = buckets.find(({ count }) => count > 0)
+  const oldest = buckets.find(({ count, charges }) => count > 0 || charges.size > 0)
   return oldest === undefined ? null : asClusterTime((oldest.number + bucketsKept) * bucketMs)
 }
 
@@ -255,7 +259,7 @@ function filterOf(buckets: readonly Bucket[]): RequestIdFilter {
 }
 
 /** Finds or creates a bucket. It is the newest one, except while records are loaded in arbitrary order. */
-function ensureBucket(tombstones: Tombstones, number: number): Bucket {
+export function ensureBucket(tombstones: Tombstones, number: number): Bucket {
   const newest = tombstones.buckets.at(-1)
   return newest?.number === number ? newest : findOrInsertBucket(tombstones.buckets, number)
 }
@@ -274,6 +278,7 @@ function findOrInsertBucket(buckets: Bucket[], number: number): Bucket {
     openings: new Map(),
     released: new Map(),
     blocks: [],
+    charges: new Map(),
   }
   buckets.splice(index + 1, 0, bucket)
   return bucket

@@ -23,6 +23,7 @@ import {
 import type { Tombstone, RequestKey } from '../dedup/tombstones.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
+import { chargeTombstone } from '../state/usage.ts'
 import { removeWait } from '../state/waiter-index.ts'
 import { since } from '../state/version.ts'
 import { emitEndEvent, emitHolderEvent, emitWaiterEvent } from './events.ts'
@@ -92,7 +93,7 @@ export function endGrant(
     const ended = { token, lock: lock.name, endedBy, reason, endedAt: state.time, ordinal: state.nextEnding }
     state.nextEnding += 1
     addEndedToken(state.endedTokens, ended, state.limits.endedTokensMax)
-    if (isKnown) recordTombstone(state, keyOf(grant), { how: endedBy, token })
+    if (isKnown) recordTombstone(state, keyOf(grant), { how: endedBy, token }, grant.options.identity)
     if (endedBy === 'broken' || endedBy === 'max_hold') notifySession(state, grant, endedBy, reason)
   }
   if (endedBy === 'released' && grant.options.revocation !== null) unlistRevoked(state, grant)
@@ -129,15 +130,23 @@ function recordRelease(state: LockState, grant: Request, token: Token): void {
   addTokenTombstone(state.tombstones, bucket, token, lock)
   if (state.version < since.releaseBlocks) {
     trackTombstone(state, { kind: 'releasedToken', bucket, token, lock })
-    return recordTombstone(state, key, { how: 'released', token })
+    return recordTombstone(state, key, { how: 'released', token }, null)
   }
+  chargeTombstone(state, grant.options.identity, lock)
   trackBlock(
     state,
     appendRelease(state.tombstones, bucket, { token, lock, session: key.session, requestId: key.requestId }),
   )
 }
 
-export function recordTombstone(state: LockState, key: RequestKey, tombstone: Tombstone): void {
+/** The tombstone counts toward the quota of `identity`. */
+export function recordTombstone(
+  state: LockState,
+  key: RequestKey,
+  tombstone: Tombstone,
+  identity: string | null,
+): void {
+  chargeTombstone(state, identity)
   const bucket = bucketNumber(state.time)
   addRequestTombstone(state.tombstones, bucket, key, tombstone)
   const { session, requestId } = key
@@ -145,7 +154,8 @@ export function recordTombstone(state: LockState, key: RequestKey, tombstone: To
 }
 
 /** Writes a tombstone for the request id that opened an ended session. */
-export function recordSessionTombstone(state: LockState, { id, requestId }: Session): void {
+export function recordSessionTombstone(state: LockState, { id, requestId, identity }: Session): void {
+  chargeTombstone(state, identity)
   const bucket = bucketNumber(state.time)
   addOpeningTombstone(state.tombstones, bucket, requestId, id)
   trackTombstone(state, { kind: 'rememberedOpening', bucket, requestId, session: id })

@@ -13,7 +13,7 @@ import { defaultStoredOptions, storedOptions } from '../state/lock-options.ts'
 import type { Rejection, Result } from '../state/outcome.ts'
 import { later, noAttempts, noGrantedAttempts, takeSequence } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
-import { bytesOf } from '../state/usage.ts'
+import { addUsage, removeUsage } from '../state/usage.ts'
 import { isTooOld } from './admission.ts'
 import { deferred } from './backlog.ts'
 import { endGrant } from './end-request.ts'
@@ -21,8 +21,9 @@ import { emitHolderEvent } from './events.ts'
 import { revokedRejection } from './grants.ts'
 import { isConditionMet, liveKey } from './key-conditions.ts'
 import { checkMemoryQuota } from './memory-limit.ts'
-import { checkIdentityQuota, ownerOfNew } from './ownership.ts'
+import { ownerOfNew } from './ownership.ts'
 import { createLock, grantLock, refreshForNewRequest, serveAll } from './queue.ts'
+import { checkIdentityQuota, checkRecordShares, checkShare, pools } from './quotas.ts'
 import { isAvailable } from './requests.ts'
 import { done, leaseForMs, quotaExceeded, rejected } from './results.ts'
 import type { ApplyContext } from './work-budget.ts'
@@ -88,10 +89,18 @@ function checkRevocations(state: LockState, keys: readonly KeyStep[]): Rejection
 function checkQuotas(state: LockState, { keys, by }: ChangeLocks & WithActor, added: number): Rejection | null {
   const { rememberedMax, sessionlessMax } = state.limits
   const creates = keys.some(({ change }) => change?.kind === 'create')
-  if (!creates) return keys.some((key) => growsValue(state, key)) ? checkMemoryQuota(state) : null
+  if (!creates)
+    return keys.some((key) => growsValue(state, key))
+      ? (checkMemoryQuota(state) ?? checkShare(state, by, pools.memory))
+      : null
   if (state.tombstones.count >= rememberedMax) return quotaExceeded('remembered', rememberedMax)
   if (state.sessionless.size + added > sessionlessMax) return quotaExceeded('sessionless', sessionlessMax)
-  return checkMemoryQuota(state) ?? checkIdentityQuota(state, by, added)
+  return (
+    checkMemoryQuota(state) ??
+    checkIdentityQuota(state, by, added) ??
+    checkRecordShares(state, by) ??
+    (added > 0 ? checkShare(state, by, pools.sessionless) : null)
+  )
 }
 
 function growsValue(state: LockState, { lock, change }: KeyStep): boolean {
@@ -133,12 +142,12 @@ function updateKey(state: LockState, grant: Request, update: UpdateKey): void {
   const { options, deadline } = grant
   const { value, ttlMs } = update
   const key = value === null || value === options.key?.value ? options.key : { value, isOverwritten: true }
-  state.liveBytes -= bytesOf(grant)
+  removeUsage(state, grant)
   const change = changeRequest(state, grant)
   change.options = storedOptions({ ...options, key, revision: options.revision + 1 }, options.identity)
   change.deadline = deadlineAfter(state, grant, update)
   if (ttlMs !== 'keep') change.ttlMs = leaseOf(ttlMs)
-  state.liveBytes += bytesOf(grant)
+  addUsage(state, grant)
   scheduleRequest(state, grant)
   // Watchers see neither values nor renewals, but they do see whether a key expires.
   if ((deadline === null) !== (grant.deadline === null)) emitHolderEvent(state, 'changed', grant)

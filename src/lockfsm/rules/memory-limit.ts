@@ -16,7 +16,7 @@ import { isBounded } from './work-budget.ts'
  * The free memory that any new record requires, whatever its size, so that small requests cannot starve large ones. It
  * fits a session or lock with the longest strings. The last multi-lock request admitted may exceed the limit.
  */
-const headroomBytes = 16 * 1024
+export const headroomBytes = 16 * 1024
 /**
  * The share of the limit that ended tokens may use. They only explain rejections and must not block work for an hour.
  */

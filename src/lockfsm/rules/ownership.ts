@@ -3,13 +3,11 @@
 // owner is compared here because that node's table may lag behind the log.
 import { unreachable } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
-import { usedBy } from '../state/usage.ts'
 import type { Actor, ChangeLocks, Command } from '../state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
-import type { Rejection } from '../state/outcome.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
-import { rejected } from './results.ts'
+import { since } from '../state/version.ts'
 import type { ApplyContext } from './work-budget.ts'
 import { refreshLock } from './queue.ts'
 import { grantOf } from './holders.ts'
@@ -32,13 +30,24 @@ export function expireNamedLocks(step: ApplyContext, command: Command): void {
   else if ('token' in command && (command.token ?? 0) >= step.state.nextToken) refreshLock(step, command.lock)
 }
 
-/** Charges the budget for checking the owner of every request in a session. Returns false if the budget is used up. */
+/**
+ * Charges the budget for checking the owner of every request in a session, or for an operator's search of all identities
+ * for a request id (request-scope.ts). Returns false if the budget is used up.
+ */
 export function spendOnOwnerCheck(step: ApplyContext, command: Command): boolean {
-  const { kind } = command
-  if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return true
-  const session = step.state.sessions.get(command.session)
-  const cost = session?.identity === null ? Math.floor(session.requests.size * scanCost) : 0
+  const cost = Math.floor(recordsScanned(step.state, command) * scanCost)
   return cost === 0 || spend(step, cost)
+}
+
+function recordsScanned(state: LockState, command: Command): number {
+  const { kind } = command
+  if (kind === 'cancelRequest')
+    return command.session === null && command.by?.mayOperate === true && state.version >= since.scopedRequestIds
+      ? state.accounts.size
+      : 0
+  if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return 0
+  const session = state.sessions.get(command.session)
+  return session?.identity === null ? session.requests.size : 0
 }
 
 function ownerOfTarget(state: LockState, command: Command, actor: string | null): string | null {
@@ -132,11 +141,4 @@ function ownerOfNamedRequest(
 /** Returns the owner of a new request. The session's owner takes precedence, even if an operator adds the request. */
 export function ownerOfNew(session: Session | null, by: Actor | undefined): string | null {
   return session?.identity ?? by?.identity ?? null
-}
-
-/** Returns a rejection if `added` more sessions or requests would exceed the actor's quota. */
-export function checkIdentityQuota(state: LockState, by: Actor | undefined, added = 1): Rejection | null {
-  if (by === undefined || by.identity === null || by.limit === null) return null
-  if (usedBy(state, by.identity) + added <= by.limit) return null
-  return rejected({ code: 'quota_exceeded', limit: 'identity', max: by.limit, identity: by.identity })
 }

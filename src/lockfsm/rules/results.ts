@@ -1,6 +1,6 @@
 // Builds command results from the current state, including validity periods and queue positions. A result is addressed
 // to the id of a command, never to a request or a session.
-import type { Acquire, CommandId, OpenSession } from '../state/command.ts'
+import type { CommandId } from '../state/command.ts'
 import type {
   DetachedResult,
   GrantResult,
@@ -25,6 +25,9 @@ import { assert } from '../../base/assert.ts'
 import { asClusterTime } from '../../base/ids.ts'
 import type { ClusterTime, RequestId, Token } from '../../base/ids.ts'
 import type { StoredOptions, Revocation } from '../state/lock-options.ts'
+import { clientRequestId } from '../state/request-ids.ts'
+import { storedRequestId } from './request-scope.ts'
+import type { NamedRequest } from './request-scope.ts'
 import { since } from '../state/version.ts'
 import { isCooldown, visitHolders } from './holders.ts'
 import type { ApplyContext } from './work-budget.ts'
@@ -41,7 +44,8 @@ export function emitResult(step: ApplyContext, to: CommandId, result: Result): v
 }
 
 export function rejected(refusal: RejectionDetails): Rejection {
-  return { kind: 'refused', ...refusal }
+  if (!('requestId' in refusal)) return { kind: 'refused', ...refusal }
+  return { kind: 'refused', ...refusal, requestId: clientRequestId(refusal.requestId) }
 }
 
 export function quotaExceeded(limit: string, max: number): Rejection {
@@ -78,7 +82,7 @@ function partGrantResult(request: Request, carriedAt: ClusterTime): GrantResult 
     lock: request.lock.name,
     token: tokenOf(request),
     session: request.session?.id ?? null,
-    requestId: request.id,
+    requestId: clientRequestId(request.id),
     mode,
     sequence: request.sequence,
     ttlMs: request.session?.ttlMs ?? ownTtlOf(request),
@@ -109,7 +113,7 @@ export function pollTimeoutResult(state: LockState, request: Request): StillWait
 
 /** The result for an attempt whose node was lost. A sessionless request is reclaimed before the client can retry. */
 export function nodeLostResult(_state: LockState, request: Request): StillWaiting | DetachedResult {
-  return request.session === null ? { kind: 'detached', requestId: request.id } : stillWaiting(request)
+  return request.session === null ? { kind: 'detached', requestId: clientRequestId(request.id) } : stillWaiting(request)
 }
 
 function stillWaiting(request: Request): StillWaiting {
@@ -117,7 +121,7 @@ function stillWaiting(request: Request): StillWaiting {
     kind: 'stillWaiting',
     lock: request.lock.name,
     session: request.session?.id ?? null,
-    requestId: request.id,
+    requestId: clientRequestId(request.id),
     sequence: request.sequence,
     position: queueIndexOf(request.lock, request) + 1,
     queueLength: request.lock.queue.length,
@@ -250,19 +254,20 @@ function ownTtlOf(request: Request): number {
 export function outcomeAfterSnapshot(
   state: LockState,
   commandId: CommandId,
-  command: Pick<Acquire, 'kind' | 'session' | 'requestId'> | Pick<OpenSession, 'kind' | 'requestId'>,
+  command: Exclude<NamedRequest, { readonly kind: 'cancelRequest' }>,
 ): QueuedResult | GrantResult | SessionOpened | null {
   const isOurs = ({ node, epoch, number }: CommandId): boolean =>
     node === commandId.node && epoch === commandId.epoch && number === commandId.number
+  const requestId = storedRequestId(state, command)
   if (command.kind === 'openSession') {
-    const session = state.openings.get(command.requestId)
+    const session = state.openings.get(requestId)
     if (session === undefined || hasSessionEnded(session, state.time) || !session.attempts.some(isOurs)) return null
     const { id, ttlMs, deadline } = session
     const validFor = validForMs({ deadline, carriedAt: state.time })
     return { kind: 'sessionOpened', session: id, ttlMs, validForMs: validFor, repeated: false }
   }
   const session = command.session === null ? null : state.sessions.get(command.session)
-  const request = session === undefined ? undefined : requestsOf(state, session).get(command.requestId)
+  const request = session === undefined ? undefined : requestsOf(state, session).get(requestId)
   if (request === undefined) return null
   if (request.attempts.some(isOurs)) return { kind: 'queued' }
   if (hasRequestEnded(request, state.time) || lostPartIndex(state, request) !== null) return null

@@ -7,7 +7,7 @@
 import { changeRequest, changeSession } from '../state/changes.ts'
 import type { WithActor, RevokeLock, RevokeRenewals } from '../state/command.ts'
 import { hasRequestEnded, revocationOf, scheduleRequest } from '../state/deadlines.ts'
-import { bytesOf } from '../state/usage.ts'
+import { addUsage, removeUsage } from '../state/usage.ts'
 import type { LockRevoked, Result } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { Revocation } from '../state/lock-options.ts'
@@ -84,19 +84,19 @@ function sessionsToRevoke(grants: readonly Request[]): ReadonlyMap<Session, numb
 
 function revokeGrant(state: LockState, grant: Request, revocation: Revocation): void {
   if (grant.session?.revocation === null) notifySession(state, grant, 'revoked', revocation.reason)
-  state.liveBytes -= bytesOf(grant)
+  removeUsage(state, grant)
   const change = changeRequest(state, grant)
   change.deadline = expiryOf(grant)
   change.options = { ...grant.options, revocation }
-  state.liveBytes += bytesOf(grant)
+  addUsage(state, grant)
   scheduleRequest(state, grant)
   emitRevokedEvent(state, grant, revocation)
 }
 
 function stopRenewals(state: LockState, session: Session, revocation: Revocation): void {
-  state.liveBytes -= bytesOf(session)
+  removeUsage(state, session)
   changeSession(state, session).revocation = revocation
-  state.liveBytes += bytesOf(session)
+  addUsage(state, session)
 }
 
 /**

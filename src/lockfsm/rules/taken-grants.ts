@@ -5,7 +5,7 @@
 // A grant stays listed until the deadline that the session had when the grant was taken. By then the client has either
 // received the list in a renewal or let its own deadline pass (H73).
 import { changeSession } from '../state/changes.ts'
-import { bytesOf } from '../state/usage.ts'
+import { addUsage, removeUsage } from '../state/usage.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
 import type { TakenGrant } from '../state/record-types.ts'
 import { since } from '../state/version.ts'
@@ -54,9 +54,9 @@ function filterTaken(
   isKept: (grant: TakenGrant) => boolean,
 ): void {
   const kept = taken.filter(isKept)
-  state.liveBytes -= bytesOf(session)
+  removeUsage(state, session)
   changeSession(state, session).taken = kept.length === 0 ? null : kept
-  state.liveBytes += bytesOf(session)
+  addUsage(state, session)
 }
 
 function isRevoked({ endedBy }: TakenGrant): boolean {

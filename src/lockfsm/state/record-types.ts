@@ -40,6 +40,16 @@ export interface CountersRecord {
   readonly sweep: Sweep | null
   /** Unfinished lock breaks; null if there are none. */
   readonly breaks: readonly Break[] | null
+  /** Sorted by bucket and identity; null if there are none. */
+  readonly tombstoneCharges: readonly TombstoneCharge[] | null
+}
+
+/** The tombstones of one bucket that count toward an identity's quota. */
+export interface TombstoneCharge {
+  readonly bucket: number
+  readonly identity: string
+  readonly count: number
+  readonly bytes: number
 }
 
 export interface NodeEpochRecord extends Capacity {

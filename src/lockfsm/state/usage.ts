@@ -1,11 +1,14 @@
-// Accounts for the table's usage: the number of records per identity, for quotas, and the estimated bytes, for the
-// memory limit. Both depend only on the records, so a member that loaded a checkpoint agrees with one that replayed the
-// log.
+// Accounts for the table's usage: in total, for the memory limit, and per identity, for quotas. Both depend only on the
+// records, so a member that loaded a checkpoint agrees with one that replayed the log.
 import { costs, textBytes } from '../collections/memory-costs.ts'
 import { defaultStoredOptions, isDefault, storedOptions } from './lock-options.ts'
-import type { RunRecord } from './record-types.ts'
+import type { RunRecord, TombstoneCharge } from './record-types.ts'
 import { assert } from '../../base/assert.ts'
-import type { LockState, Request, Session } from './state.ts'
+import type { LockName } from '../../base/ids.ts'
+import { bucketNumber, ensureBucket } from '../dedup/tombstones.ts'
+import type { Bucket } from '../dedup/tombstones.ts'
+import type { Account, LockState, Request, Session, Usage } from './state.ts'
+import { since } from './version.ts'
 import type { StoredOptions } from './lock-options.ts'
 
 /** Returns the identity that owns the session or request, or null if it has none. */
@@ -31,32 +34,113 @@ export function weightOf(item: Session | Request): number {
   return item.kind === 'request' && item.token === null ? 1 + (item.options.others?.length ?? 0) : 1
 }
 
-export function addToAccount({ accounts }: LockState, item: Session | Request): void {
-  const identity = identityOf(item)
-  if (identity === null) return
-  const account = accounts.get(identity)
-  if (account === undefined)
-    accounts.set(identity, { count: weightOf(item), defaultOptions: storedOptions(defaultStoredOptions, identity) })
-  else account.count += weightOf(item)
+export const noUsage: Readonly<Usage> = Object.freeze({
+  records: 0,
+  sessions: 0,
+  sessionless: 0,
+  multiLockWaits: 0,
+  jobs: 0,
+  tombstones: 0,
+  bytes: 0,
+})
+
+/** Call when a record is created or loaded, and after a change of its size. */
+export function addUsage(state: LockState, item: Session | Request): void {
+  countRecord(state, item, 1)
 }
 
-export function removeFromAccount({ accounts }: LockState, item: Session | Request): void {
+/** Call when a record ends, and before a change of its size. */
+export function removeUsage(state: LockState, item: Session | Request): void {
+  countRecord(state, item, -1)
+}
+
+function countRecord(state: LockState, item: Session | Request, sign: 1 | -1): void {
+  const bytes = sign * bytesOf(item)
+  state.liveBytes += bytes
   const identity = identityOf(item)
   if (identity === null) return
-  const account = accounts.get(identity)
-  assert(account !== undefined, 'the owner of a record has an account')
-  account.count -= weightOf(item)
-  if (account.count === 0) accounts.delete(identity)
+  const account = ensureAccount(state, identity)
+  const weight = weightOf(item)
+  account.records += sign * weight
+  if (item.kind === 'session') account.sessions += sign
+  else if (item.session === null) account.sessionless += sign
+  if (weight > 1) account.multiLockWaits += sign * weight
+  addBytes(state, identity, account, bytes)
+}
+
+/** Counts the call that a waiter may keep open. */
+export function countWait(state: LockState, { options: { identity } }: Request, sign: 1 | -1): void {
+  state.waiting += sign
+  if (identity !== null) addBytes(state, identity, ensureAccount(state, identity), sign * costs.call)
+}
+
+export function countRun(state: LockState, run: RunRecord, sign: 1 | -1): void {
+  const bytes = sign * runBytes(run)
+  state.liveBytes += bytes
+  if (run.identity !== null) addBytes(state, run.identity, ensureAccount(state, run.identity), bytes)
+}
+
+export function countJob(state: LockState, identity: string, sign: 1 | -1): void {
+  const account = ensureAccount(state, identity)
+  account.jobs += sign
+  addBytes(state, identity, account, sign * costs.job)
+}
+
+/**
+ * Charges a new tombstone to the identity until its bucket is dropped, even if the end of a session deletes it earlier.
+ * A tombstone has no room for an identity, so the sums are stored instead (`CountersRecord.tombstoneCharges`).
+ */
+export function chargeTombstone(state: LockState, identity: string | null, lock: LockName | null = null): void {
+  if (identity === null || state.version < since.quotas) return
+  const bytes = costs.tombstone + textBytes(lock)
+  addTombstoneCharge(state, { bucket: bucketNumber(state.time), identity, count: 1, bytes })
+}
+
+export function addTombstoneCharge(state: LockState, { bucket, identity, count, bytes }: TombstoneCharge): void {
+  const { charges } = ensureBucket(state.tombstones, bucket)
+  const charge = charges.get(identity)
+  if (charge === undefined) charges.set(identity, { count, bytes })
+  else {
+    charge.count += count
+    charge.bytes += bytes
+  }
+  const account = ensureAccount(state, identity)
+  account.tombstones += count
+  account.bytes += bytes
+}
+
+/** Call for each bucket that has been dropped. */
+export function refundTombstones(state: LockState, { charges }: Bucket): void {
+  for (const [identity, { count, bytes }] of charges) {
+    const account = ensureAccount(state, identity)
+    account.tombstones -= count
+    addBytes(state, identity, account, -bytes)
+  }
+}
+
+function ensureAccount({ accounts }: LockState, identity: string): Account {
+  const known = accounts.get(identity)
+  if (known !== undefined) return known
+  const account = { defaultOptions: storedOptions(defaultStoredOptions, identity), ...noUsage }
+  accounts.set(identity, account)
+  return account
+}
+
+/** Everything that an account counts has a size, so an account without bytes is empty. */
+function addBytes({ accounts }: LockState, identity: string, account: Account, bytes: number): void {
+  account.bytes += bytes
+  assert(account.bytes >= 0, 'an identity is refunded only what it was charged')
+  if (account.bytes === 0) accounts.delete(identity)
 }
 
 export function usedBy({ accounts }: LockState, identity: string): number {
-  return accounts.get(identity)?.count ?? 0
+  return accounts.get(identity)?.records ?? 0
 }
 
 /** Counts the sessions and requests that were created without an identity. */
 export function countOwnerless({ accounts, sessions, held, waiting, multiLockWaits }: LockState): number {
   let count = sessions.size + held + waiting - multiLockWaits.requests + multiLockWaits.count
-  for (const account of accounts.values()) count -= account.count
+  for (const account of accounts.values()) count -= account.records
   return count
 }
 

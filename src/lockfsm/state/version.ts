@@ -10,7 +10,7 @@
 //   4        0.2.0    multi-locks, jobs, maximum hold time, lock delay, proclaim, owners, the memory limit and membership
 //                     changes; a rejected acquire no longer claims its session
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
-//                     work per entry; Redis keys
+//                     work per entry; shares of the table per identity; request ids scoped by identity; Redis keys
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -34,4 +34,6 @@ export const since = {
   revoke: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
   statusFrames: asClusterVersion(5),
+  quotas: asClusterVersion(5),
+  scopedRequestIds: asClusterVersion(5),
 } as const

@@ -4,6 +4,7 @@ import { addOrdered, deleteOrdered, orderedFrom } from '../collections/ordered-s
 import type { LockState, Request, Session } from './state.ts'
 import type { WaitPosition } from './record-types.ts'
 import { sessionSequenceOf } from './state.ts'
+import { countWait } from './usage.ts'
 
 export function positionOf(wait: Request): WaitPosition {
   return { session: sessionSequenceOf(wait), sequence: wait.sequence }
@@ -11,13 +12,13 @@ export function positionOf(wait: Request): WaitPosition {
 
 export function addWait(state: LockState, wait: Request): void {
   addOrdered(state.waits, wait)
-  state.waiting += 1
+  countWait(state, wait, 1)
   if (wait.session !== null) wait.session.waiting += 1
 }
 
 export function removeWait(state: LockState, wait: Request): void {
   deleteOrdered(state.waits, wait)
-  state.waiting -= 1
+  countWait(state, wait, -1)
   if (wait.session !== null) wait.session.waiting -= 1
 }
 

@@ -27,11 +27,13 @@ import { waitsOf } from '../state/waiter-index.ts'
 import { liveSession } from '../rules/sessions.ts'
 import { grantOf, visitHolders } from '../rules/holders.ts'
 import { sortedFrom } from '../collections/ordered-set.ts'
+import { storedRequestId } from '../rules/request-scope.ts'
 import { requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
 
 export { otherOwner } from '../rules/ownership.ts'
+export { withStoredRequestId } from '../rules/request-scope.ts'
 export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
 
 export interface LockView {
@@ -155,12 +157,17 @@ export function viewSession(state: LockState, id: SessionId): SessionView | 'unk
 
 /**
  * Returns null if the request is unknown, its tombstone has expired, it was for another lock (as far as
- * `findTombstoneForLock` can tell), or its session does not exist or has ended.
+ * `findTombstoneForLock` can tell), or its session does not exist or has ended. If `identity` has no request with this
+ * id, another identity's request for the lock is shown.
  */
 export function viewRequest(
   state: LockState,
-  { lock, session: id, requestId }: { lock: LockName; session: SessionId | null; requestId: RequestId },
+  address: { lock: LockName; session: SessionId | null; requestId: RequestId },
+  identity: string | null = null,
 ): RequestView | null {
+  const { lock, session: id } = address
+  const by = { identity, mayOperate: true, limit: null }
+  const requestId = storedRequestId(state, { kind: 'cancelRequest', by, ...address })
   const session = id === null ? null : liveSession(state, id)
   if (typeof session === 'string') return null
   const request = requestsOf(state, session).get(requestId)

@@ -1,5 +1,6 @@
 // Read-only views that explain why a request waits: the lock's holders, whether they still renew, how long they can
 // keep the lock, and the waiters ahead. All of this is computed on demand from the records.
+import { clientRequestId } from '../state/request-ids.ts'
 import type { LockName, RequestId, Sequence, SessionId } from '../../base/ids.ts'
 import type { Mode, WaitsFor } from '../../base/enums.ts'
 import {
@@ -99,7 +100,7 @@ export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterV
     sequence: wait.sequence,
     position: queueIndexOf(lock, wait) + 1,
     session: wait.session?.id ?? null,
-    requestId: wait.id,
+    requestId: clientRequestId(wait.id),
     owner: wait.owner,
     mode: wait.options.mode,
     waitedMs: state.time - wait.since,

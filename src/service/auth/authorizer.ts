@@ -11,6 +11,7 @@ import { otherOwner } from '../../lockfsm/rules/ownership.ts'
 import { countOwnerless, usedBy } from '../../lockfsm/state/usage.ts'
 import type { Actor } from '../../lockfsm/state/command.ts'
 import { since } from '../../lockfsm/state/version.ts'
+import { withStoredRequestId } from '../../lockfsm/views/queries.ts'
 import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import { clusterVersion, justBootstrapped } from '../core/node-status.ts'
@@ -146,7 +147,9 @@ export class AuthContext {
     const actors = actorsOf(this.authentication.identity)
     // The command is changed in place, because a copy would cost more than the rest of authorization.
     const mutable: { kind: string; by?: Actor } = command
-    mutable.by = !authorizer.isEnforced ? actors.unbound : this.#mayOperate(command) ? actors.operator : actors.holder
+    if (!authorizer.isEnforced) mutable.by = actors.unbound
+    else if (this.authentication.kind === 'revoked') mutable.by = actors.revoked
+    else mutable.by = this.#mayOperate(command) ? actors.operator : actors.holder
     return command
   }
 
@@ -193,7 +196,7 @@ export class AuthContext {
     if (by !== undefined && owners.length > 0 && !this.#mayOperate(command))
       this.recordDenial({ code: 'not_owner', detail: `it belongs to ${owners.join(', ')}` })
     else if (result.kind === 'outcome' && this.#isOverLimit(result.result))
-      this.recordDenial({ code: 'quota_exceeded', detail: `its limit is ${this.authentication.identity?.limit}` })
+      this.recordDenial({ code: 'quota_exceeded', detail: this.#describeQuota(result.result) })
     if (this.isAudited || (owners.length > 0 && by?.mayOperate === true)) this.recordAction(outcomeOf(result), owners)
   }
 
@@ -210,7 +213,7 @@ export class AuthContext {
     const { replica } = this.#authorizer.node
     if (replica === null || command.by === undefined) return noOwners
     const stamped = { submittedAt: replica.clusterTime, ...command }
-    const owner = otherOwner(replica.lock, stamped, command.by)
+    const owner = otherOwner(replica.lock, withStoredRequestId(replica.lock, stamped), command.by)
     return owner === null ? noOwners : [owner]
   }
 
@@ -219,6 +222,13 @@ export class AuthContext {
     if (this.#authorizer.isEnforced || (result.kind !== 'granted' && result.kind !== 'sessionOpened')) return false
     const [{ identity }, { replica }] = [this.authentication, this.#authorizer.node]
     return identity !== undefined && replica !== null && usedBy(replica.lock, identity.name) > identity.limit
+  }
+
+  #describeQuota(result: FinalResult): string {
+    const isShare = result.kind === 'refused' && result.code === 'quota_exceeded' && result.limit !== 'identity'
+    return isShare
+      ? `its quota for ${result.limit} is ${result.max}`
+      : `its limit is ${this.authentication.identity?.limit}`
   }
 
   auditEvent(end: Pick<AuditEvent, 'outcome' | 'owners' | 'detail' | 'enforced'>): AuditEvent {
@@ -237,7 +247,7 @@ export class AuthContext {
 
 const onSessions = { permission: 'operate', on: 'allLocks' } as const
 
-type Actors = Readonly<Record<'holder' | 'operator' | 'unbound', Actor>>
+type Actors = Readonly<Record<'holder' | 'operator' | 'revoked' | 'unbound', Actor>>
 
 /** Actors are cached, because renewals are batched into one command only if their actor is the same object. */
 const knownActors = new WeakMap<Identity, Actors>()
@@ -256,6 +266,7 @@ function createActors(identity: string | null, limit: number | null): Actors {
   return {
     holder: { identity, mayOperate: false, limit },
     operator: { identity, mayOperate: true, limit },
+    revoked: { identity, mayOperate: false, limit: 0 },
     unbound: { identity, mayOperate: true, limit: null },
   }
 }

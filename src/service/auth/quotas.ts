@@ -35,7 +35,7 @@ export class Quotas {
   }
 
   get isEnforced(): boolean {
-    return this.#authorizer.isEnforced && clusterVersion(this.#authorizer.node) >= since.boundedWork
+    return this.#authorizer.isEnforced && clusterVersion(this.#authorizer.node) >= since.quotas
   }
 
   /** Returns the rejection if the identity may take no more of the resource. Another node may have room for it. */

@@ -78,7 +78,7 @@ export const readRequest = operation({
   errors: ['not_found'],
   view: (call) => (state) => {
     const address = requestAddress(call.params, call.query)
-    const request = views.viewRequest(state, address)
+    const request = views.viewRequest(state, address, call.auth.identity)
     if (request === null) {
       const detail = 'this request is unknown: it never arrived, was rejected, or ended too long ago'
       return { problem: { code: 'not_found', detail, requestId: address.requestId } }

@@ -220,6 +220,14 @@ function staleToken(
   return { code, detail, token, ...endedByFields(endedBy, call), ...(reason === undefined ? {} : { reason }) }
 }
 
+const quotaUnits: Readonly<Record<string, string>> = {
+  identity: 'sessions, locks and waiting requests',
+  memory: 'bytes of memory',
+  remembered: 'requests that are live or ended in the last 70 s',
+  sessionless: 'requests without a session',
+  severalAwaited: 'locks in waiting multi-lock requests',
+}
+
 function overQuota({
   code,
   limit,
@@ -227,8 +235,9 @@ function overQuota({
   identity,
 }: Extract<Rejection, { readonly code: 'quota_exceeded' }>): ProblemDetails {
   if (identity !== undefined) {
-    const what = limit === 'jobs' ? 'jobs' : 'sessions, locks and waiting requests'
-    return { code, detail: `${identity} has reached its limit of ${max} ${what}`, limit, max, identity }
+    const detail = `${identity} has reached its limit of ${max} ${quotaUnits[limit] ?? limit}`
+    const advice = limit === 'identity' ? '' : '. `holdfast whoami` shows its usage'
+    return { code, detail: detail + advice, limit, max, identity }
   }
   if (limit === 'memory') return { code, detail: memoryIsFull(max), limit, max }
   return { code, detail: `the limit ${limit} of ${max} is reached`, limit, max }

@@ -129,7 +129,7 @@ t.test('H56 a retry never gets a partial grant, and a DELETE releases the remain
     const { commandId } = table.acquire(pair)
     table.release(token, { lock })
     t.match(table.acquire(pair).result, { code: 'already_released', token, endedBy: 'released' })
-    const command = { kind: 'acquire', session: null, requestId: asRequestId('pair') } as const
+    const command = { kind: 'acquire', session: null, requestId: asRequestId('pair'), others: null } as const
     t.equal(outcomeAfterSnapshot(table.state, commandId, command), null, 'H19 nor after a snapshot')
     table.at(100_000)
     t.match(table.acquire(pair).result, { code: 'already_released', token }, 'also when that end is forgotten')

@@ -54,6 +54,7 @@ class Harness {
   /** Whether the client is still connected and can receive a response. */
   isClientConnected = true
   readonly calls = new Calls({
+    storedRequestId: ({ requestId }) => requestId,
     responses: new Pacer(new ManualHost(), responsePace),
     now: () => this.time,
     submitterOf: () => ({ submit: (submission) => this.#submit(submission) }),

@@ -38,6 +38,7 @@ function grantAtOnce(count: number) {
   const host = new ManualHost()
   const responses = new Pacer(host, responsePace)
   const calls = new Calls({
+    storedRequestId: ({ requestId }) => requestId,
     responses,
     now: () => 0,
     submitterOf: () => ({ submit }),
@@ -88,7 +89,13 @@ t.test('calls that found no leader are dequeued at once, and rejected over sever
   let [taken, refused, now] = [0, 0, 0]
   const submitted = { number: null, tryCancel: () => ++taken > 0, abandon: () => {} }
   const submitterOf = () => ({ submit: () => submitted })
-  const calls = new Calls({ responses, now: () => now, submitterOf, withdraw: () => t.fail('nothing was sent') })
+  const calls = new Calls({
+    storedRequestId: ({ requestId }) => requestId,
+    responses,
+    now: () => now,
+    submitterOf,
+    withdraw: () => t.fail('nothing was sent'),
+  })
   const command = { kind: 'closeSession', session: asSessionId('s-1') } as const
   const answer = ({ kind }: CommandResult) => kind === 'notDone' && ++refused > 0
   for (let count = 0; count < 1500; count++) calls.begin({ command, waitMs: 0, respond: answer })

@@ -8,6 +8,7 @@ import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { assert } from '../../../src/base/assert.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/deadlines.ts'
+import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
 import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/holders.ts'
@@ -224,7 +225,8 @@ export class LifetimeChecks {
     for (const holder of [...state.locks.values()].flatMap(holdersIn)) {
       // A grant that has ended keeps its record until the backlog reaches it.
       if (holder.token === null || hasRequestEnded(holder, time)) continue
-      const { token, id: requestId, sequence, ttlMs, options: share } = holder
+      const { token, sequence, ttlMs, options: share } = holder
+      const requestId = clientRequestId(holder.id)
       const lock = holder.lock.name
       const session = holder.session?.id ?? null
       const known = this.grants.get(token)

@@ -7,6 +7,7 @@ import type { ClusterTime, NodeId } from '../../../src/base/ids.ts'
 import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
 import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { FinalResult } from '../../../src/node/commands/submission.ts'
 import { intruders } from '../checks/intruders.ts'
 import type { Random } from '../engine/random.ts'
@@ -50,7 +51,8 @@ function ownedRequests({ sessions, sessionless }: LockState): readonly Request[]
 }
 
 function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[] {
-  const { id: requestId, token, askedTtlMs: ttlMs, options } = victim
+  const { token, askedTtlMs: ttlMs, options } = victim
+  const requestId = clientRequestId(victim.id)
   const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
   const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
   const attacks: Action[] = [
