@@ -48,6 +48,7 @@ export const commands: Variants<Command> = {
   renewSessions: [{ renewals: [] }],
   revokeSession: [{ session }],
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
+  requireAccess: [{}],
   endWaits: [{ identity: 'ann' }],
   acquire: [
     {
@@ -296,6 +297,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
   countersWithBacklog: {
     ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
     version: asClusterVersion(5),
+    requiresAccess: false,
     breaks: [{ lock, below: token, reason: 'stuck' }],
     tombstoneCharges: null,
     sweep: {

@@ -85,6 +85,7 @@ function ownerOfTarget(state: LockState, command: Command, actor: string | null)
     case 'nodeStarted':
     case 'nodeLost':
     case 'nodeCapacity':
+    case 'requireAccess':
     case 'withdraw':
       return null
     default:

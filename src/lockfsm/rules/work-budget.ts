@@ -83,6 +83,7 @@ export function costOf(command: Unstamped<Command>): number {
     case 'nodeStarted':
     case 'nodeLost':
     case 'nodeCapacity':
+    case 'requireAccess':
     case 'openSession':
     case 'closeSession':
     case 'revokeSession':

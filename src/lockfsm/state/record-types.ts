@@ -40,6 +40,7 @@ export interface CountersRecord {
   readonly sweep: Sweep | null
   /** Unfinished lock breaks; null if there are none. */
   readonly breaks: readonly Break[] | null
+  readonly requiresAccess: boolean
   /** Sorted by bucket and identity; null if there are none. */
   readonly tombstoneCharges: readonly TombstoneCharge[] | null
 }

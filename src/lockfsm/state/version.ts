@@ -33,6 +33,7 @@ export const since = {
   keys: asClusterVersion(5),
   revoke: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
+  requireAccess: asClusterVersion(5),
   statusFrames: asClusterVersion(5),
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),

@@ -17,6 +17,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   renewGrant: null,
   cancelRequest: null,
   withdraw: null,
+  requireAccess: 'it affects no lock, and simulated nodes have no access file',
   endWaits: null,
   downgrade: null,
   proclaim: null,
