@@ -1,8 +1,8 @@
 // Computes the scheduled times of a job, in Unix milliseconds, without reading a clock. A run is named after its
 // scheduled time, so every machine must compute the same times regardless of its time zone and start time.
-import { Cron } from 'croner'
 import { invalid, mustBe } from '../shared/errors.ts'
 import type { When } from '../shared/job-types.ts'
+import { cronTimetableOf } from './cron.ts'
 
 /** Returns the first scheduled time later than `after`, or null if there is none. */
 export type Timetable = (after: number) => number | null
@@ -17,7 +17,7 @@ const timesChecked = 32
 
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number): Timetable {
-  const next = typeof when === 'function' ? ofFunction(when) : ofCron(when)
+  const next = typeof when === 'function' ? ofFunction(when) : cronTimetableOf(when)
   let time = next(from)
   if (time === null) throw invalid('when', 'never fires: no future date matches it')
   for (let count = 0; count < timesChecked; count++) {
@@ -67,28 +67,5 @@ function ofFunction(when: (after: Date) => unknown): Timetable {
       'when',
       'must return fixed times, such as full hours: a relative time such as "an hour later" differs between machines',
     )
-  }
-}
-
-function ofCron(when: Exclude<When, Function>): Timetable {
-  const { cron, timeZone } = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
-  if (typeof cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
-  if (!isTimeZone(timeZone)) throw mustBe('when.timeZone', "the name of a time zone, such as 'Europe/Berlin'", timeZone)
-  try {
-    // Without a callback, `Cron` only computes times and sets no timer. Under its default rule, `30 2,14 * * *` would
-    // be skipped when daylight saving time starts and would run twice when it ends.
-    const pattern = new Cron(cron.trim(), { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
-    return (after) => pattern.nextRun(new Date(after))?.getTime() ?? null
-  } catch (error) {
-    const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
-    throw invalid('when', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
-  }
-}
-
-function isTimeZone(timeZone: unknown): boolean {
-  try {
-    return typeof timeZone === 'string' && new Intl.DateTimeFormat('en', { timeZone }).resolvedOptions().timeZone !== ''
-  } catch {
-    return false
   }
 }

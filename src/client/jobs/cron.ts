@@ -1,0 +1,145 @@
+// The cron dialect, which docs/reference/cron.md describes. Croner parses expressions and computes their times. This file
+// handles the input that other schedulers read differently: it is rejected if croner would almost certainly misread it,
+// and causes a warning if its author could have meant either.
+//
+// A run is named after its time. Moving a time of an accepted expression would therefore run that period twice while two
+// releases run side by side.
+import { Cron, CronPattern } from 'croner'
+import { invalid, mustBe } from '../shared/errors.ts'
+import type { When } from '../shared/job-types.ts'
+
+const dayMs = 86_400_000
+/** Node.js resolves these to a zone that few people mean. `BST`, for example, is Bangladesh instead of Britain. */
+const misleadingZones = /^(?:ACT|ART|AST|BST|ECT|NST|SST)$/i
+/** These stand for several zones, or for a zone with or without daylight saving time. */
+const ambiguousZones = /^(?:CST|EST|IST|MST|PST)$/i
+/** A step without a range, such as `0/5`. */
+const openStep = /(?:^|[\s,])\+?\w*\//
+
+/** Returns a function from a time to the next scheduled time, or to null. Throws `invalid_option`. */
+export function cronTimetableOf(when: Exclude<When, Function>): (after: number) => number | null {
+  const given = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
+  if (typeof given.cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
+  const misspelled = Object.keys(given).find((key) => /^(?:tz|time_?zone|zone)$/i.test(key))
+  if (given.timeZone === undefined && misspelled !== undefined && misspelled !== 'timeZone')
+    throw invalid(`when.${misspelled}`, 'there is no such option; did you mean timeZone?')
+  const zone = zoneOf(given.timeZone)
+  const cron = given.cron.trim()
+  const fields = cron.split(/\s+/)
+  rejectAws(cron, fields)
+  // Without a callback, `Cron` only computes times and sets no timer. Under its default rule, `30 2,14 * * *` would be
+  // skipped when daylight saving time starts and would run twice when it ends.
+  const options = { fixedTimeRule: 'no-wildcard', sloppyRanges: true, domAndDow: needsBothDays(fields) } as const
+  const nextIn = (timezone: string) => {
+    const pattern = parse(() => new Cron(cron, { timezone, ...options }))
+    return (after: number) => pattern.nextRun(new Date(after))?.getTime() ?? null
+  }
+  const next = nextIn(given.timeZone)
+  checkDays(cron, fields)
+  // With fewer fields, the expression is a nickname such as `@daily`, or a single date.
+  if (fields.length < 5 || !new CronPattern(cron, undefined, options).isFixedTime) return next
+  const nextLocal = nextIn('UTC')
+  return (after) => endOfLateGap(zone, nextLocal(after + offsetAt(zone, after))) ?? next(after)
+}
+
+function parse(create: () => Cron): Cron {
+  try {
+    return create()
+  } catch (error) {
+    const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
+    throw invalid('when', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
+  }
+}
+
+/** AWS has six fields that start with the minute and end with the year, and needs `?` in exactly one day field. */
+function rejectAws(cron: string, fields: readonly string[]): void {
+  const hasOneBlank = fields.filter((field) => field === '?').length === 1
+  const isAws = fields.length === 6 && hasOneBlank && (fields[2] === '?' || fields[4] === '?')
+  if (!isAws && !/^(?:cron|rate)\(/.test(cron)) return
+  throw invalid(
+    'when',
+    'looks like an AWS schedule, whose sixth field is the year, but here six fields start with the second. Write ' +
+      "only minute, hour, day, month and weekday, with weekdays as names, such as '0 12 ? * MON'",
+  )
+}
+
+function dayFieldsOf(fields: readonly string[]): { readonly day: string; readonly weekday: string } {
+  const [day = '*', , weekday = '*'] = fields.slice(fields.length === 5 ? 2 : 3)
+  return { day, weekday }
+}
+
+/** Whether both day fields restrict the day, and no `+` says how to combine them. */
+function hasTwoDayRules(fields: readonly string[]): boolean {
+  const { day, weekday } = dayFieldsOf(fields)
+  return !/^[*?]$/.test(day) && !/^(?:[*?]$|\+)/.test(weekday)
+}
+
+/** In a crontab, a day matches if either day field does, unless one of them starts with `*`. */
+function needsBothDays(fields: readonly string[]): boolean {
+  return hasTwoDayRules(fields) && Object.values(dayFieldsOf(fields)).some((field) => field.startsWith('*'))
+}
+
+function checkDays(cron: string, fields: readonly string[]): void {
+  const { day, weekday } = dayFieldsOf(fields)
+  const quoted = JSON.stringify(cron)
+  if (openStep.test(weekday))
+    throw invalid(
+      'when',
+      `${quoted} has a weekday step without an end, which schedulers read differently: list the days`,
+    )
+  // Quartz numbers the weekdays from 1 for Sunday, has no 0, and needs `?` as the day of the month.
+  const numbers: readonly string[] = weekday.replaceAll(/[#/]\d+/g, '').match(/\d+/g) ?? []
+  if (fields.length > 5 && day === '?' && numbers.length > 0 && !numbers.includes('0')) {
+    const why = `${quoted} has a weekday number, and 1 is Sunday in Quartz but Monday here and in Spring: write names such as MON`
+    // Spring has no year. Expressions with an open step were never accepted, so rejecting them breaks no program.
+    if (fields.length === 7 || openStep.test(cron)) throw invalid('when', why)
+    warn(why)
+  }
+  if (needsBothDays(fields))
+    warn(
+      `${quoted} runs on days that match both day fields, as in a crontab, but some schedulers need only one to match. ` +
+        'Put + before the weekday to confirm this, or replace * with a range if either field should suffice',
+    )
+  else if (hasTwoDayRules(fields) && fields.length > 5)
+    warn(
+      `${quoted} runs on days that match either day field, but Spring needs both to match. ` +
+        'Put + before the weekday to require both',
+    )
+}
+
+/** Returns a format that shows the zone's offset from UTC. */
+function zoneOf(timeZone: unknown): Intl.DateTimeFormat {
+  const rule = "the name of a time zone, such as 'Europe/Berlin'"
+  if (typeof timeZone !== 'string') throw mustBe('when.timeZone', rule, timeZone)
+  let zone: Intl.DateTimeFormat
+  try {
+    zone = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+  } catch {
+    throw mustBe('when.timeZone', rule, timeZone)
+  }
+  const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
+  if (misleadingZones.test(timeZone)) throw invalid('when.timeZone', why)
+  if (ambiguousZones.test(timeZone)) warn(why)
+  return zone
+}
+
+function offsetAt(zone: Intl.DateTimeFormat, time: number): number {
+  const [, sign = '+', hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(zone.format(time)) ?? []
+  return (sign === '-' ? -60_000 : 60_000) * (Number(hours) * 60 + Number(minutes))
+}
+
+/**
+ * If daylight saving time skips the local time and the rest of its day, as in Greenland, returns the moment at which the
+ * next day starts. Croner runs a skipped time at the end of the gap only if that is on the same day.
+ */
+function endOfLateGap(zone: Intl.DateTimeFormat, local: number | null): number | null {
+  if (local === null) return null
+  const midnight = (Math.floor(local / dayMs) + 1) * dayMs
+  const end = midnight - offsetAt(zone, midnight + dayMs)
+  const gapMs = offsetAt(zone, end) - offsetAt(zone, end - 1)
+  return local >= midnight - gapMs ? end : null
+}
+
+function warn(message: string): void {
+  process.emitWarning(message, { type: 'HoldfastWarning', code: 'HOLDFAST_AMBIGUOUS_SCHEDULE' })
+}

@@ -1,0 +1,98 @@
+// Cron expressions from other schedulers mean what their authors meant, cause a warning, or are rejected.
+import t from 'tap'
+import assert from 'node:assert/strict'
+import { Cron } from 'croner'
+import type { When } from '../../../src/client/index.ts'
+import { cronTimetableOf } from '../../../src/client/jobs/cron.ts'
+import { isHoldfastError } from '../../../src/client/shared/errors.ts'
+import { fc } from '../../support/fast-check.ts'
+
+const warnings: string[] = []
+t.intercept(process, 'emitWarning', { value: (message: string) => void warnings.push(message) })
+
+type CronWhen = Exclude<When, Function>
+
+/** Returns the next two times, and the warnings. January 1, 2027 is a Friday. */
+function read(when: CronWhen, from = '2027-01-01T00:00:01Z'): string[] {
+  warnings.length = 0
+  const next = cronTimetableOf(when)
+  const first = next(Date.parse(from)) ?? NaN
+  const times = [first, next(first) ?? NaN].map((time) => new Date(time).toISOString().slice(5, 16))
+  return [times.join(' '), ...warnings]
+}
+
+t.test('unambiguous expressions are read without a warning', async (t) => {
+  const meanings = {
+    '0 0/5 * * * ?': '01-01T00:05 01-01T00:10',
+    '5/20 * * * *': '01-01T00:05 01-01T00:25',
+    '0 0 12 1/1 * ? *': '01-01T12:00 01-02T12:00',
+    '0 15 10 ? * FRIL': '01-29T10:15 02-26T10:15',
+    '0 15 10 ? * MON#2 *': '01-11T10:15 02-08T10:15',
+    '0 0 9 ? * 0-1 *': '01-03T09:00 01-04T09:00',
+    '0 0 9 * * 1': '01-04T09:00 01-11T09:00',
+    '0 9 ? * 1': '01-04T09:00 01-11T09:00',
+    '0 0 ? ? ? ?': '01-01T01:00 01-01T02:00',
+    '0 9 2 * MON': '01-02T09:00 01-04T09:00',
+    '0 9 1-31/2 * MON': '01-01T09:00 01-03T09:00',
+    '0 9 */2 * +MON': '01-11T09:00 01-25T09:00',
+    '0 9 */2 * *': '01-01T09:00 01-03T09:00',
+  }
+  for (const [cron, times] of Object.entries(meanings)) t.same(read(cron), [times], cron)
+  for (const timeZone of ['UTC', 'GMT', 'CET', 'JST']) t.equal(read({ cron: '@daily', timeZone }).length, 1, timeZone)
+  t.equal(cronTimetableOf('2027-03-01 10:00:00')(0), Date.parse('2027-03-01T10:00Z'))
+})
+
+t.test('ambiguous input causes one warning, which says how it was read', async (t) => {
+  const readings: [CronWhen, string, RegExp][] = [
+    ['0 9 */1 * 1', '01-04T09:00 01-11T09:00', /match both day fields/],
+    ['0 9 */2 * 1', '01-11T09:00 01-25T09:00', /match both day fields/],
+    ['0 9 1-7 * */7', '01-03T09:00 02-07T09:00', /match both day fields/],
+    ['0 0 9 2 * MON', '01-02T09:00 01-04T09:00', /match either day field/],
+    ['0 15 10 ? * 2-6', '01-01T10:15 01-02T10:15', /Sunday in Quartz but Monday here/],
+    [{ cron: '0 9 1 7 *', timeZone: 'EST' }, '07-01T14:00 07-01T14:00', /EST is ambiguous/],
+    [{ cron: '0 9 1 7 *', timeZone: 'ist' }, '07-01T03:30 07-01T03:30', /reads it as Asia\//],
+  ]
+  for (const [when, times, warning] of readings) t.match(read(when), { length: 2, 0: times, 1: warning }, times)
+})
+
+t.test('input that would be misread is rejected with the reason', async (t) => {
+  const rejected: Record<string, readonly unknown[]> = {
+    AWS: ['0 12 * * ? *', '*/5 * * * ? *', '0 2 ? * * *', '0 8 1 * ? 2027', 'cron(0 12 * * ? *)', 'rate(5 minutes)'],
+    'Sunday in Quartz': ['0 15 10 ? * 6L *', '0 15 10 ? * 2-6 2027', '0 0/5 * ? * 2-6'],
+    'list the days': ['0 0 0 ? * MON/2', '0 0 * * 1/2'],
+    'is ambiguous, and Node.js reads it as': ['BST', 'bst', 'AST'].map((timeZone) => ({ cron: '@daily', timeZone })),
+    'did you mean timeZone': ['tz', 'timezone'].map((key) => ({ cron: '@daily', [key]: 'UTC' })),
+  }
+  for (const [reason, inputs] of Object.entries(rejected))
+    for (const when of inputs)
+      t.throws(() => read(when as CronWhen), { code: 'invalid_option', message: new RegExp(reason) }, reason)
+})
+
+t.test('a time in a daylight saving gap that ends at midnight runs at the end of the gap', async (t) => {
+  const nuuk = (cron: string, from: string) => read({ cron, timeZone: 'America/Nuuk' }, from)
+  for (const from of ['2027-03-27T12:00Z', '2027-03-28T00:59:59.999Z'])
+    for (const cron of ['30 23 * * *', '0 23 * * *']) t.match(nuuk(cron, from), [/^03-28T01:00 03-29T00:/])
+  t.same(nuuk('0,30 22,23 * * *', '2027-03-28T00:15Z'), ['03-28T00:30 03-28T01:00'])
+  t.same(nuuk('30 23 27 3 *', '2026-07-01T00:00Z'), ['03-28T01:00 03-28T00:30'])
+  t.same(nuuk('*/30 23 * * *', '2027-03-27T12:00Z'), ['03-29T00:00 03-29T00:30'], 'an interval job skips the gap')
+})
+
+t.test('no time of an accepted expression differs from its time in earlier releases', async () => {
+  const field = (...values: string[]) => fc.constantFrom('*', '?', '*/2', '1', '1-5', '2,4', '2/3', ...values)
+  const fields = fc.tuple(field('0'), field('30'), field('23'), field('L'), field('MAR'), field('MON', '+1', '5L'))
+  const zones = fc.constantFrom('UTC', 'Europe/Berlin', 'America/Santiago', 'Australia/Lord_Howe')
+  const starts = fc.integer({ min: Date.parse('2027-01-01'), max: Date.parse('2028-01-01') })
+  const property = fc.property(fields, fc.nat(1), zones, starts, (all, skipped, timeZone, from) => {
+    const cron = all.slice(skipped).join(' ')
+    let time: number | null
+    try {
+      time = cronTimetableOf({ cron, timeZone })(from)
+    } catch (error) {
+      return assert.ok(isHoldfastError(error) && error.code === 'invalid_option')
+    }
+    if (time === null || cron.includes('2/3')) return
+    const earlier = new Cron(cron, { timezone: timeZone, fixedTimeRule: 'no-wildcard' })
+    assert.equal(earlier.nextRun(new Date(time - 1))?.getTime(), time)
+  })
+  fc.assert(property, { numRuns: 500 })
+})
