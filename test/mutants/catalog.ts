@@ -14,6 +14,7 @@ import { lockMutants } from './lockfsm.ts'
 import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
+import { partitionMutants } from './partitions.ts'
 import { replicationMutants } from './replication.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...revokingMutants,
   ...ownerMutants,
   ...runMutants,
+  ...partitionMutants,
   ...multiLockMutants,
   ...keyMutants,
   ...backlogMutants,
