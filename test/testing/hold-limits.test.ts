@@ -1,6 +1,7 @@
 // Tests maximum hold times, lock delays and broken locks through the client.
 import t from 'tap'
 import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
+import { takenListedMax } from '../../src/lockfsm/rules/taken-grants.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
@@ -112,6 +113,24 @@ t.test(
     await waiting
   },
 )
+
+t.test('H49 a session also notices a broken lock that the list in its renewal has no room for', async (t) => {
+  await using client = cluster.client({ ttlMs })
+  const session = await client.session()
+  const names = Array.from({ length: takenListedMax + 1 }, (_, index) => `many/${index}`)
+  const locks = await Promise.all(names.map((name) => session.acquire(name)))
+  // This wait takes the place of the unlisted lock in the session's request count.
+  const busy = await client.acquire('busy')
+  const waiting = session.acquire('busy')
+  for (const name of names) await client.break(name)
+  await cluster.advance(ttlMs / 3 + 100)
+  t.same(
+    locks.filter(({ signal }) => !signal.aborted).map(({ name }) => name),
+    [],
+  )
+  await busy.release()
+  await waiting
+})
 
 t.test('work that finishes before its client has noticed the break fails with the reason', async (t) => {
   const work = cluster.client().withLock('short', ({ lock }) => cluster.breakLock(lock, 'wrong host'))
