@@ -10,6 +10,7 @@
 // `npm run bench -- access`: the overhead of TLS and access control.
 // `npm run bench -- sessions [--sessions N]`: idle sessions, each renewed separately.
 // `npm run bench -- listeners`: the effect of 1,000 event listeners on lock throughput.
+// `npm run bench -- partitions`: how soon 1,000 partitions on 50 workers settle after a change.
 // `npm run bench -- bounds [--cluster-version N]`: worst-case times of one entry and one read of the lock table.
 // `npm run bench -- peers`: a comparison with etcd, ZooKeeper and Redis; --only 'C = 64', 'one lock' or a system's
 // name.
@@ -24,6 +25,7 @@ import { measureHostLoss } from './host-loss.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePairs } from './acquire-release.ts'
+import { measurePartitions } from './partitions.ts'
 import { measurePeers } from './peers/peers.ts'
 import { tableOf } from './peers/table.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
@@ -61,6 +63,7 @@ else if (positionals[0] === 'access') await runAccess()
 else if (positionals[0] === 'client') await runClient()
 else if (positionals[0] === 'sessions') await runSessions()
 else if (positionals[0] === 'listeners') await runListeners()
+else if (positionals[0] === 'partitions') await measurePartitions(Number(options.rounds), collector)
 else if (positionals[0] === 'bounds') await runBounds()
 else if (positionals[0] === 'peers') await runPeers()
 else for (let round = 0; round < Number(options.rounds); round++) await runRound(Number(options.seconds))
