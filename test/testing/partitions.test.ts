@@ -235,7 +235,7 @@ t.test('workers with different lists report that once, and run every partition o
   t.ok(troubles.some(({ message }) => message.includes('3 here, 4 at "new"')))
   await old.stop()
   await cluster.untilBalanced(added)
-  t.same(added.flatMap(({ partitions }) => partitions).sort(), ['b', 'c', 'd', 'e'])
+  t.same(added.flatMap(({ partitions }) => partitions.map(String)).sort(), ['b', 'c', 'd', 'e'])
 })
 
 t.test('keys that are limited to the prefix of the group suffice, and a missing permission is reported', async (t) => {
