@@ -162,6 +162,14 @@ export const suites = [
     coverage: false,
   },
   {
+    name: 'secure-guide',
+    tier: 'long',
+    about: 'the guide to securing a cluster, on three hosts in network namespaces and with Prometheus',
+    program: 'test/docs/secure-guide/main.js',
+    needs: [...namespaces, debian('prometheus')],
+    coverage: false,
+  },
+  {
     name: 'debian',
     tier: 'manual',
     about: 'the Debian package and the container image on a clean Debian',

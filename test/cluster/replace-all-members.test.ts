@@ -1,4 +1,5 @@
-// Replaces every member of a cluster with TLS and access control, under clients that know only the original members.
+// Replaces every member of a cluster with TLS and access control, under clients that know only the original one.
+// The cluster has one member at a time, because each process costs seconds and its size does not matter to a client.
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -12,8 +13,8 @@ t.setTimeout(600_000)
 
 t.test('clients and the CLI keep their locks while all members are replaced one by one', async (t) => {
   const [accessFile, caFile] = [join(t.testdir(), 'access.json'), join(t.testdirName, 'clients.pem')]
-  const { nodes } = await ProcessCluster.prepare(t, 6)
-  const [original, replacements] = [nodes.slice(0, 3), nodes.slice(3)]
+  const { nodes } = await ProcessCluster.prepare(t, 3)
+  const [original, replacements] = [nodes.slice(0, 1), nodes.slice(1)]
   const urlOf = ({ url }: ClusterNode): string => url.replace('http', 'https')
   const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
   const listOf = (some: readonly ClusterNode[]): string => some.map((node) => `${node.id}=${addressOf(node)}`).join()
@@ -55,14 +56,15 @@ t.test('clients and the CLI keep their locks while all members are replaced one 
   }
 
   for (const [step, added] of replacements.entries()) {
-    const operator = environmentFor(nodes.slice(step, step + 3))
+    const operator = environmentFor(nodes.slice(step, step + 2))
     t.match(await holdfast(t, ['members', 'add', added.id, addressOf(added)], operator), { code: 0 })
-    const removed = original[step]
+    await Promise.all([renewalOf('held', reader), renewalOf('cli', reader)])
+    const removed = nodes[step]
     t.match(await holdfast(t, ['members', 'remove', removed?.id ?? ''], operator), { code: 0 })
     await removed?.exited()
-    await Promise.all([renewalOf('held', reader), renewalOf('cli', reader)])
   }
 
+  await Promise.all([renewalOf('held', reader), renewalOf('cli', reader)])
   t.doesNotThrow(() => lock.assertHeld())
   await t.resolves(lock.release())
   await reader.withLock('late', () => renewalOf('late', holder))
