@@ -5,7 +5,6 @@ import type { LockName } from '../../base/ids.ts'
 import type { KeyCondition, KeyState } from '../state/command.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
 import type { LockState, Request } from '../state/state.ts'
-import { nextMultiLockWaiter } from './multi-lock.ts'
 import { holdersScannedMax, liveHolders, tokenOf } from './results.ts'
 
 /** Returns the grant that holds the lock as a key, or null if there is none or it has expired. */
@@ -14,13 +13,12 @@ export function liveKey({ locks, time }: LockState, name: LockName): Request | n
   return holder === null || holder.options.key === undefined || hasRequestEnded(holder, time) ? null : holder
 }
 
+/** During a backlog, a lock without a live holder is free even if it has waiters. `changeLocks` serves those first. */
 export function keyStateOf(state: LockState, name: LockName): KeyState {
   const lock = state.locks.get(name)
   if (lock === undefined) return 'free'
   const key = liveKey(state, name)
   if (key !== null) return { token: tokenOf(key), revision: key.options.revision }
-  // A lock with a waiter is never free, even before a backlog reaches it, so a key cannot overtake the queue (L2).
-  if (lock.queue.length > 0 || nextMultiLockWaiter(state, lock) !== null) return 'native'
   const mayHideHolder = (lock.group?.grants.size ?? 0) > holdersScannedMax
   return mayHideHolder || liveHolders(state, lock, 1, holdersScannedMax).length > 0 ? 'native' : 'free'
 }

@@ -165,9 +165,10 @@ t.test(
     table.at(2000)
     t.same(table.commit(expired), conflict)
     t.same(table.change(create(), 'plain'), done)
-    t.equal(keyStateOf(table.state, lockNamed('awaited')), 'native')
-    const step = table.step('delayed', create())
-    t.match([table.commit(step), table.commit(step)], [{ code: 'deferred' }, conflict])
+    for (const name of ['awaited', 'delayed']) {
+      const step = table.step(name, create())
+      t.match([table.commit(step), table.commit(step)], [{ code: 'deferred' }, conflict], name)
+    }
   },
 )
 
