@@ -6,7 +6,7 @@
 import type { ClusterTime, Index, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { assert } from '../../../src/base/assert.ts'
-import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
+import type { CommandId, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/deadlines.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
@@ -15,6 +15,7 @@ import { holdersIn, isCooldown } from '../../../src/lockfsm/rules/holders.ts'
 import { isCompatible } from '../../linearizability/lock-model.ts'
 import type { HoldMode } from '../../linearizability/lock-model.ts'
 import { isExtraPart } from '../../../src/lockfsm/rules/multi-lock.ts'
+import { leaseForMs } from '../../../src/lockfsm/rules/results.ts'
 import { isAuthorized } from './intruders.ts'
 
 /** When a grant or session ended, in virtual time and in cluster time, and whether a client requested it. */
@@ -38,6 +39,8 @@ export interface Grant {
   lastAt: number
   /** The grant was renewed by its token, so it is never released as unclaimed. */
   claimed: boolean
+  /** The grant is a Redis key whose client has moved its deadline earlier. */
+  isShortened?: boolean
   /** Changes when an exclusive holder downgrades to shared mode. */
   share: HoldMode
   ended: End | null
@@ -75,6 +78,8 @@ export class LifetimeChecks {
   /** For every request, the latest time at which a node accepted one of its logged attempts. */
   readonly #submittedAt = new Map<string, ClusterTime>()
   readonly #loggedAt = new Map<string, ClusterTime>()
+  /** The token of each Redis key, by its owner and lock. */
+  readonly #keyTokens = new Map<string, Token>()
   #lastToken = 0
 
   applied(whole: AppliedEntry): void {
@@ -87,7 +92,7 @@ export class LifetimeChecks {
     this.#sessionsEndedNow = []
     this.#expire(entry)
     for (const { commandId, command } of entry.commands) {
-      const name = `${commandId.node}/${commandId.epoch}/${commandId.number}`
+      const name = nameOf(commandId)
       // A command that was sent again appears twice; only the first one counts.
       if (!this.#loggedAt.has(name)) this.#loggedAt.set(name, entry.time)
       if (command.kind !== 'acquire') continue
@@ -95,6 +100,7 @@ export class LifetimeChecks {
       const before = this.#submittedAt.get(key) ?? command.submittedAt
       this.#submittedAt.set(key, before > command.submittedAt ? before : command.submittedAt)
     }
+    this.#followKeys(entry)
     const revoked = this.#checkRevocations(entry)
     this.#follow(entry)
     this.#checkEnds(entry)
@@ -104,8 +110,34 @@ export class LifetimeChecks {
       if (grant !== undefined) grant.lastAt = Math.min(grant.lastAt, lastAt)
     }
     checkAllOrNone(whole, this.grants)
-    for (const { to, result } of entry.outcomes)
-      this.#checkValidity(`${to.node}/${to.epoch}/${to.number}`, result, entry)
+    for (const { to, result } of entry.outcomes) this.#checkValidity(nameOf(to), result, entry)
+  }
+
+  /** S3: returns the token of a key that a client was told that it has set. */
+  tokenOfKey(owner: string, lock: LockName): Token {
+    const token = this.#keyTokens.get(`${owner} ${lock}`)
+    assert(token !== undefined, () => `S3: ${owner} was told that it has set ${lock}, but never did`)
+    return token
+  }
+
+  /** Records the updates and deletions of Redis keys, each of which must name a live key. */
+  #followKeys({ commands, outcomes, at, time }: AppliedEntry): void {
+    const done = new Set(outcomes.filter(({ result }) => result.kind === 'done').map(({ to }) => nameOf(to)))
+    for (const { commandId, command } of commands) {
+      if (command.kind !== 'changeLocks' || !done.delete(nameOf(commandId))) continue
+      for (const { expected, change } of command.keys) {
+        if (typeof expected === 'string' || change === null) continue
+        const key = this.grants.get(expected.token)
+        assert(key?.ended === null, () => `S1: key ${expected.token} was changed after its end`)
+        if (change.kind !== 'update') this.#end(key, { at, time, wasRequested: true })
+        else if (change.ttlMs !== 'keep') {
+          const deadline = time + leaseForMs(change.ttlMs ?? Infinity)
+          assert(deadline <= key.lastAt, () => `S5: key ${key.token} was extended after its revocation`)
+          key.isShortened ||= deadline < (key.deadline ?? Infinity)
+          key.deadline = deadline
+        }
+      }
+    }
   }
 
   /** Ends all expired sessions and grants. Expiry precedes the entry's commands (DESIGN 4). */
@@ -115,7 +147,8 @@ export class LifetimeChecks {
       if (life.deadline <= entry.time) this.#endSession(session, life, end)
     }
     for (const grant of this.#live) {
-      if (Math.min(grant.deadline ?? Infinity, grant.lastAt) <= entry.time) this.#end(grant, end)
+      if (Math.min(grant.deadline ?? Infinity, grant.lastAt) <= entry.time)
+        this.#end(grant, { ...end, wasRequested: grant.isShortened === true })
     }
   }
 
@@ -232,9 +265,11 @@ export class LifetimeChecks {
       const known = this.grants.get(token)
       if (known !== undefined) known.share = share
       if (this.#isKnown({ token, lock, session, requestId }, null)) continue
-      const deadline = session === null ? time + (ttlMs ?? 0) : null
+      const deadline = session === null ? time + (ttlMs ?? Infinity) : null
+      const claimed = share.key !== undefined
+      if (claimed) this.#keyTokens.set(`${holder.owner} ${lock}`, token)
       const lastAt = share.maxHoldMs > 0 ? time + share.maxHoldMs : Infinity
-      begun.set(token, { ...common, lock, session, requestId, token, deadline, lastAt, share, ended: null })
+      begun.set(token, { ...common, claimed, lock, session, requestId, token, deadline, lastAt, share, ended: null })
       const [next] = viewLock(state, lock).queue
       assert(
         next === undefined || next.sequence > sequence || isCooldown(holder) || isExtraPart(holder),
@@ -344,6 +379,10 @@ export class LifetimeChecks {
     this.#live.delete(grant)
     this.#endedNow.push(grant)
   }
+}
+
+function nameOf({ node, epoch, number }: CommandId): string {
+  return `${node}/${epoch}/${number}`
 }
 
 function isLive(state: LockState, session: SessionId): boolean {

@@ -2,6 +2,7 @@
 // (S6): a command that is sent after any client received a response must be later in the log than that response.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
+import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
 import type { Frontend, Reply } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'
@@ -105,6 +106,18 @@ export class Caller {
   /** Picks the node for the next call: the preferred one or a random one. */
   pickNode(): NodeId {
     return this.#random.chance(0.5) ? this.#home.node : this.#random.pick(this.#nodes)
+  }
+
+  /** Runs a key transaction. Without a response, its outcome is unknown. */
+  *transact<T>(call: { owner: string; body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
+    this.#shared.operations++
+    return yield* wait<TransactionResult<T>>((settle) => {
+      const exchange = this.#frontend.transact(this.pickNode(), { ...call, reply: settle })
+      this.#timeline.after(call.timeoutMs, () => {
+        exchange.hangUp()
+        settle({ kind: 'unknown' })
+      })
+    })
   }
 
   *call({ build, waitMs, timeoutMs, node = this.pickNode() }: CallOptions): Task<Reply> {

@@ -5,6 +5,7 @@ import type { ClientDeps, PreferredNode } from './caller.ts'
 import { ClientSession } from './session.ts'
 import { Job } from './job.ts'
 import type { JobDeps } from './job.ts'
+import { KeyJob } from './key-job.ts'
 import { MultiLockJob } from './multi-lock-job.ts'
 import { start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
@@ -64,7 +65,8 @@ export class Client {
     this.#busyTasks++
     const deps = this.#depsFor(job)
     const isMultiLock = deps.locks.length > 1 && deps.random.fork('several').chance(0.1)
-    yield* (isMultiLock ? new MultiLockJob(deps) : new Job(deps)).run()
+    const isRedis = deps.random.fork('keys').chance(0.12)
+    yield* (isMultiLock ? new MultiLockJob(deps) : isRedis ? new KeyJob(deps) : new Job(deps)).run()
     this.#busyTasks--
     return true
   }

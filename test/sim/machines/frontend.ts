@@ -1,11 +1,16 @@
 // Connects simulated clients to nodes in place of HTTP. Requests and responses are delayed in transit, either side may
 // be gone when they arrive, and a node learns of a client's disconnect only after a delay.
+import { noCredential } from '../../../src/access/access.ts'
 import { asClusterTime, firstClusterVersion } from '../../../src/base/ids.ts'
 import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { since as firstWith } from '../../../src/lockfsm/state/version.ts'
 import type { Replica } from '../../../src/node/replica.ts'
+import { Rejection } from '../../../src/service/core/rejections.ts'
+import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
+import { Service } from '../../../src/service/service.ts'
+import { createLog } from '../../../src/telemetry/log.ts'
 import type { Machine } from './machine.ts'
 import type { Random } from '../engine/random.ts'
 import type { SimProcess } from './process.ts'
@@ -40,11 +45,14 @@ interface Connection {
   broken: () => void
 }
 
+const log = createLog('simulation', 'silent')
+
 export class Frontend {
   readonly #machines: ReadonlyMap<NodeId, Machine>
   readonly #timeline: Timeline
   readonly #random: Random
   readonly #connections = new Set<Connection>()
+  readonly #services = new WeakMap<SimProcess, Service>()
   /** Hooks for every command that reaches a node (null for a read), and every response that reaches its client. */
   onRequest: (node: NodeId, command: Command | null) => void = () => {}
   onResponse: (from: NodeId, answer: CommandResult) => void = () => {}
@@ -101,6 +109,30 @@ export class Frontend {
           this.#respond(connection, reply, { kind: 'outcome', index, result: { kind: 'done' } })
         },
         noLeader: () => this.#respond(connection, reply, { kind: 'notDone', code: 'no_leader' }),
+      })
+      return true
+    })
+  }
+
+  /** Runs a key transaction in the node's real service, as the Redis front end does. */
+  transact<T>(
+    id: NodeId,
+    request: { owner: string; body: (keys: Keys) => T; reply(result: TransactionResult<T>): void },
+  ): Exchange {
+    let result: TransactionResult<T> = { kind: 'unknown' }
+    const reply = ({ kind }: Reply): void => {
+      if (result.kind === 'failed' && !(result.error instanceof Rejection)) throw result.error
+      request.reply(kind === 'broken' ? { kind: 'unknown' } : result)
+    }
+    return this.#exchange(id, reply, (replica, connection) => {
+      const { machine, process } = connection
+      if (machine.node === null || replica === null) return this.#respond(connection, reply, { kind: 'unknown' })
+      const service = this.#services.get(process) ?? new Service(machine.node, { log })
+      this.#services.set(process, service)
+      const caller = { credential: noCredential, address: null }
+      connection.abandon = service.transact(caller, request, request.body, (given) => {
+        result = given
+        this.#respond(connection, reply, { kind: 'outcome', index: replica.appliedIndex, result: { kind: 'done' } })
       })
       return true
     })
@@ -188,7 +220,7 @@ export class Frontend {
 
 /** Returns the unique tag that identifies an attempt in the log. Clients put it in a text field of the command. */
 export function attemptTagOf(command: Command): string | null {
-  if (command.kind === 'acquire') return command.owner
+  if (command.kind === 'acquire' || command.kind === 'changeLocks') return command.owner
   return command.kind === 'openSession' ? command.name : null
 }
 

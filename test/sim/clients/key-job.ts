@@ -1,0 +1,129 @@
+// A job of a Redis client. It sets one or two keys if they are free, extends them and reads their TTL, and then deletes
+// or shortens them, or dies. Every call goes through the real key transactions of a random node, and the keys contend
+// with the native grants of the other jobs, which may also break or revoke them.
+import { assert } from '../../../src/base/assert.ts'
+import type { LockName, Token } from '../../../src/base/ids.ts'
+import type { Keys } from '../../../src/service/key-transaction.ts'
+import { exclusive } from '../../linearizability/lock-model.ts'
+import { sleep } from '../engine/task.ts'
+import type { Task } from '../engine/task.ts'
+import { Caller } from './caller.ts'
+import type { JobDeps } from './job.ts'
+
+interface HeldKey {
+  readonly lock: LockName
+  readonly token: Token
+  /** The virtual time until which the client relies on the key. */
+  until: number
+}
+
+export class KeyJob {
+  readonly #deps: JobDeps
+  readonly #caller: Caller
+  readonly #ttlMs: number
+
+  constructor(deps: JobDeps) {
+    this.#deps = deps
+    this.#caller = new Caller(deps)
+    this.#ttlMs = deps.random.chance(0.15) ? deps.random.whole(1, 300) : deps.random.whole(...deps.style.ttlMs)
+  }
+
+  *run(): Task {
+    const { random, style, timeline, locks } = this.#deps
+    const held = yield* this.#acquire([...new Set([random.pick(locks), random.pick(locks)].slice(random.whole(0, 1)))])
+    for (let left = held.length === 0 ? 0 : random.whole(0, 3); left > 0; left--) {
+      yield* sleep(timeline, Math.min(this.#ttlMs / 2, random.exponential(style.holdMs)))
+      yield* random.chance(0.5) ? this.#extend(held) : this.#readTtl(random.pick(held))
+    }
+    for (const key of held) {
+      if (random.chance(0.7)) yield* this.#release(key)
+      else if (random.chance(0.6)) yield* this.#shorten(key)
+    }
+  }
+
+  *#acquire(names: readonly LockName[]): Task<readonly HeldKey[]> {
+    const { history, checks, shared, timeline, clockRate, name: client } = this.#deps
+    const called = history.acquireAll(names)
+    const sentAt = timeline.now
+    const result = yield* this.#transact((keys) => {
+      const busy = names.find((name) => keys.get(name) !== undefined)
+      if (busy === undefined) for (const name of names) keys.set(name, client, this.#ttlMs)
+      return busy
+    })
+    if (result.kind === 'failed') checks.responses.definitelyNotDone(client, 'an error')
+    if (result.kind !== 'done') return []
+    if (result.value !== undefined) {
+      checks.responses.definitelyNotDone(client, 'busy')
+      called.refused(result.value)
+      return []
+    }
+    const held = names.map((lock) => ({ lock, token: checks.lifetimes.tokenOfKey(client, lock), until: 0 }))
+    called.granted(held.map(({ token }) => token))
+    for (const key of held) {
+      const { lock, token } = key
+      shared.grants++
+      shared.tokens.set(lock, token)
+      this.#rely(key, sentAt, this.#ttlMs)
+      history.endsBy(lock, token, () => key.until)
+      const until = (): number => (shared.broken.has(token) ? 0 : key.until)
+      if (clockRate !== null) checks.exclusion.begin({ client, lock, token, share: exclusive, until })
+    }
+    return held
+  }
+
+  /** Like some real scripts, this ignores the results of the extensions. */
+  *#extend(held: readonly HeldKey[]): Task {
+    const sentAt = this.#deps.timeline.now
+    const result = yield* this.#transact((keys) => {
+      if (!held.every((key) => this.#isMine(keys, key))) return false
+      for (const { lock } of held) keys.expire(lock, this.#ttlMs)
+      return true
+    })
+    if (result.kind === 'done' && result.value) for (const key of held) this.#rely(key, sentAt, this.#ttlMs)
+  }
+
+  *#readTtl(key: HeldKey): Task {
+    const { history, timeline } = this.#deps
+    const { lock, token } = key
+    const [called, sentAt] = [history.beginRead(lock), timeline.now]
+    const result = yield* this.#transact((keys) => (keys.get(lock)?.token === token ? keys.ttlMs(lock) : undefined))
+    if (result.kind !== 'done') return
+    called.answered({ kind: 'check', token, result: result.value !== undefined })
+    if (result.value !== undefined) this.#rely(key, sentAt, result.value)
+  }
+
+  *#release(key: HeldKey): Task {
+    const { history, checks, name: client } = this.#deps
+    const { lock, token } = key
+    const [released, read] = [history.release(lock, token), history.beginRead(lock)]
+    checks.exclusion.end({ client, lock, token })
+    const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.delete(lock))
+    if (result.kind !== 'done') return
+    // A break is recorded as the same release, so a release that did nothing counts only as a read.
+    if (!result.value) return read.answered({ kind: 'check', token, result: false })
+    released.answered({ kind: 'release', token, result: 'released' })
+    checks.guarantees.released(token)
+  }
+
+  *#shorten(key: HeldKey): Task {
+    const ttlMs = this.#deps.random.whole(1, 500)
+    key.until = Math.min(key.until, this.#deps.timeline.now)
+    yield* this.#transact((keys) => this.#isMine(keys, key) && keys.expire(key.lock, ttlMs))
+  }
+
+  #isMine(keys: Keys, { lock, token }: HeldKey): boolean {
+    const key = keys.get(lock)
+    if (key?.value !== this.#deps.name) return false
+    assert(key.token === token, () => `S2: the key with token ${token} reports token ${key.token}`)
+    return true
+  }
+
+  #rely(key: HeldKey, sentAt: number, validForMs: number): void {
+    key.until = Math.max(key.until, this.#deps.trackGuarantee({ token: key.token, session: null, sentAt, validForMs }))
+  }
+
+  #transact<T>(body: (keys: Keys) => T) {
+    const { random, style, name: owner } = this.#deps
+    return this.#caller.transact({ owner, body, timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : 10_000 })
+  }
+}
