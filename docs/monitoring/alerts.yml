@@ -63,6 +63,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: '{{ $labels.instance }} is low on disk space'
+      - alert: HoldfastTenantNearQuota
+        expr: max by (identity, resource) (holdfast_identity_usage / holdfast_identity_quota) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.identity }} uses {{ $value | humanizePercentage }} of its quota for {{ $labels.resource }}'
       - alert: HoldfastMemoryNearLimit
         expr: max(holdfast_memory_used_bytes / holdfast_memory_limit_bytes) > 0.8
         for: 1m

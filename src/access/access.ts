@@ -59,6 +59,11 @@ export class Access {
     return this.#policy.nextKeyExpiry(this.#now())
   }
 
+  /** The identity's limit of sessions and requests; null if it is not in the access file. */
+  limitOf(identity: string): number | null {
+    return this.#policy.findByName(identity)?.limit ?? null
+  }
+
   /** Replaces the policy with the new content of the access file, and notifies the listeners. */
   update(file: AccessFile): void {
     const before = this.#policy

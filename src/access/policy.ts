@@ -53,6 +53,10 @@ export class Policy {
     return known !== undefined && timingSafeEqual(known.sha256, Buffer.from(sha256)) ? known : null
   }
 
+  findByName(name: string): Identity | null {
+    return this.#identities.get(name) ?? null
+  }
+
   findBySubject(issuerName: string, subject: string): Identity | null {
     return this.#subjects.get(`${issuerName} ${subject}`) ?? null
   }

@@ -8,6 +8,23 @@ const mode = oneOf(['open', 'report', 'require'], {
 })
 const Scopes = Type.Array(Type.String(), { description: 'lock names, prefixes that end in `/`, or `*` for all locks' })
 
+const Usage = Type.Object({
+  identity: Type.String(),
+  resource: Type.String({
+    description:
+      'in the cluster: `records`, `memory` (in bytes), `tombstones`, `jobs`, `sessions`, `sessionless` or ' +
+      '`multi_lock_waits`; on this node: `connections`, `listeners`, `calls`, `waiting_calls` or `audit_lines`',
+  }),
+  used: count('how much of the resource the identity uses'),
+  quota: orNull(count('the usage at which new work is rejected, given what the others use now; null for no limit')),
+})
+
+export const UsageView = Type.Object({
+  usage: Type.Array(Usage, {
+    description: "the resources in use, by identity; without `read` on `*`, only those of the caller's identity",
+  }),
+})
+
 export const CallerView = Type.Object({
   mode,
   identity: orNull(Type.String({ description: "the caller's identity; null without a key or token" })),
@@ -17,6 +34,7 @@ export const CallerView = Type.Object({
   ),
   limit: orNull(count("the identity's quota of sessions, locks and waiting requests")),
   used: count("how much of the quota is in use, according to this node's applied state"),
+  usage: Type.Array(Usage, { description: 'the resources that the identity uses' }),
 })
 
 export const NodeAccess = Type.Object({

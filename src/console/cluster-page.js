@@ -8,6 +8,7 @@ import { useLocks } from './lists.js'
 import { lockTable, waiterCount } from './locks-page.js'
 import { ExpiringCertificates, lagOf, Members } from './members.js'
 import { votersOf } from './outage-banner.js'
+import { Quotas } from './quotas.js'
 
 /** @import { Cluster } from './responses.d.ts' */
 
@@ -33,6 +34,7 @@ export function ClusterPage({ cluster: live }) {
         <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
           ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
         <//>
+        ${cluster.access.mode !== 'open' && html`<${Quotas} />`}
         <${Members} cluster=${cluster} />
         ${definitionList({
           Term: number(cluster.term),

@@ -19,4 +19,5 @@ export type Job = Static<typeof api.JobView>
 export type Run = Job['runs'][number]
 export type History = Static<typeof LastEvents>
 export type PastEvent = History['events'][number]
+export type Usage = Static<typeof api.UsageView>['usage'][number]
 export type Caller = Static<typeof CallerView>

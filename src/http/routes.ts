@@ -92,6 +92,7 @@ export const routes: readonly Route[] = [
   ...tagged('operation', [
     [`GET ${muxPath}`, openCalls],
     ['GET /v1/access', operations.readAccess],
+    ['GET /v1/usage', operations.readUsage],
     ['GET /healthz', operations.health],
     ['GET /readyz', operations.readiness],
     ['GET /metrics', operations.metrics],

@@ -79,6 +79,7 @@ export class CommandCall implements CallRequest {
     const { auth, backend } = this.#call
     if (auth.isOperatorAction && auth.hasAuditQuota) return backend.quotas.check(auth, 'audit_lines')
     if (!consumesSpace(command)) return null
+    backend.quotas.warnOfTableQuotas(auth.identity)
     const mayWait = command.kind === 'acquire' && command.waitMs > 0 && command.pollMs > 0
     return backend.quotas.check(auth, 'calls') ?? (mayWait ? backend.quotas.check(auth, 'waiting_calls') : null)
   }

@@ -57,6 +57,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'GET /v1/locks/{lock}/requests/{requestId}',
     'GET /v1/sessions',
     'GET /v1/sessions/{session}',
+    'GET /v1/usage',
     'POST /v1/cluster/finalize-upgrade',
     'POST /v1/cluster/members',
     'POST /v1/cluster/members/{id}/move',

@@ -258,3 +258,19 @@ tests:
           - exp_labels: { severity: critical, instance: n1 }
             exp_annotations:
               { summary: 'the states of the nodes have diverged: keep their data directories and report this bug' }
+  - name: a tenant nears a quota on two nodes, and another only has a short burst
+    interval: 15s
+    input_series:
+      - { series: 'holdfast_identity_usage{instance="n1", identity="ann", resource="jobs"}', values: '7000x4 8100x20' }
+      - { series: 'holdfast_identity_quota{instance="n1", identity="ann", resource="jobs"}', values: '9000x25' }
+      - { series: 'holdfast_identity_usage{instance="n2", identity="ann", resource="jobs"}', values: '7000x4 8000x20' }
+      - { series: 'holdfast_identity_quota{instance="n2", identity="ann", resource="jobs"}', values: '9000x25' }
+      - { series: 'holdfast_identity_usage{instance="n1", identity="bob", resource="calls"}', values: '1x8 9000x2 1x9' }
+      - { series: 'holdfast_identity_quota{instance="n1", identity="bob", resource="calls"}', values: '9000x25' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HoldfastTenantNearQuota, exp_alerts: [] }
+      - eval_time: 165s
+        alertname: HoldfastTenantNearQuota
+        exp_alerts:
+          - exp_labels: { severity: warning, identity: ann, resource: jobs }
+            exp_annotations: { summary: 'ann uses 90% of its quota for jobs' }

@@ -19,8 +19,8 @@ async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await waiting
   const { text } = await get(app, '/metrics')
   const shown = [...text.matchAll(/^(holdfast_\w+)/gm)].map(([name]) => name)
-  // Peer metrics have samples only on a leader with followers, and others only with files to reload.
-  const declared = [...text.matchAll(/^# TYPE (holdfast_(?:peer|config)_\w+)/gm)].map(([, name = '']) => name)
+  // Peer metrics have samples only on a leader with followers, and others only with files to reload or identities.
+  const declared = [...text.matchAll(/^# TYPE (holdfast_(?:peer|config|identity)_\w+)/gm)].map(([, name = '']) => name)
   return new Set([...shown, ...declared])
 }
 

@@ -14,7 +14,7 @@ export const capacityMutants: readonly Mutant[] = [
     name: 'loaded sessions do not count towards the memory limit',
     breaks: 'H25',
     tests: ['lockfsm/rules/memory-limit'],
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'state.liveBytes += bytesOf(session)', put: '' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'addUsage(state, session)', put: '' }],
   },
   {
     name: 'a loaded table has no memory limit',

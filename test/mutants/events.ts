@@ -21,8 +21,8 @@ export const eventMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/grants.ts',
-        find: "bytesOf(grant);\n    emitHolderEvent(state, 'changed', grant);",
-        put: 'bytesOf(grant);',
+        find: "addUsage(state, grant);\n    emitHolderEvent(state, 'changed', grant);",
+        put: 'addUsage(state, grant);',
       },
     ],
   },

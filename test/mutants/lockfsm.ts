@@ -280,7 +280,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: "recordTombstone(state, key, { how: 'cancelled_before_arrival', token: null });",
+        find: "recordTombstone(state, key, { how: 'cancelled_before_arrival', token: null }, by?.identity ?? null);",
         put: '',
       },
     ],

@@ -1,8 +1,8 @@
-// `holdfast whoami`: shows the identity that the caller authenticates as, and its permissions.
+// `holdfast whoami`: shows the identity that the caller authenticates as, its permissions and its usage.
 import type { Command } from 'commander'
 import type { Static } from 'typebox'
 import { permissionNames } from '../../access/permissions.ts'
-import { acceptingApiType, isCount, isString, listOf, orNull, shapeOf } from '../../client/internal.ts'
+import { acceptingApiType, isCount, isString, listOf, orAbsent, orNull, shapeOf } from '../../client/internal.ts'
 import type { Checked } from '../../client/internal.ts'
 import type { CallerView } from '../../api/index.ts'
 import { openConnection } from '../common/connection.ts'
@@ -10,7 +10,7 @@ import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { Output } from '../output/output.ts'
-import { printable } from '../output/table.ts'
+import { bytesText, printable } from '../output/table.ts'
 
 const scopes = listOf(isString)
 const isCallerView = acceptingApiType<Static<typeof CallerView>>()(
@@ -20,6 +20,7 @@ const isCallerView = acceptingApiType<Static<typeof CallerView>>()(
     rights: shapeOf({ read: scopes, hold: scopes, operate: scopes, administer: scopes }),
     limit: orNull(isCount),
     used: isCount,
+    usage: orAbsent(listOf(shapeOf({ resource: isString, used: isCount, quota: orNull(isCount) }))),
   }),
 )
 
@@ -27,7 +28,7 @@ export function addWhoami(program: Command): void {
   const command = withExamples(program.command('whoami'), 'holdfast whoami')
     .summary('show the current identity and its permissions')
     .description(
-      'Show the identity of the access key in HOLDFAST_KEY or HOLDFAST_KEY_FILE, with its permissions and quota.',
+      'Show the identity of the access key in HOLDFAST_KEY or HOLDFAST_KEY_FILE, with its permissions, usage and quotas.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     await using store = openConnection(flags)
@@ -38,18 +39,26 @@ export function addWhoami(program: Command): void {
   })
 }
 
-function linesOf({ mode, identity, rights, limit, used }: Checked<typeof isCallerView>): readonly string[] {
+function linesOf({ mode, identity, rights, limit, used, usage = [] }: Checked<typeof isCallerView>): readonly string[] {
   if (mode === 'open') return ['anonymous: access control is disabled on this node, so all requests are allowed']
   const who =
     identity === null
       ? 'anonymous: no access key was provided'
       : `${identity}, using ${used} of ${limit} sessions, locks and waiting requests`
+  // The first line already shows the records.
+  const shares = usage.filter(({ resource }) => resource !== 'records').map(usageLine)
   if (mode === 'report')
-    return [who, 'all requests are allowed: the node runs with --access report and only logs denials']
+    return [who, 'all requests are allowed: the node runs with --access report and only logs denials', ...shares]
   return [
     who,
     ...permissionNames
       .filter((right) => rights[right].length > 0)
       .map((right) => `may ${right} ${rights[right].join(' ')}`),
+    ...shares,
   ]
+}
+
+function usageLine({ resource, used, quota }: { resource: string; used: number; quota: number | null }): string {
+  const amount = resource === 'memory' ? bytesText : String
+  return `${resource}: ${amount(used)}${quota === null ? '' : ` of ${amount(quota)}`}`
 }

@@ -5,7 +5,10 @@
 // an operator can react before an upgrade is finalized or `--access require` is set.
 import type { ProblemDetails } from '../../api/problem.ts'
 import { isAtQuota, quotaOf } from '../../base/quota.ts'
+import { usedBy } from '../../lockfsm/state/usage.ts'
 import { since } from '../../lockfsm/state/version.ts'
+import { sharesOf } from '../../lockfsm/views/shares.ts'
+import type { TableResource } from '../../lockfsm/views/shares.ts'
 import { callsOpenMax, callsQueuedMax } from '../../node/calls/calls.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { Log } from '../../telemetry/log.ts'
@@ -14,6 +17,14 @@ import { Pool } from '../core/pool.ts'
 import type { AuthContext, Authorizer } from './authorizer.ts'
 
 export type NodeResource = 'connections' | 'listeners' | 'calls' | 'waiting_calls' | 'audit_lines'
+
+export interface ResourceUsage {
+  readonly identity: string
+  readonly resource: NodeResource | TableResource | 'records'
+  readonly used: number
+  /** Null if there is no limit. */
+  readonly quota: number | null
+}
 
 export class Quotas {
   readonly pools: Readonly<Record<NodeResource, Pool>>
@@ -53,6 +64,36 @@ export class Quotas {
     const problem = this.rejectionFor(auth.identity, resource)
     if (problem !== null) auth.recordDenial(problem)
     return problem
+  }
+
+  /** Call before a command that stores something. While quotas are not enforced, the lock table reports nothing. */
+  warnOfTableQuotas(identity: string | null): void {
+    const { replica } = this.#authorizer.node
+    if (identity === null || replica === null || this.isEnforced) return
+    for (const [resource, usage] of sharesOf(replica.lock, identity))
+      if (isAtQuota(usage)) this.#warn(identity, resource)
+  }
+
+  /** The resources that the identity uses, in the lock table as this node has applied it, and on this node. */
+  usageOf(identity: string): readonly ResourceUsage[] {
+    const { access, node } = this.#authorizer
+    const table = node.replica?.hasState === true ? node.replica.lock : null
+    const onNode = Object.entries(this.pools).map(
+      ([name, pool]) => [name as NodeResource, pool.usageOf(identity)] as const,
+    )
+    const shares = [...(table === null ? [] : sharesOf(table, identity)), ...onNode].map(([resource, usage]) => {
+      return { identity, resource, used: usage.own, quota: usage.max === Infinity ? null : quotaOf(usage) }
+    })
+    const used = table === null ? 0 : usedBy(table, identity)
+    const records = { identity, resource: 'records', used, quota: access?.limitOf(identity) ?? null } as const
+    return [records, ...shares].filter((each) => each.used > 0)
+  }
+
+  /** The usage of all identities, sorted by name. */
+  usage(): readonly ResourceUsage[] {
+    const inTable = this.#authorizer.node.replica?.lock.accounts.keys() ?? []
+    const identities = new Set([...inTable, ...Object.values(this.pools).flatMap((pool) => pool.identities)])
+    return [...identities].sort().flatMap((identity) => this.usageOf(identity))
   }
 
   #warn(identity: string, resource: string): null {

@@ -10,6 +10,7 @@ import { counts } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
 import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
+import { anonymize, usageMetricsText } from '../../telemetry/usage-metrics.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
 import { unauthenticated } from '../auth/permissions.ts'
 import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
@@ -50,9 +51,19 @@ export const readAccess = operation({
         rights: Object.fromEntries(permissionNames.map((permission) => [permission, permissions.scopes(permission)])),
         limit: authentication.identity?.limit ?? null,
         used: identity === null || replica === null ? 0 : usedBy(replica.lock, identity),
+        usage: identity === null ? [] : backend.quotas.usageOf(identity),
       }),
     )
   },
+})
+
+export const readUsage = operation({
+  name: 'readUsage',
+  requires: { permission: 'read', on: 'someLock' },
+  summary: 'Show the usage and the quotas of identities',
+  responses: { ok: api.UsageView },
+  run: ({ auth: { identity, permissions }, backend: { quotas } }, done) =>
+    done(ok({ usage: identity === null || permissions.onAll('read') ? quotas.usage() : quotas.usageOf(identity) })),
 })
 
 export const health = operation({
@@ -89,7 +100,10 @@ export const metrics = operation({
   requires: { permission: 'read', on: 'someLock' },
   summary: 'Get metrics in the Prometheus text format',
   responses: { ok: api.MetricsText },
-  run: async ({ backend: { metrics } }, done) => done(ok(new RawBody(metrics.contentType, await metrics.text()))),
+  run: async ({ auth, backend: { metrics, quotas } }, done) => {
+    const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
+    done(ok(new RawBody(metrics.contentType, `${await metrics.text()}\n${await usageMetricsText(usage)}`)))
+  },
 })
 
 function clusterView(backend: Backend, auth: AuthContext) {

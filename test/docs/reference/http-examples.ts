@@ -122,6 +122,7 @@ async function waitInQueue(api: Recorder): Promise<void> {
 async function recordNode(api: Recorder): Promise<void> {
   await api.recordStream('GET /v1/calls', { Connection: 'Upgrade', Upgrade: 'holdfast-calls' }, /\n/)
   await api.record('GET /v1/access')
+  await api.record('GET /v1/usage')
   await api.record('GET /healthz')
   await api.record('GET /readyz')
   await api.record('GET /metrics', {
@@ -219,6 +220,8 @@ const fixedFields: readonly (readonly [RegExp, unknown])[] = [
   [/^clusterTimeMs$/, 60_000],
   [/^(bytes|usedBytes)$/, 4096],
   [/^(program|release)$/, 'X.Y.Z'],
+  [/^used$/, 1],
+  [/^quota$/, 9000],
   [/^instance$/, 'req-1'],
   [/^digest$/, '5f1c0a9be37d'],
   [/^(startedAt|endedAt)$/, '2030-01-01T02:00:00.000Z'],

@@ -61,7 +61,8 @@ t.test('a request id is shown only to its owner, and other identities cannot use
       t.notMatch(text, requestId)
     }
   }
-  isProblem(t, await as('bob').lock('acquire', 'team/x', { requestId, waitMs: 60_000 }), 'not_owner')
+  const sameId = await as('bob').lock('acquire', 'team/x', { requestId, waitMs: 60_000, pollMs: 0 })
+  t.match(sameId, { status: 202, body: { requestId, position: 3 } }, 'the same id names a request of his own')
   await as('bob').lock('release', 'team/x', { token })
   t.equal((await waiting).status, 200)
 })
@@ -169,7 +170,7 @@ t.test('a quota error names the limit and the identity, and the caller can read 
   await as('ann').openSession()
   isProblem(t, await as('ann').lock('acquire', 'a/x'), 'quota_exceeded', { limit: 'identity', max: 1, identity: 'ann' })
   const rights = { read: ['*'], hold: ['a/'], operate: [], administer: [] }
-  t.same((await as('ann').get('/v1/access')).body, { mode: 'require', identity: 'ann', rights, limit: 1, used: 1 })
+  t.has((await as('ann').get('/v1/access')).body, { mode: 'require', identity: 'ann', rights, limit: 1, used: 1 })
   t.has((await using(null).get('/v1/access')).body, { mode: 'require', identity: null })
 })
 
