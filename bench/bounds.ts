@@ -3,10 +3,11 @@
 import { assert } from '../src/base/assert.ts'
 import { asClusterTime, asLockName, asNodeId, asProcessEpoch, asRequestId, asToken } from '../src/base/ids.ts'
 import type { SessionId } from '../src/base/ids.ts'
-import { checkToken, listJobs, listLocks, listSessions, sliceSession, viewLock } from '../src/lockfsm/views/queries.ts'
+import { checkToken, listLocks, listSessions, sliceSession, viewLock } from '../src/lockfsm/views/queries.ts'
+import { listJobs } from '../src/lockfsm/views/jobs.ts'
 import type { Acquire, Command } from '../src/lockfsm/state/command.ts'
 import type { GrantResult } from '../src/lockfsm/state/outcome.ts'
-import { defaultLockOptions } from '../src/lockfsm/state/lock-options.ts'
+import { defaultLockOptions, defaultRunPolicy } from '../src/lockfsm/state/lock-options.ts'
 import { since } from '../src/lockfsm/state/version.ts'
 import type { Collector } from './report.ts'
 import { TimedTable } from './timed-table.ts'
@@ -139,14 +140,14 @@ const entryCases: Readonly<Record<string, Case>> = {
     return sending(table, [{ kind: 'endWaits', identity: operator.identity }])
   },
   '10 runs done, 19,900 standbys each': (table) => {
-    const once = { run: 'tonight', maxAttempts: 3, attempt: 0, at: 1 }
+    const once = { run: 'tonight', maxAttempts: 3, attempt: 0, at: 1, ...defaultRunPolicy }
     const held = hold(table, 10, (index) => ({ lock: nameOf(index), once }))
     wait(table, perSession, (index) => ({ lock: nameOf(index % 10), once }))
     return sending(table, held.map(release))
   },
   '2,000 jobs forgotten, 100 runs each': (table) => {
     for (let run = 0; run < 100; run++) {
-      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
+      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1, ...defaultRunPolicy }
       table.send(hold(table, 2000, (index) => ({ lock: nameOf(index), once })).map(release))
     }
     return sending(
@@ -291,7 +292,7 @@ const readCases: Readonly<Record<string, Case>> = {
   },
   'list of 1,000 jobs with 100 runs': (table) => {
     for (let run = 0; run < 100; run++) {
-      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1 }
+      const once = { run: String(run), maxAttempts: 3, attempt: 0, at: 1, ...defaultRunPolicy }
       table.send(hold(table, 1000, (index) => ({ lock: nameOf(index), once })).map(release))
     }
     return reading(table, [() => listJobs(table.state, page)])

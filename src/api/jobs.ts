@@ -1,6 +1,6 @@
 // Schemas for jobs and their runs.
 import { runOutcomes, runStates } from '../base/enums.ts'
-import { ActualEndedBy, AppliedIndex, EndedBy, Identity, Token } from './fields.ts'
+import { ActualEndedBy, AppliedIndex, EndedBy, Identity, Label, LocksQuery, Token } from './fields.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
@@ -22,13 +22,41 @@ export const onceFields = {
         `${limits.runAttemptsDefault}`,
     }),
   ),
+  retryMs: Type.Optional(
+    Type.Integer({
+      minimum: 0,
+      maximum: limits.waitMaxMs,
+      description:
+        'only with `once`: if this attempt fails or is lost, the run is not granted again for this long; the delay ' +
+        'doubles with each attempt, up to 64 times its value or one day; default 0',
+    }),
+  ),
+  confirm: Type.Optional(
+    Type.Boolean({
+      description:
+        'only with `once`: the client calls `confirm` before it starts the work, so a grant that is lost before ' +
+        'that does not count as an attempt',
+    }),
+  ),
+  keep: Type.Optional(
+    Type.Boolean({ description: 'only with `once`: the run is never evicted from the history; meant for migrations' }),
+  ),
 }
 
 export const RunOutcome = oneOf(runOutcomes, {
   default: 'done',
   description:
-    'the outcome of the run, for a lock acquired with `once`; after `failed`, the next waiter makes another attempt',
+    'the outcome of the run, for a lock acquired with `once`; after `failed`, the next waiter makes another attempt; ' +
+    '`interrupted` is for an orderly shutdown, and uses no attempt up to ten times per run unless `maxAttempts` is 1',
 })
+
+export const Cause = Type.String({
+  ...Label,
+  description: `why the attempt failed; at most ${limits.labelMax} characters`,
+})
+
+export const ConfirmBody = Type.Object({ token: Token }, closed)
+export const ConfirmResponse = Type.Object({ lock: Type.String(), token: Token })
 
 /** The fields of a grant that identify its run. */
 export const attemptFields = {
@@ -37,6 +65,16 @@ export const attemptFields = {
 }
 
 const moment = (what: string) => Type.String({ description: `${what}, in UTC (RFC 3339); informational` })
+
+const RunFailure = Type.Object({
+  attempt: count('the attempt number'),
+  owner: orNull(Type.String()),
+  endedAt: moment('when the grant ended'),
+  endedBy: EndedBy,
+  actualEndedBy: ActualEndedBy,
+  cause: orNull(Type.String({ description: 'as given by the holder, or by the operator who took the lock away' })),
+  counted: Type.Boolean({ description: 'false for an interruption that used no attempt' }),
+})
 
 export const Run = Type.Object(
   {
@@ -56,6 +94,11 @@ export const Run = Type.Object(
     requestId: Type.Optional(
       Type.String({ description: "the request id of the attempt's acquire; present once the attempt has ended" }),
     ),
+    failures: Type.Optional(
+      Type.Array(RunFailure, { description: 'the last 20 attempts that did not complete the run, oldest first' }),
+    ),
+    retryInMs: Type.Optional(count('during a backoff: the time until the next attempt can start')),
+    keep: Type.Optional(Type.Boolean({ description: 'true if the run is never evicted; otherwise absent' })),
   },
   { title: 'Run', description: 'a run of a job' },
 )
@@ -65,9 +108,17 @@ const jobFacts = {
   waiting: count('number of requests that wait for a run of the job'),
 }
 
+const { prefix: _prefix, ...pageQuery } = LocksQuery.properties
+export const JobQuery = Type.Object(pageQuery, closed)
+
 export const JobView = Type.Object({
   ...jobFacts,
-  runs: Type.Array(Run, { description: 'the run in progress, then the last 100 runs, newest first' }),
+  runs: Type.Array(Run, { description: 'the run in progress, then the recorded runs, newest first' }),
+  reopened: Type.Array(Type.String(), {
+    description:
+      'the names of scheduled runs that were forgotten, and that schedulers execute again while they are due',
+  }),
+  cursor: orNull(Type.String({ description: 'cursor for older runs; null on the last page' })),
   appliedIndex: AppliedIndex,
 })
 export const JobsView = Type.Object({
@@ -83,4 +134,5 @@ export const ForgetQuery = Type.Object(
 export const ForgetResponse = Type.Object({
   job: Type.String(),
   forgotten: count('number of runs deleted from the history'),
+  remaining: Type.Optional(count('one call deletes up to 1,000 runs; if this is present, call again for the rest')),
 })

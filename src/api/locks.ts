@@ -37,7 +37,7 @@ import {
   WaitEndsInMs,
   Waiter,
 } from './holders.ts'
-import { attemptFields, onceFields, RunOutcome } from './jobs.ts'
+import { attemptFields, Cause, onceFields, RunOutcome } from './jobs.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
@@ -157,6 +157,7 @@ export const ReleaseBody = Type.Object(
       Type.String({ ...SessionId, description: 'if given, it must be the session that holds the lock' }),
     ),
     outcome: Type.Optional(RunOutcome),
+    cause: Type.Optional(Cause),
   },
   closed,
 )
@@ -215,6 +216,9 @@ export const Grant = Type.Object(
       ),
     ),
     ...attemptFields,
+    mustConfirm: Type.Optional(
+      Type.Boolean({ description: 'with `confirm`: true until the grant is confirmed; otherwise absent' }),
+    ),
     ...share,
   },
   { title: 'Grant' },

@@ -76,8 +76,11 @@ export const waiterEvents = ['queued', 'left', 'waiting'] as const
 export type HolderEventType = (typeof holderEvents)[number]
 export type WaiterEventType = (typeof waiterEvents)[number]
 
-/** The outcome that a holder reports for its attempt at a job run when it releases the lock. */
-export const runOutcomes = ['done', 'failed'] as const
+/**
+ * The outcome that a holder reports for its attempt at a job run when it releases the lock. `interrupted` means that the
+ * holder stopped the work because it is shutting down.
+ */
+export const runOutcomes = ['done', 'failed', 'interrupted'] as const
 export type RunOutcome = (typeof runOutcomes)[number]
 
 /**
@@ -104,7 +107,7 @@ export type Shortage = keyof typeof shortageNumbers
  *
  * - `holder`: the lock is held in a conflicting mode.
  * - `permits`: too few permits are free.
- * - `rest`: the lock is in cooldown after a minimum hold time or a lock delay.
+ * - `rest`: the lock is in cooldown after a minimum hold time or a lock delay, or the job run is in backoff.
  * - `queue`: the request is compatible with the holders, but earlier waiters come first.
  * - `other_lock`: this lock is free, but another lock of the same multi-lock request is not.
  *

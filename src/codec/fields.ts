@@ -35,7 +35,7 @@ import { FormatError } from './msgpack.ts'
 import type { Reader } from './msgpack.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
 import type { RunOptions } from '../lockfsm/state/lock-options.ts'
-import { layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
+import { addedLater, layoutOf, listOf, noneOrOne, orNull, takeWhole } from './layout.ts'
 import type { Field } from './layout.ts'
 
 const idMax = 128
@@ -84,7 +84,17 @@ export const keyValue: Field<string> = {
 
 export const commandId = layoutOf<CommandId>({ node, epoch, number: count })
 export const actor = layoutOf<Actor>({ identity: orNull(identity), mayOperate: flag, limit: orNull(count) })
-export const once = noneOrOne(layoutOf<RunOptions>({ run: label, maxAttempts: count, attempt: count, at: count }))
+export const once = noneOrOne(
+  layoutOf<RunOptions>({
+    run: label,
+    maxAttempts: count,
+    attempt: count,
+    at: count,
+    retryMs: addedLater(count, 0),
+    mustConfirm: addedLater(flag, false),
+    keep: addedLater(flag, false),
+  }),
+)
 
 const nodeIdMax = 32
 /**

@@ -78,6 +78,7 @@ export const routes: readonly Route[] = [
     ['GET /v1/jobs', operations.listJobs],
     ['GET /v1/jobs/:lock', operations.readJob],
     ['DELETE /v1/jobs/:lock', operations.forgetRuns],
+    ['POST /v1/locks/:lock/confirm', operations.confirmRun],
   ]),
   ...tagged('cluster', [
     ['GET /v1/cluster', operations.readCluster],

@@ -86,7 +86,11 @@ export const commands: Variants<Command> = {
     { lock, token, reason: 'stuck' },
   ],
   release: [{ lock, token, session: null }],
-  releaseFailed: [{ lock, token, session }],
+  releaseFailed: [
+    { lock, token, session, cause: null, isInterrupted: false },
+    { lock, token, session, cause: 'why', isInterrupted: true },
+  ],
+  confirmRun: [{ lock, token }],
   forgetRuns: [
     { lock, run: null },
     { lock, run: 'monday' },
@@ -248,6 +252,13 @@ export const records: Readonly<Record<string, StateRecord>> = {
   run: {
     ...{ kind: 'run', sequence: living.sequence, lock, name: 'monday', isDone: true, attempt: 2, maxAttempts: 3 },
     ...{ requestId, owner: 'a', token, identity: null, endedBy: 'expired', startedAt: 2 ** 40, endedAt: 2 ** 41 },
+    ...{ failures: null, interruptions: 0, retryAt: null, keep: false, jobFailures: 0, jobSucceededAt: 0 },
+  },
+  runInBackoff: {
+    ...{ kind: 'run', sequence: living.sequence, lock, name: 'monday', isDone: false, attempt: 1, maxAttempts: 3 },
+    ...{ requestId, owner: 'a', token, identity: null, endedBy: 'released', startedAt: 5, endedAt: 6 },
+    failures: [{ attempt: 1, owner: 'a', endedAt: 6, endedBy: 'released', cause: 'why', isCounted: true }],
+    ...{ interruptions: 2, retryAt: time, keep: true, jobFailures: 7, jobSucceededAt: 4 },
   },
   proclaimedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },

@@ -1,11 +1,12 @@
 // Checks for models in which all requests are for the same run of a job. Tracks what the clients collectively know
 // about the run, and asserts that no outcome contradicts it.
+import { defaultRunPolicy } from '../../src/lockfsm/state/lock-options.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../src/lockfsm/state/lock-options.ts'
 
-export const theRun: RunOptions = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1 }
+export const theRun: RunOptions = { run: 'monday', maxAttempts: 2, attempt: 0, at: 1, ...defaultRunPolicy }
 
 export interface KnownRun {
   /** The token of the attempt that completed the run. */

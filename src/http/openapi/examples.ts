@@ -22,6 +22,7 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   revokeLock: { default: { token, reason: 'the holder hangs' } },
   breakLock: { default: { token, reason: 'the holder hangs' } },
   checkToken: { default: { token } },
+  confirmRun: { default: { token } },
   proclaim: { default: { token, metadata: { value: 'http://10.0.0.7:8080' } } },
   openSession: { default: { ttlMs: 30_000, name: 'worker-1' } },
   renewSession: { default: {} },

@@ -19,6 +19,8 @@ export const costs = {
   endedToken: 200,
   job: 480,
   run: 280,
+  /** Each failed attempt that a run lists. */
+  runFailure: 160,
 } as const
 
 /** Counts two bytes per character, because V8 may store any string in its two-byte form. */

@@ -57,6 +57,7 @@ export function deleteOrdered<Item>(ordered: OrderedSet<Item>, item: Item): bool
 }
 
 const alwaysFalse = (): boolean => false
+const alwaysTrue = (): boolean => true
 
 /** Returns the first item for which `isBefore` is false. `isBefore` must be true only for a prefix of the order. */
 export function firstOrdered<Item>(
@@ -78,6 +79,22 @@ export function* orderedFrom<Item>(
     for (let offset = index === first ? lowerBound(chunk, isBefore) : 0; offset < chunk.length; offset += 1)
       yield itemAt(chunk, offset)
   }
+}
+
+/** Returns up to `count` items, last first, of those for which `isBefore` is true. That must be a prefix of the order. */
+export function lastOrdered<Item>(
+  { chunks }: OrderedSet<Item>,
+  count: number,
+  isBefore: (item: Item) => boolean = alwaysTrue,
+): readonly Item[] {
+  const items: Item[] = []
+  const last = Math.min(findChunk(chunks, isBefore), chunks.length - 1)
+  for (let index = last; index >= 0 && items.length < count; index -= 1) {
+    const chunk = chunkAt(chunks, index)
+    for (let offset = lowerBound(chunk, isBefore) - 1; offset >= 0 && items.length < count; offset -= 1)
+      items.push(itemAt(chunk, offset))
+  }
+  return items
 }
 
 /** Merges two small adjacent chunks, so that the number of chunks shrinks with the number of items. */

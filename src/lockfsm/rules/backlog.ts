@@ -1,12 +1,13 @@
 // Tracks the locks whose queues an entry had no budget to serve, and keeps new requests from being rejected because of
 // records that have ended but are not removed yet. Both depend only on the records, so a replica that loaded a
 // checkpoint agrees with the others.
-import { addOrdered, deleteOrdered } from '../collections/ordered-set.ts'
+import { addOrdered, deleteOrdered, firstOrdered } from '../collections/ordered-set.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
+import { isInBackoff } from '../state/jobs.ts'
 import type { Rejection } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { rejected } from './results.ts'
-import { waitsForSettledRuns } from './runs.ts'
+import { nextInQueue, waitsForSettledRuns } from './runs.ts'
 import { recountBusyLocks } from './multi-lock.ts'
 import { isCompatible, holdersIn } from './holders.ts'
 import { hasBacklog, isBounded } from './work-budget.ts'
@@ -24,10 +25,32 @@ export function updateBacklog(state: LockState, lock: Lock): void {
   else deleteOrdered(state.unserved, lock)
 }
 
-/** Whether serving the lock would change its queue. This must not depend on time, or the index would go stale. */
+/**
+ * Whether serving the lock would change its queue. This may depend on time only through the backoff of job runs, or the
+ * index would go stale.
+ */
 export function isUnserved(state: LockState, lock: Lock): boolean {
-  const next = lock.queue.at(0)
-  return next !== undefined && (isCompatible(lock, next.options) || waitsForSettledRuns(state, lock.name) !== null)
+  if (lock.queue.length === 0) return false
+  if (waitsForSettledRuns(state, lock.name) !== null) return true
+  const next = lock.holder === null ? nextInQueue(state, lock) : undefined
+  return next !== undefined && isCompatible(lock, next.options)
+}
+
+/**
+ * Moves the locks of job runs whose backoff has ended into the backlog. Call it whenever the state's time has changed.
+ * It changes no record, so it has no budget.
+ */
+export function endBackoffs(state: LockState): void {
+  const { backoffs } = state.jobs
+  const names = new Set<Lock['name']>()
+  for (let run = firstOrdered(backoffs); run !== null && !isInBackoff(state, run); run = firstOrdered(backoffs)) {
+    deleteOrdered(backoffs, run)
+    names.add(run.lock)
+  }
+  for (const name of names) {
+    const lock = state.locks.get(name)
+    if (lock !== undefined) updateBacklog(state, lock)
+  }
 }
 
 /** Returns the ended holders of a shared lock or semaphore, or null if it has too many holders to check. */
@@ -41,6 +64,6 @@ export function endedGroupHolders(state: LockState, lock: Lock): readonly Reques
 export function mayBeFreed(state: LockState, lock: Lock): boolean {
   if (lock.holder !== null || !isBounded(state) || !hasBacklog(state)) return false
   if (lock.group === null || endedGroupHolders(state, lock)?.length !== 0) return true
-  const next = lock.queue.at(0)
-  return next !== undefined && (hasRequestEnded(next, state.time) || isUnserved(state, lock))
+  const next = nextInQueue(state, lock)
+  return isUnserved(state, lock) || (next !== undefined && hasRequestEnded(next, state.time))
 }

@@ -58,7 +58,7 @@ interface EndGrantOptions {
   readonly mayCoolDown?: boolean
   /** A client other than the owner released the grant or closed its session, so the holder may still be working. */
   readonly isTaken?: boolean
-  /** The reason given by the client that broke the lock. */
+  /** The reason given by the client that broke the lock, or by the holder whose job run failed. */
   readonly reason?: string | null
   /** The job run outcome that was reported with a release by token. */
   readonly outcome?: RunOutcome | null
@@ -86,7 +86,7 @@ export function endGrant(
   state.held -= 1
   unschedule(state.deadlines, grant)
   trackEnd(state, grant)
-  emitEndEvent(state, grant, endedBy, reason)
+  emitEndEvent(state, grant, endedBy, endedBy === 'released' ? null : reason)
   const isKnown = requestsOf(state, grant.session).delete(grant.id)
   if (endedBy === 'released') recordRelease(state, grant, token)
   else {
@@ -98,7 +98,7 @@ export function endGrant(
   }
   if (endedBy === 'released' && grant.options.revocation !== null) unlistRevoked(state, grant)
   if (grant.options.once !== null) {
-    endAttempt(state, grant, { endedBy, outcome })
+    endAttempt(state, grant, { endedBy, outcome, cause: reason })
     removeFromJob(state, grant)
   }
   const cooldown = mayCoolDown ? startCooldown(state, grant, isTaken ? 'broken' : endedBy) : null

@@ -64,6 +64,7 @@ function ownerOfTarget(state: LockState, command: Command, actor: string | null)
     case 'release':
       return ownerOfGrant(state, command) ?? ownerOfAttempt(state, command)
     case 'releaseFailed':
+    case 'confirmRun':
     case 'renewGrant':
     case 'downgrade':
     case 'proclaim':

@@ -91,6 +91,7 @@ function partGrantResult(request: Request, carriedAt: ClusterTime): GrantResult 
   if (mode === 'exclusive' && maxHoldMs === 0 && once === null) return whole
   // Assign in place: copying the object to add fields would cost as much as the rest of the grant.
   Object.assign(whole, modeFieldsOf(request), runFieldsOf(request))
+  if (once?.mustConfirm === true) Object.assign(whole, { mustConfirm: true })
   if (maxHoldMs === 0) return whole
   const deadline = asClusterTime(request.since + maxHoldMs)
   return Object.assign(whole, { maxValidForMs: validForMs({ deadline, carriedAt }) })

@@ -31,7 +31,7 @@ export const scanCost = 1 / 32
 export const entryCostMax = 1_000
 /** The cost of looking up the 64 parts that a multi-lock request may have. */
 const partsCost = 4
-/** The cost of a command that may rewrite a list, such as the 100 runs of a job. */
+/** The cost of a command that may rewrite a list, such as the identities of a sweep. */
 const listCost = 32
 
 export function isBounded({ version }: LockState): boolean {
@@ -74,6 +74,7 @@ export function costOf(command: Unstamped<Command>): number {
     case 'cancelRequest':
       return partsCost
     case 'forgetRuns':
+      return command.run === null ? entryCostMax / 2 : 1
     case 'endWaits':
       return listCost
     case 'breakLock':
@@ -90,6 +91,7 @@ export function costOf(command: Unstamped<Command>): number {
     case 'revokeRenewals':
     case 'release':
     case 'releaseFailed':
+    case 'confirmRun':
     case 'renewGrant':
     case 'downgrade':
     case 'proclaim':

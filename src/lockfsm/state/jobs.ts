@@ -2,54 +2,93 @@
 // Each run has an immutable record of its last ended attempt, which the next attempt replaces. An attempt in progress
 // exists only as a grant, so an unclaimed grant leaves no record.
 //
-// Runs are evicted by count rather than by age, because cluster time stops while no deadline is pending (H54).
+// This file also maintains the indexes of runs: those in backoff, those whose waiters must be rejected, and the order
+// of eviction (rules/run-history.ts).
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
+import { isDateOrTime } from '../../base/run-names.ts'
 import { isPlain } from '../collections/byte-order.ts'
-import { insertSorted, removeSorted } from '../collections/ordered-set.ts'
+import { costs } from '../collections/memory-costs.ts'
+import {
+  addOrdered,
+  createOrderedSet,
+  deleteOrdered,
+  insertSorted,
+  lastOrdered,
+  removeSorted,
+} from '../collections/ordered-set.ts'
 import { countJob, countRun } from './usage.ts'
-import type { Job, Jobs, LockState, Request } from './state.ts'
+import { isRecordedBefore } from './state.ts'
+import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
 import type { RunRecord } from './record-types.ts'
 
-// Like every constant that `apply` uses, these two can change only with a new cluster version.
+/** Like every constant that `apply` uses, this can change only with a new cluster version. */
 export const jobsMax = 10_000
-export const runsKept = 100
 
 export function findRun({ jobs }: LockState, lock: LockName, name: string): RunRecord | null {
-  return jobs.byName.get(lock)?.runs.findLast((run) => run.name === name) ?? null
+  return jobs.byName.get(lock)?.runsByName.get(name) ?? null
+}
+
+export function newestRun({ runs }: Job): RunRecord | null {
+  return lastOrdered(runs, 1)[0] ?? null
 }
 
 /** Whether the run is done or has no attempts left, so that it is never granted again. */
-export function isSettled({ isDone, attempt, maxAttempts }: RunRecord): boolean {
-  return isDone || attempt >= maxAttempts
+export function isSettled(run: RunRecord): boolean {
+  return run.isDone || attemptsUsed(run) >= run.maxAttempts
 }
 
-/** Stores a run record. It replaces the record with the same name or, if the job's history is full, the oldest. */
+/** An attempt that did not count keeps its number for the next one. */
+export function attemptsUsed({ attempt, failures }: RunRecord): number {
+  return failures?.at(-1)?.isCounted === false ? attempt - 1 : attempt
+}
+
+/** Whether the record only marks a forgotten run, so that schedulers know to execute it again. */
+export function isReopened({ attempt }: RunRecord): boolean {
+  return attempt === 0
+}
+
+/** Whether the next attempt at the run must still wait. */
+export function isInBackoff({ time }: LockState, run: RunRecord | null): boolean {
+  return (run?.retryAt ?? 0) > time
+}
+
+/** Stores a run record, which replaces the record with the same name. */
 export function storeRun(state: LockState, run: RunRecord): void {
-  const { runs } = ensureJob(state.jobs, run.lock)
-  const replaced = findRun(state, run.lock, run.name) ?? runs.at(-runsKept)
+  const replaced = findRun(state, run.lock, run.name)
+  if (replaced !== null) forgetRun(state, replaced)
   addRun(state, run)
   state.changes.runs.add(run)
-  if (replaced !== undefined) forgetRun(state, replaced)
 }
 
-/** Inserts the record in sequence order, because a checkpoint may load records in any order. */
+/** Indexes a record. A checkpoint may load records in any order. */
 export function addRun(state: LockState, run: RunRecord): void {
-  const job = ensureJob(state.jobs, run.lock)
-  const { runs } = job
+  const { jobs } = state
+  const job = ensureJob(jobs, run.lock)
+  const [newestDated] = lastOrdered(job.datedRuns, 1)
   countOwner(state, job, -1)
-  runs.splice(runs.findLastIndex(({ sequence }) => sequence < run.sequence) + 1, 0, run)
+  addOrdered(job.runs, run)
+  job.runsByName.set(run.name, run)
+  if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, 1)
+  if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)
+  reindexRun(jobs, job, run)
+  reindexRun(jobs, job, newestDated)
 }
 
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
   const job = ensureJob(jobs, run.lock)
   countOwner(state, job, -1)
-  job.runs.splice(job.runs.indexOf(run), 1)
+  deleteOrdered(job.runs, run)
+  job.runsByName.delete(run.name)
+  deleteOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, -1)
+  deleteOrdered(jobs.backoffs, run)
+  reindexRun(jobs, job, run)
+  reindexRun(jobs, job, lastOrdered(job.datedRuns, 1)[0])
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
 }
@@ -60,9 +99,11 @@ export function addToJob(state: LockState, request: Request): void {
   const { once } = request.options
   if (once === null) return
   const job = ensureJob(jobs, request.lock.name)
-  job.requests.set(once.run, (job.requests.get(once.run) ?? new Set<Request>()).add(request))
+  const requests = job.requests.get(once.run) ?? new Set<Request>()
+  job.requests.set(once.run, requests.add(request))
   job.requestCount += 1
   countUser(state, job, request.options.identity, 1)
+  if (requests.size === 1) reindexRun(jobs, job, job.runsByName.get(once.run))
 }
 
 /** Call for every request that ends, to remove it from its job's index. */
@@ -74,16 +115,42 @@ export function removeFromJob(state: LockState, request: Request): void {
   const requests = job.requests.get(once.run)
   assert(requests !== undefined, 'a job lists the requests for its runs')
   requests.delete(request)
-  if (requests.size === 0) job.requests.delete(once.run)
   job.requestCount -= 1
   countUser(state, job, request.options.identity, -1)
+  if (requests.size > 0) return
+  job.requests.delete(once.run)
+  reindexRun(jobs, job, job.runsByName.get(once.run))
   dropIfEmpty(jobs, job)
 }
 
+/**
+ * Returns null for a run that must not be evicted. That includes a run with a holder or waiter: its standbys would
+ * repeat it, or its attempts would start again from one.
+ */
+export function evictionClassOf(job: Job, run: RunRecord): EvictionClass | null {
+  if (run.keep || job.requests.has(run.name)) return null
+  if (!isDateOrTime(run.name)) return 'undated'
+  return lastOrdered(job.datedRuns, 1)[0] === run ? 'newestDated' : 'dated'
+}
+
+/** Updates the indexes that depend on the run's requests and on the job's other runs. The run may have been deleted. */
+function reindexRun({ evictable }: Jobs, job: Job, run: RunRecord | undefined): void {
+  if (run === undefined) return
+  for (const runs of Object.values(evictable)) deleteOrdered(runs, run)
+  deleteOrdered(job.awaitedSettled, run)
+  if (job.runsByName.get(run.name) !== run) return
+  const evictionClass = evictionClassOf(job, run)
+  if (evictionClass !== null) addOrdered(evictable[evictionClass], run)
+  if (isSettled(run) && job.requests.has(run.name)) addOrdered(job.awaitedSettled, run)
+}
+
+/** Counts a job that has run records toward the history and toward the identity that made its last attempt. */
 function countOwner(state: LockState, job: Job, sign: 1 | -1): void {
-  const identity = job.runs.at(-1)?.identity ?? null
-  if (identity !== null) addToCount(state.jobs.owned, identity, sign)
-  countUser(state, job, identity, sign)
+  const newest = newestRun(job)
+  if (newest === null) return
+  state.jobs.historyBytes += sign * costs.job
+  if (newest.identity !== null) addToCount(state.jobs.owned, newest.identity, sign)
+  countUser(state, job, newest.identity, sign)
 }
 
 /** Requests count as well as runs, or an identity could take all jobs by never ending their first attempts. */
@@ -103,14 +170,24 @@ function addToCount(counts: Map<string, number>, identity: string, sign: 1 | -1)
 function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
   const known = byName.get(name)
   if (known !== undefined) return known
-  const job: Job = { name, plain: isPlain(name), runs: [], requests: new Map(), requestCount: 0, users: new Map() }
+  const job: Job = {
+    name,
+    plain: isPlain(name),
+    runs: createOrderedSet(isRecordedBefore),
+    runsByName: new Map(),
+    datedRuns: createOrderedSet(isRecordedBefore),
+    awaitedSettled: createOrderedSet(isRecordedBefore),
+    requests: new Map(),
+    requestCount: 0,
+    users: new Map(),
+  }
   byName.set(name, job)
   insertSorted(inOrder, job)
   return job
 }
 
 function dropIfEmpty({ byName, inOrder }: Jobs, job: Job): void {
-  if (job.runs.length > 0 || job.requestCount > 0) return
+  if (job.runs.size > 0 || job.requestCount > 0) return
   byName.delete(job.name)
   removeSorted(inOrder, job)
 }

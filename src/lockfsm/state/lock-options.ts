@@ -33,7 +33,16 @@ export interface RunOptions {
    * is only for display, because cluster time means nothing to people. No decision depends on it.
    */
   readonly at: number
+  /** The run's backoff if this request fails as its first attempt. It doubles with each attempt. From version 5 on. */
+  readonly retryMs: number
+  /** The client confirms its grant before it starts the work, and has not done so yet. From version 5 on. */
+  readonly mustConfirm: boolean
+  /** The run's record is never evicted. From version 5 on. */
+  readonly keep: boolean
 }
+
+/** The run options of a request that uses no feature of cluster version 5. */
+export const defaultRunPolicy = { retryMs: 0, mustConfirm: false, keep: false } as const satisfies Partial<RunOptions>
 
 export interface StoredOptions extends LockOptions {
   /** The fencing value that concurrent shared holders have in common; null unless held in mode `shared`. */

@@ -74,9 +74,16 @@ export function countWait(state: LockState, { options: { identity } }: Request, 
   if (identity !== null) addBytes(state, identity, ensureAccount(state, identity), sign * costs.call)
 }
 
+/**
+ * An identity is charged only for runs with `keep`. The others are evicted when the history is full, and charging them
+ * would let a long history block the identity's locks.
+ */
 export function countRun(state: LockState, run: RunRecord, sign: 1 | -1): void {
   const bytes = sign * runBytes(run)
   state.liveBytes += bytes
+  state.jobs.historyBytes += bytes
+  if (!run.keep) return
+  state.jobs.keptBytes += bytes
   if (run.identity !== null) addBytes(state, run.identity, ensureAccount(state, run.identity), bytes)
 }
 
@@ -169,8 +176,13 @@ function sessionBytes({ requestId, name, identity, metadata, taken, revocation }
 }
 
 /** The estimated size of a job run's record. */
-export function runBytes({ lock, name, requestId, owner, identity }: RunRecord): number {
-  return costs.run + textBytes(lock) + textBytes(name) + textBytes(requestId) + textBytes(owner) + textBytes(identity)
+export function runBytes({ lock, name, requestId, owner, identity, failures }: RunRecord): number {
+  const texts = textBytes(lock) + textBytes(name) + textBytes(requestId) + textBytes(owner) + textBytes(identity)
+  const listed = failures?.reduce(
+    (sum, each) => sum + costs.runFailure + textBytes(each.owner) + textBytes(each.cause),
+    0,
+  )
+  return costs.run + texts + (listed ?? 0)
 }
 
 /** Default options cost nothing, because requests share one object for them, with or without an identity. */

@@ -11,6 +11,7 @@
 //                     changes; a rejected acquire no longer claims its session
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
 //                     work per entry; shares of the table per identity; request ids scoped by identity; Redis keys
+//                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -32,6 +33,8 @@ export const since = {
   rejectionsChangeNothing: asClusterVersion(4),
   keys: asClusterVersion(5),
   revoke: asClusterVersion(5),
+  runHistory: asClusterVersion(5),
+  runPolicy: asClusterVersion(5),
   boundedWork: asClusterVersion(5),
   requireAccess: asClusterVersion(5),
   statusFrames: asClusterVersion(5),

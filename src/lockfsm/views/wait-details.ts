@@ -15,6 +15,7 @@ import {
 } from '../rules/results.ts'
 import { awaitedLocks, isFreeFor, namesOf, multiLockWaitsFor } from '../rules/multi-lock.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
+import { waitsForBackoff } from '../rules/runs.ts'
 import { revocationOf } from '../state/deadlines.ts'
 import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
@@ -106,7 +107,7 @@ export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterV
     waitedMs: state.time - wait.since,
     waitEndsInMs: Math.max(0, (wait.deadline ?? 0) - state.time),
     attended: wait.attempts.length > 0,
-    waitsFor: waitReason(lock, wait),
+    waitsFor: waitReason(state, lock, wait),
     ...modeFieldsOf(wait),
     ...identityField(wait.options.identity),
   }
@@ -132,7 +133,7 @@ export function blockingLocks(state: LockState, wait: Request): readonly Blockin
         .first(Math.min(aheadCount, waitersReportedMax))
         .map((each) => waiterView(state, lock, each))
       const holders = holderDetails(state, lock, { scannedMax: holdersScannedMax })
-      return { lock: lock.name, waitsFor: waitReason(lock, wait), holders, ahead, aheadCount }
+      return { lock: lock.name, waitsFor: waitReason(state, lock, wait), holders, ahead, aheadCount }
     })
 }
 
@@ -140,7 +141,8 @@ function busyLocks(state: LockState, wait: Request): readonly Lock[] {
   return awaitedLocks(state, wait).filter((lock) => !isFreeFor(lock, wait.sequence))
 }
 
-function waitReason(lock: Lock, { sequence, options }: Request): WaitsFor {
+function waitReason(state: LockState, lock: Lock, { sequence, options }: Request): WaitsFor {
+  if (waitsForBackoff(state, lock.name, options)) return 'rest'
   if (isFreeFor(lock, sequence)) return 'other_lock'
   if (isCompatible(lock, options)) return 'queue'
   const { holder, group } = lock

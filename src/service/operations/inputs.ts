@@ -76,10 +76,10 @@ function checkMetadata(metadata: Readonly<Record<string, unknown>>): void {
   }
 }
 
-type List = 'locks' | 'sessions'
+type List = 'locks' | 'sessions' | 'runs'
 
 /** A cursor is opaque to clients, but is validated like any other input. */
-const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:' }
+const marks: Readonly<Record<List, string>> = { locks: 'l:', sessions: 's:', runs: 'r:' }
 
 export function cursorOf(list: List, after: string | number | null): string | null {
   return after === null ? null : Buffer.from(`${marks[list]}${after}`).toString('base64url')
@@ -93,10 +93,10 @@ export function lockAfter(cursor: string | undefined): LockName | null {
   return asLockName(name)
 }
 
-/** The opening sequence after which the page begins. Throws InvalidRequest. */
-export function sessionAfter(cursor: string | undefined): Sequence | null {
+/** The sequence number after which the page begins. Throws InvalidRequest. */
+export function sequenceAfter(list: 'sessions' | 'runs', cursor: string | undefined): Sequence | null {
   if (cursor === undefined) return null
-  const sequence = decodeCursor('sessions', cursor)
+  const sequence = decodeCursor(list, cursor)
   if (!/^[1-9][0-9]{0,15}$/.test(sequence) || !Number.isSafeInteger(Number(sequence))) throw invalidCursor()
   return asSequence(Number(sequence))
 }

@@ -1,11 +1,12 @@
-// The operations on jobs, which are locks acquired with `once`: list them, show their runs, and forget runs.
+// The operations on jobs, which are locks acquired with `once`: list them, show their runs, confirm an attempt, and
+// forget runs.
 import * as api from '../../api/index.ts'
-import { asLockName } from '../../base/ids.ts'
-import * as views from '../../lockfsm/views/queries.ts'
+import { asLockName, asToken } from '../../base/ids.ts'
+import * as views from '../../lockfsm/views/jobs.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
-import { cursorOf, pageOf } from './inputs.ts'
+import { cursorOf, pageLimit, pageOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
 import { readablePage, showRun } from './views.ts'
 
@@ -33,15 +34,31 @@ export const listJobs = operation({
 export const readJob = operation({
   name: 'readJob',
   metric: 'read_job',
-  summary: 'Show the last runs of a job',
+  summary: 'List the runs of a job, newest first',
   requires: { permission: 'read', on: addressedLock },
   params: api.LockParams,
-  query: api.ReadQuery,
+  query: api.JobQuery,
   responses: { ok: api.JobView },
-  view: (call) => (state) => {
-    const job = views.viewJob(state, asLockName(call.params.lock))
-    return ok({ ...job, runs: job.runs.map((run) => showRun(run, call)) })
+  view: (call) => {
+    const page = { after: sequenceAfter('runs', call.query.cursor), limit: pageLimit(call.query.limit) }
+    return (state) => {
+      const { next, ...job } = views.viewJob(state, asLockName(call.params.lock), page)
+      return ok({ ...job, runs: job.runs.map((run) => showRun(run, call)), cursor: cursorOf('runs', next) })
+    }
   },
+})
+
+export const confirmRun = operation({
+  name: 'confirmRun',
+  metric: 'confirm_run',
+  summary: 'Confirm the grant for a job run before starting the work, so that it counts as an attempt',
+  requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
+  params: api.LockParams,
+  body: api.ConfirmBody,
+  responses: { ok: api.ConfirmResponse },
+  errors: ['token_stale'],
+  versions: [{ feature: 'confirm', since: since.runPolicy }],
+  command: ({ params, body }) => ({ kind: 'confirmRun', lock: asLockName(params.lock), token: asToken(body.token) }),
 })
 
 export const forgetRuns = operation({

@@ -4,7 +4,7 @@ import * as api from '../../api/index.ts'
 import { limits } from '../../api/limits.ts'
 import { defaultMode } from '../../base/enums.ts'
 import { asLockName, asToken } from '../../base/ids.ts'
-import type { Acquire } from '../../lockfsm/state/command.ts'
+import type { Acquire, Release, ReleaseFailed } from '../../lockfsm/state/command.ts'
 import type { GrantResult } from '../../lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../lockfsm/state/lock-options.ts'
 import { since } from '../../lockfsm/state/version.ts'
@@ -31,6 +31,9 @@ const acquireVersions: readonly VersionGate<AcquireCall>[] = [
   { feature: 'maxHoldMs', since: since.holdingRules, when: ({ body }) => Boolean(body.maxHoldMs) },
   { feature: 'lockDelayMs', since: since.holdingRules, when: ({ body }) => Boolean(body.lockDelayMs) },
   { feature: 'once', since: since.once, when: ({ body }) => body.once !== undefined },
+  { feature: 'retryMs', since: since.runPolicy, when: ({ body }) => Boolean(body.retryMs) },
+  { feature: 'confirm', since: since.runPolicy, when: ({ body }) => body.confirm === true },
+  { feature: 'keep', since: since.runHistory, when: ({ body }) => body.keep === true },
 ]
 
 export const acquireLock = operation({
@@ -111,13 +114,12 @@ export const releaseLock = operation({
   body: api.ReleaseBody,
   responses: { ok: api.ReleaseResponse },
   errors: ['token_stale'],
-  versions: [{ feature: 'outcome', since: since.once, when: ({ body }) => body.outcome === 'failed' }],
-  command: ({ params, body }) => ({
-    kind: body.outcome === 'failed' ? 'releaseFailed' : 'release',
-    lock: asLockName(params.lock),
-    token: asToken(body.token),
-    session: sessionOrNull(body.session),
-  }),
+  versions: [
+    { feature: 'outcome', since: since.once, when: ({ body }) => body.outcome === 'failed' },
+    { feature: 'outcome interrupted', since: since.runPolicy, when: ({ body }) => body.outcome === 'interrupted' },
+    { feature: 'cause', since: since.runHistory, when: ({ body }) => body.cause !== undefined },
+  ],
+  command: ({ params, body }) => releaseCommand(params.lock, body),
 })
 
 export const releaseLocks = operation({
@@ -268,15 +270,36 @@ function checkSessionFields({ session, ttlMs, waitMs = 0, pollMs }: AcquireCall[
   }
 }
 
-function runOf({ once, maxAttempts, mode, limit }: AcquireCall['body'], backend: Backend): RunOptions | null {
+const runFields = ['maxAttempts', 'retryMs', 'confirm', 'keep'] as const
+
+function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
+  const {
+    once,
+    maxAttempts = limits.runAttemptsDefault,
+    retryMs = 0,
+    confirm = false,
+    keep = false,
+    mode,
+    limit,
+  } = body
   if (once === undefined) {
-    if (maxAttempts !== undefined) throw new InvalidRequest('maxAttempts', 'is allowed only with `once`')
+    const stray = runFields.find((field) => body[field] !== undefined)
+    if (stray !== undefined) throw new InvalidRequest(stray, 'is allowed only with `once`')
     return null
   }
   if (limit !== undefined || (mode !== undefined && mode !== 'exclusive'))
     throw new InvalidRequest('once', 'requires an exclusive lock: a run has one holder at a time')
   const at = Math.max(0, Math.floor(backend.wallClock()))
-  return { run: once, maxAttempts: maxAttempts ?? limits.runAttemptsDefault, attempt: 0, at }
+  return { run: once, maxAttempts, attempt: 0, at, retryMs, mustConfirm: confirm, keep }
+}
+
+function releaseCommand(name: string, body: Static<typeof api.ReleaseBody>): Release | ReleaseFailed {
+  const { outcome = 'done', cause = null } = body
+  const [lock, token, session] = [asLockName(name), asToken(body.token), sessionOrNull(body.session)]
+  if (outcome !== 'done')
+    return { kind: 'releaseFailed', lock, token, session, cause, isInterrupted: outcome === 'interrupted' }
+  if (cause !== null) throw new InvalidRequest('cause', 'is allowed only with the outcome `failed` or `interrupted`')
+  return { kind: 'release', lock, token, session }
 }
 
 function checkDistinct(names: readonly string[]): void {

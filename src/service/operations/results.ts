@@ -26,6 +26,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     case 'downgraded':
     case 'proclaimed':
     case 'requestCancelled':
+    case 'runConfirmed':
     case 'runsForgotten':
       return ok(outcome)
     case 'released':
@@ -239,6 +240,10 @@ function overQuota({
     const advice = limit === 'identity' ? '' : '. `holdfast whoami` shows its usage'
     return { code, detail: detail + advice, limit, max, identity }
   }
+  if (limit === 'keptRuns') {
+    const detail = `job runs with \`keep\` fill their ${max} bytes of the run history: forget runs that are no longer requested, or give the members more memory`
+    return { code, detail, limit, max }
+  }
   if (limit === 'memory') return { code, detail: memoryIsFull(max), limit, max }
   return { code, detail: `the limit ${limit} of ${max} is reached`, limit, max }
 }
@@ -255,9 +260,10 @@ function notFree(
   call: Call,
 ): ProblemDetails {
   const which = lock === undefined ? 'the lock' : `lock ${lock}`
+  const orBackoff = holders.length === 0 && 'once' in Object(call.body) ? ', or the run is in backoff' : ''
   const detail =
     code === 'lock_held'
-      ? `another client holds ${which} or is next in the queue`
+      ? `another client holds ${which} or is next in the queue${orBackoff}`
       : `${which} did not become free in time`
   const problem = { code, detail, requestId, holders: showHolders(holders, call), queueLength }
   return lock === undefined ? problem : { lock, ...problem }
@@ -268,5 +274,12 @@ function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDe
   // The names are quoted, so that a line break in one cannot inject a line into the client's log.
   const by = run.owner === null ? '' : ` by ${JSON.stringify(run.owner)}`
   const what = code === 'already_done' ? 'was done' : `was given up after attempt ${run.attempt}`
-  return { code, detail: `run ${JSON.stringify(run.name)} ${what}${by} at ${shown.endedAt}`, requestId, run: shown }
+  const cause = code === 'already_done' ? null : (run.failures?.at(-1)?.cause ?? null)
+  const why = cause === null ? '' : `: ${JSON.stringify(cause)}`
+  return {
+    code,
+    detail: `run ${JSON.stringify(run.name)} ${what}${by} at ${shown.endedAt}${why}`,
+    requestId,
+    run: shown,
+  }
 }

@@ -12,7 +12,7 @@ import { JsonLists } from '../core/reads.ts'
 import type { ReadResult } from '../core/reads.ts'
 import { InvalidRequest } from '../core/rejections.ts'
 import { ok } from '../core/responder.ts'
-import { cursorOf, metadataText, pageLimit, requestIdOf, sessionAfter } from './inputs.ts'
+import { cursorOf, metadataText, pageLimit, requestIdOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
 import type { Call } from './operation.ts'
 import { noSession, notOwner, resultOf } from './results.ts'
@@ -117,7 +117,7 @@ export const listSessions = operation({
   view: ({ query, auth: { permissions, identity } }) => {
     const page = {
       ownedBy: permissions.onAll('read') ? null : identity,
-      after: sessionAfter(query.cursor),
+      after: sequenceAfter('sessions', query.cursor),
       limit: pageLimit(query.limit),
     }
     return (state) => {

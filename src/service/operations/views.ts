@@ -9,6 +9,7 @@ import type { Run } from '../../api/jobs.ts'
 import type { EndedBy, HolderMode, Mode } from '../../base/enums.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { HolderView, RunView } from '../../lockfsm/state/outcome.ts'
+import type { RunFailure } from '../../lockfsm/state/record-types.ts'
 import type { BlockingLock, MultiLockWaiterView, WaiterView } from '../../lockfsm/views/wait-details.ts'
 import type { Cursor, PageItem } from '../../node/events/page.ts'
 import type { PageRequest } from './inputs.ts'
@@ -81,14 +82,20 @@ export function showBlockers(blockers: readonly BlockingLock[], call: Call): obj
 }
 
 export function showRun(run: RunView, call: Call): Static<typeof Run> {
-  const { requestId, startedAt, endedAt, endedBy, ...facts } = run
+  const { requestId, startedAt, endedAt, endedBy, failures, ...facts } = run
   const started = {
     ...facts,
     ...(requestId !== undefined && { requestId: call.auth.redactRequestId(requestId, run.identity) }),
     startedAt: new Date(startedAt).toISOString(),
+    ...(failures !== undefined && { failures: failures.map((failure) => showFailure(failure, call)) }),
   }
   if (endedAt === undefined || endedBy === undefined) return started
   return { ...started, endedAt: new Date(endedAt).toISOString(), ...endedByFields(endedBy, call) }
+}
+
+function showFailure({ attempt, owner, endedAt, endedBy, cause, isCounted }: RunFailure, call: Call) {
+  const ended = { endedAt: new Date(endedAt).toISOString(), ...endedByFields(endedBy, call) }
+  return { attempt, owner, ...ended, cause, counted: isCounted }
 }
 
 /** Events are never masked, because every client that can listen knows all their values. */

@@ -1,8 +1,9 @@
 import t from 'tap'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
-import { listJobs, viewJob } from '../../../src/lockfsm/views/queries.ts'
+import { listJobs, viewJob } from '../../../src/lockfsm/views/jobs.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
-import { jobsMax, runsKept } from '../../../src/lockfsm/state/jobs.ts'
+import { runsKeptBeforeVersion5 as runsKept } from '../../../src/lockfsm/rules/run-history.ts'
+import { jobsMax } from '../../../src/lockfsm/state/jobs.ts'
 import { Table } from '../table.ts'
 import type { AcquireOptions } from '../table.ts'
 
@@ -11,8 +12,7 @@ const lock = asLockName('x')
 const once = '2026-12-24'
 const waiting = { once, waitMs: day }
 
-const fail = (table: Table, token: number | null = table.holder()) =>
-  table.send({ kind: 'releaseFailed', lock, token: asToken(token ?? NaN), session: null }).result
+const fail = (table: Table, token: number | null = table.holder()) => table.fail(token)
 const forget = (table: Table, run: string | null) => table.send({ kind: 'forgetRuns', lock, run }).result
 const finish = (table: Table, run: string) => table.release(table.hold({ once: run }).token)
 const runs = (table: Table) => viewJob(table.state, lock).runs
@@ -176,7 +176,9 @@ t.test('no other identity can finish a run, also when its holder has lost the lo
   const as = (identity: string) => ({ by: { identity, limit: null, mayOperate: false } })
   table.send({ ...table.acquireCommand({ once }), ...as('billing') })
   const release = { kind: 'release', lock, token: asToken(1), session: null } as const
-  t.match(table.send({ ...release, kind: 'releaseFailed', ...as('other') }).result, { code: 'not_owner' })
+  t.match(table.send({ ...release, kind: 'releaseFailed', cause: null, isInterrupted: false, ...as('other') }).result, {
+    code: 'not_owner',
+  })
   table.at(30_000)
   t.match(table.send({ ...release, ...as('other') }).result, { code: 'not_owner' })
   table.send({ ...release, ...as('billing') })

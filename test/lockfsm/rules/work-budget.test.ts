@@ -8,10 +8,10 @@ import {
   listLocks,
   listSessions,
   sliceSession,
-  viewJob,
   viewLock,
   viewSession,
 } from '../../../src/lockfsm/views/queries.ts'
+import { viewJob } from '../../../src/lockfsm/views/jobs.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
@@ -90,7 +90,7 @@ for (const [endedBy, end] of Object.entries(endings)) {
       t.same(listLocks(state, { prefix: '', after: null, limit: 10 }), { locks: [], next: null })
       t.same(viewLock(state, lockNamed('shared')), { lock: 'shared', holders: [], queueLength: 0, queue: [] })
       t.same(checkToken(state, { lock: x, token }), { valid: false, endedBy, holders: [] })
-      t.same(viewJob(state, lockNamed('job')), { job: 'job', waiting: 0, runs: [] })
+      t.same(viewJob(state, lockNamed('job')), { job: 'job', waiting: 0, runs: [], reopened: [], next: null })
       t.equal(command.kind === 'acquire' && outcomeAfterSnapshot(state, last.commandId, command), null)
 
       t.match(table.renew(session), { renewals: [{ refusal: 'session_ended' }] })

@@ -262,7 +262,7 @@ export class Job {
     for (let attempt = 0; attempt < 4; attempt++) {
       const session = random.chance(0.5) ? grant.granted.session : null
       const reply = yield* this.#caller.call({
-        build: () => ({ kind: grant.run?.releaseKind ?? 'release', lock: grant.lock, token, session }),
+        build: () => ({ ...(grant.run?.release ?? { kind: 'release' }), lock: grant.lock, token, session }),
         waitMs: 0,
         timeoutMs: random.pick(style.timeoutMs),
       })

@@ -1,6 +1,8 @@
 // Extends a simulated acquire (job.ts) with a job run: it picks the run, decides how the attempt ends, and records the
 // responses in the run's history. All clients use the same run name within one period, as cron jobs do.
+import { defaultRunPolicy } from '../../../src/lockfsm/state/lock-options.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
+import type { Release, ReleaseFailed } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { RunOptions } from '../../../src/lockfsm/state/lock-options.ts'
 import type { RunId, PendingCall } from '../../linearizability/run-recorder.ts'
@@ -13,7 +15,7 @@ const tombstoneMs = 60_000
 
 export class RunRequest {
   readonly once: RunOptions
-  readonly releaseKind: 'release' | 'releaseFailed'
+  readonly release: Pick<Release, 'kind'> | Pick<ReleaseFailed, 'kind' | 'cause' | 'isInterrupted'>
   readonly #deps: ClientDeps
   readonly #named: RunId
   readonly #requestedAt: number
@@ -25,8 +27,10 @@ export class RunRequest {
     this.#named = currentRun(deps, lock)
     this.#requestedAt = deps.timeline.now
     this.#attempt = this.#mayAttempt()
-    this.once = { run: this.#named.run, maxAttempts: this.#named.maxAttempts, attempt: 0, at: 1 }
-    this.releaseKind = deps.random.chance(0.5) ? 'release' : 'releaseFailed'
+    this.once = { run: this.#named.run, maxAttempts: this.#named.maxAttempts, attempt: 0, at: 1, ...defaultRunPolicy }
+    this.release = deps.random.chance(0.5)
+      ? { kind: 'release' }
+      : { kind: 'releaseFailed', cause: null, isInterrupted: false }
   }
 
   /**
@@ -47,7 +51,7 @@ export class RunRequest {
 
   /** Records the end of the attempt. All releases of its token count as one operation. */
   finish(token: Token): PendingCall {
-    const outcome = this.releaseKind === 'release' ? 'done' : 'failed'
+    const outcome = this.release.kind === 'release' ? 'done' : 'failed'
     this.#finish ??= this.#deps.history.runs.call(this.#named, { kind: 'finish', token, outcome })
     return this.#finish
   }

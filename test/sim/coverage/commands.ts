@@ -25,6 +25,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   revokeRenewals: null,
   breakLock: null,
   releaseFailed: null,
+  confirmRun: null,
   forgetRuns: null,
   changeLocks: 'no simulated client uses keys',
 }

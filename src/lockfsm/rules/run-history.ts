@@ -1,0 +1,115 @@
+// Bounds and deletes the history of job runs. The history has a fixed share of the memory limit, so it cannot crowd out
+// live locks. Runs are evicted by size rather than by age, because cluster time stops while no deadline is pending
+// (H54).
+//
+// An evicted run executes again if a client requests it. Clients rarely request a past date, but they request every
+// migration at every start, so runs that are named after a date or time are evicted first. The order within each class
+// is that of completion, never that of the names (H52).
+import type { LockName } from '../../base/ids.ts'
+import { isScheduledName } from '../../base/run-names.ts'
+import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
+import type { ForgetRuns } from '../state/command.ts'
+import { findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
+import type { RunOptions } from '../state/lock-options.ts'
+import type { Rejection, RunsForgotten } from '../state/outcome.ts'
+import type { RunRecord } from '../state/record-types.ts'
+import { evictionClasses, takeSequence } from '../state/state.ts'
+import type { EvictionClass, Job, LockState } from '../state/state.ts'
+import { since } from '../state/version.ts'
+import { quotaExceeded } from './results.ts'
+
+// Changing any of these constants requires a new cluster version.
+const historyShare = 1 / 4
+/** The size of the history while no member has announced its memory. */
+const historyBytesDefault = 32 * 2 ** 20
+/** The part of the history that runs with `keep` may fill. Other jobs need the rest to record their latest runs. */
+const keptShare = 3 / 4
+/** The most runs that one entry evicts, or one command forgets. */
+const deletedMax = 1_000
+/** The number of runs that each job retained before the history had a share of memory. */
+export const runsKeptBeforeVersion5 = 100
+
+export function historyBytesMax({ memoryLimit }: LockState): number {
+  return memoryLimit === null ? historyBytesDefault : Math.floor(memoryLimit * historyShare)
+}
+
+export function keptBytesMax(state: LockState): number {
+  return Math.floor(historyBytesMax(state) * keptShare)
+}
+
+/** Rejects an attempt whose record could never be evicted, if such records have filled their part of the history. */
+export function checkKeptQuota(state: LockState, lock: LockName, once: RunOptions): Rejection | null {
+  const isKept = once.keep || findRun(state, lock, once.run)?.keep === true
+  const max = keptBytesMax(state)
+  return isKept && state.jobs.keptBytes >= max ? quotaExceeded('keptRuns', max) : null
+}
+
+/** Returns the class from which a run must be evicted next, or null if the history fits or nothing can be evicted. */
+export function nextEviction(state: LockState): EvictionClass | null {
+  const { jobs, version } = state
+  if (jobs.historyBytes <= historyBytesMax(state) || version < since.runHistory) return null
+  return evictionClasses.find((each) => jobs.evictable[each].size > 0) ?? null
+}
+
+/** Call at the end of each entry. If the history is still too large afterwards, the next entry is due at once. */
+export function evictRuns(state: LockState): void {
+  const { evictable, evicted } = state.jobs
+  for (let count = 0; count < deletedMax; count++) {
+    const from = nextEviction(state)
+    const run = from === null ? null : firstOrdered(evictable[from])
+    if (run === null) return
+    forgetRun(state, run)
+    if (from === 'dated') evicted.routine += 1
+    else {
+      evicted.premature += 1
+      evicted.lastPremature = run
+    }
+  }
+}
+
+/** Only before cluster version 5: call after storing a run, to evict the job's oldest if it has too many. */
+export function evictByCount(state: LockState, lock: LockName): void {
+  const runs = state.jobs.byName.get(lock)?.runs
+  const oldest = runs !== undefined && runs.size > runsKeptBeforeVersion5 ? firstOrdered(runs) : null
+  if (oldest !== null) forgetRun(state, oldest)
+}
+
+/** Deletes run records, so that those runs can execute again. An attempt in progress is still recorded when it ends. */
+export function forgetRuns(state: LockState, { lock, run: name }: ForgetRuns): RunsForgotten {
+  const job = state.jobs.byName.get(lock)
+  const result = { kind: 'runsForgotten', job: lock, forgotten: 0 } as const
+  if (job === undefined) return result
+  if (name !== null) {
+    const run = job.runsByName.get(name)
+    if (run === undefined || isReopened(run)) return result
+    if (state.version >= since.runHistory && isScheduledName(name)) reopen(state, job, run)
+    else forgetRun(state, run)
+    return { ...result, forgotten: 1 }
+  }
+  const runs: RunRecord[] = []
+  for (const run of orderedFrom(job.runs)) if (runs.push(run) === deletedMax) break
+  for (const run of runs) forgetRun(state, run)
+  const forgotten = runs.filter((run) => !isReopened(run)).length
+  return job.runs.size === 0 ? { ...result, forgotten } : { ...result, forgotten, remaining: job.runs.size }
+}
+
+/**
+ * Leaves a marker in place of a scheduled run. A scheduler cannot take the mere absence of a record as the order to
+ * execute a run, because the record may have been evicted, or the run may have been due before the job existed.
+ */
+function reopen(state: LockState, job: Job, run: RunRecord): void {
+  const { jobFailures, jobSucceededAt } = newestRun(job) ?? run
+  storeRun(state, {
+    ...run,
+    sequence: takeSequence(state),
+    isDone: false,
+    attempt: 0,
+    endedBy: 'released',
+    failures: null,
+    interruptions: 0,
+    retryAt: null,
+    keep: false,
+    jobFailures,
+    jobSucceededAt,
+  })
+}
