@@ -104,6 +104,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: raise its open file limit'
+      # Open connections outlive a certificate, so without these alerts an expiry would show only at the next restart.
+      # Three weeks is less than the 30 days that remain when ACME clients and cert-manager renew a 90-day certificate.
+      - alert: HoldfastCertificateExpiring
+        expr: 3 * 86400 <= holdfast_certificate_expires_timestamp_seconds - time() < 21 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.port }} certificate of {{ $labels.instance }}, or its CA, expires in {{ $value | humanizeDuration }}: renew it'
+      - alert: HoldfastCertificateExpiryImminent
+        expr: holdfast_certificate_expires_timestamp_seconds - time() < 3 * 86400
+        labels: { severity: critical }
+        annotations:
+          summary: 'the {{ $labels.port }} certificate of {{ $labels.instance }}, or its CA, has expired or expires within three days: renew it'
       # A certificate and its key are replaced one after the other, and may not match for a moment.
       - alert: HoldfastConfigNotInForce
         expr: holdfast_config_in_force == 0

@@ -91,6 +91,29 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, instance: n1 }
             exp_annotations: { summary: 'n1 has no leader and cannot grant locks' }
+  - name: certificates expire in 30 days, in 20 days and in ten minutes; the last one is renewed after it has expired
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_certificate_expires_timestamp_seconds{instance="n1", port="http"}', values: '2592000x30' }
+      - { series: 'holdfast_certificate_expires_timestamp_seconds{instance="n1", port="peer"}', values: '1728000x30' }
+      - {
+          series: 'holdfast_certificate_expires_timestamp_seconds{instance="n2", port="peer"}',
+          values: '600x20 31536000x9',
+        }
+    alert_rule_test:
+      - eval_time: 0m
+        alertname: HoldfastCertificateExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: n1, port: peer }
+            exp_annotations: { summary: 'the peer certificate of n1, or its CA, expires in 20d 0h 0m 0s: renew it' }
+      - eval_time: 5m
+        alertname: HoldfastCertificateExpiryImminent
+        exp_alerts: &imminent
+          - exp_labels: { severity: critical, instance: n2, port: peer }
+            exp_annotations:
+              summary: 'the peer certificate of n2, or its CA, has expired or expires within three days: renew it'
+      - { eval_time: 15m, alertname: HoldfastCertificateExpiryImminent, exp_alerts: *imminent }
+      - { eval_time: 25m, alertname: HoldfastCertificateExpiryImminent, exp_alerts: [] }
   - name: an invalid access file stays on disk; a certificate that briefly mismatches its key fires no alert
     interval: 15s
     input_series:
