@@ -35,6 +35,7 @@ export const Problem = Type.Object(
     lock: Type.Optional(Type.String({ description: 'multi-lock requests: one of the locks that was unavailable' })),
     holders: Type.Optional(Holders),
     queueLength: Type.Optional(QueueLength),
+    quarantineMs: Type.Optional(count('if the quarantine of a recovered cluster is the cause: the time until it ends')),
     limit: Type.Optional(Type.String({ description: 'name of the limit that was reached' })),
     max: Type.Optional(Type.Integer({ description: 'value of the limit' })),
     identity: Type.Optional(Type.String({ description: 'the identity that the limit applies to' })),

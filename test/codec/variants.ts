@@ -50,6 +50,9 @@ export const commands: Variants<Command> = {
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
   requireAccess: [{}],
   endWaits: [{ identity: 'ann' }],
+  startQuarantine: [{ durationMs: 30_000 }],
+  shortenQuarantine: [{ remainingMs: 0 }],
+  restoreRuns: [{ runs: [] }],
   acquire: [
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
@@ -310,6 +313,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     version: asClusterVersion(5),
     requiresAccess: false,
     breaks: [{ lock, below: token, reason: 'stuck' }],
+    quarantineUntil: null,
     tombstoneCharges: null,
     sweep: {
       session: 3,
@@ -317,6 +321,11 @@ export const records: Readonly<Record<string, StateRecord>> = {
       lostNodes: [attempt],
       identities: [{ identity: 'ann', before: living.sequence }],
     },
+  },
+  countersInQuarantine: {
+    ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
+    ...{ version: asClusterVersion(5), sweep: null, breaks: null, quarantineUntil: time },
+    ...{ requiresAccess: false, tombstoneCharges: null },
   },
   revokedGrant: {
     ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },

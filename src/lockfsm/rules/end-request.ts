@@ -6,7 +6,16 @@ import type { GrantEndReason, RunOutcome } from '../../base/enums.ts'
 import { trackBlock, trackEnd, trackTombstone } from '../state/changes.ts'
 import { unschedule } from '../collections/deadline-heap.ts'
 import { addEndedToken } from '../dedup/ended-tokens.ts'
-import { notAllGranted, notGranted, queueIndexOf, rejected, revocationFields, emitResult, tokenOf } from './results.ts'
+import {
+  notAllGranted,
+  notGranted,
+  quarantineRejection,
+  queueIndexOf,
+  rejected,
+  revocationFields,
+  emitResult,
+  tokenOf,
+} from './results.ts'
 import type { ApplyContext } from './work-budget.ts'
 import type { Actor } from '../state/command.ts'
 import { breakOf, revocationOf } from '../state/deadlines.ts'
@@ -21,7 +30,7 @@ import {
   addRequestTombstone,
 } from '../dedup/tombstones.ts'
 import type { Tombstone, RequestKey } from '../dedup/tombstones.ts'
-import { requestsOf } from '../state/state.ts'
+import { isQuarantined, requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
 import { chargeTombstone } from '../state/usage.ts'
 import { removeWait } from '../state/waiter-index.ts'
@@ -196,6 +205,7 @@ function waiterRejection(
 ): Rejection {
   switch (code) {
     case 'wait_timeout': {
+      if (isQuarantined(state)) return quarantineRejection(state, code, wait.id, wait.lock)
       if (wait.options.others !== null) {
         const busy = awaitedLocks(state, wait).find((lock) => !isFreeFor(lock, wait.sequence))
         return notAllGranted(state, code, busy ?? wait.lock, wait.id)

@@ -4,6 +4,7 @@
 import type { LockName } from '../../base/ids.ts'
 import type { KeyCondition, KeyState } from '../state/command.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
+import { isQuarantined } from '../state/state.ts'
 import type { LockState, Request } from '../state/state.ts'
 import { holdersScannedMax, liveHolders, tokenOf } from './results.ts'
 
@@ -15,6 +16,8 @@ export function liveKey({ locks, time }: LockState, name: LockName): Request | n
 
 /** During a backlog, a lock without a live holder is free even if it has waiters. `changeLocks` serves those first. */
 export function keyStateOf(state: LockState, name: LockName): KeyState {
+  // A client of the lost cluster may still hold any lock.
+  if (isQuarantined(state)) return 'native'
   const lock = state.locks.get(name)
   if (lock === undefined) return 'free'
   const key = liveKey(state, name)

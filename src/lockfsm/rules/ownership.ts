@@ -83,6 +83,9 @@ function ownerOfTarget(state: LockState, command: Command, actor: string | null)
     case 'breakLock':
     case 'forgetRuns':
     case 'endWaits':
+    case 'startQuarantine':
+    case 'shortenQuarantine':
+    case 'restoreRuns':
     case 'nodeStarted':
     case 'nodeLost':
     case 'nodeCapacity':

@@ -8,15 +8,15 @@
 import type { LockName } from '../../base/ids.ts'
 import { isScheduledName } from '../../base/run-names.ts'
 import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
-import type { ForgetRuns } from '../state/command.ts'
+import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
 import { findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
 import type { RunOptions } from '../state/lock-options.ts'
-import type { Rejection, RunsForgotten } from '../state/outcome.ts'
-import type { RunRecord } from '../state/record-types.ts'
+import type { Rejection, Result, RunsForgotten } from '../state/outcome.ts'
+import type { RunRecord } from '../state/run-record.ts'
 import { evictionClasses, takeSequence } from '../state/state.ts'
 import type { EvictionClass, Job, LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
-import { quotaExceeded } from './results.ts'
+import { done, quotaExceeded } from './results.ts'
 
 // Changing any of these constants requires a new cluster version.
 const historyShare = 1 / 4
@@ -112,4 +112,13 @@ function reopen(state: LockState, job: Job, run: RunRecord): void {
     jobFailures,
     jobSucceededAt,
   })
+}
+
+/**
+ * Stores settled runs of the cluster that this one was restored from. New sequence numbers put them into the next
+ * checkpoint, and the old cluster's times mean nothing here.
+ */
+export function restoreRuns(state: LockState, { runs }: RestoreRuns): Result {
+  for (const run of runs) storeRun(state, { ...run, sequence: takeSequence(state), retryAt: null })
+  return done
 }

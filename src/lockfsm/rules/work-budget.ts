@@ -6,6 +6,7 @@
 // entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at once.
 import { firstDue } from '../collections/deadline-heap.ts'
 import type { Command } from '../state/command.ts'
+import { isQuarantined } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import type { Outcome } from '../state/outcome.ts'
@@ -54,7 +55,8 @@ export function spend(step: ApplyContext, cost: number): boolean {
 /** Whether any work is overdue, so that another entry is needed at once. */
 export function hasBacklog(state: LockState): boolean {
   const { unserved, multiLockWaits, sweep, breaks, deadlines, time } = state
-  if (unserved.size > 0 || multiLockWaits.ready > 0 || sweep !== null || breaks.length > 0) return true
+  const hasUnserved = (unserved.size > 0 || multiLockWaits.ready > 0) && !isQuarantined(state)
+  if (hasUnserved || sweep !== null || breaks.length > 0) return true
   return firstDue(deadlines, time) !== null
 }
 
@@ -71,6 +73,8 @@ export function costOf(command: Unstamped<Command>): number {
       return command.renewals.length
     case 'withdraw':
       return command.attempts.length * partsCost
+    case 'restoreRuns':
+      return command.runs.length
     case 'cancelRequest':
       return partsCost
     case 'forgetRuns':
@@ -84,6 +88,8 @@ export function costOf(command: Unstamped<Command>): number {
     case 'nodeStarted':
     case 'nodeLost':
     case 'nodeCapacity':
+    case 'startQuarantine':
+    case 'shortenQuarantine':
     case 'requireAccess':
     case 'openSession':
     case 'closeSession':

@@ -20,7 +20,7 @@ import {
 import { countJob, countRun } from './usage.ts'
 import { isRecordedBefore } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
-import type { RunRecord } from './record-types.ts'
+import type { RunRecord } from './run-record.ts'
 
 /** Like every constant that `apply` uses, this can change only with a new cluster version. */
 export const jobsMax = 10_000

@@ -15,8 +15,9 @@ import type { Actor, Capacity, CommandId } from './command.ts'
 import type { EndedToken } from '../dedup/ended-tokens.ts'
 import type { Releases } from '../dedup/release-blocks.ts'
 import type { Tombstone } from '../dedup/tombstones.ts'
+import type { RunRecord } from './run-record.ts'
 import type { StoredOptions, Revocation } from './lock-options.ts'
-import type { GrantEndReason, TakenReason } from '../../base/enums.ts'
+import type { TakenReason } from '../../base/enums.ts'
 
 export type StateRecord =
   | CountersRecord
@@ -40,6 +41,7 @@ export interface CountersRecord {
   readonly sweep: Sweep | null
   /** Unfinished lock breaks; null if there are none. */
   readonly breaks: readonly Break[] | null
+  readonly quarantineUntil: ClusterTime | null
   readonly requiresAccess: boolean
   /** Sorted by bucket and identity; null if there are none. */
   readonly tombstoneCharges: readonly TombstoneCharge[] | null
@@ -136,45 +138,6 @@ export interface ReleaseBlockRecord extends Releases {
 /** A token whose grant ended other than by release. */
 export interface EndedTokenRecord extends EndedToken {
   readonly kind: 'endedToken'
-}
-
-export interface RunRecord {
-  readonly kind: 'run'
-  /** Allocated when the record was created. */
-  readonly sequence: Sequence
-  readonly lock: LockName
-  readonly name: string
-  readonly isDone: boolean
-  /** The attempt's number, from 1, or 0 for a reopened run. The fields down to `endedAt` describe this attempt. */
-  readonly attempt: number
-  readonly maxAttempts: number
-  readonly requestId: RequestId
-  readonly owner: string | null
-  readonly token: Token
-  readonly identity: string | null
-  readonly endedBy: GrantEndReason
-  /** Unix time in milliseconds, as in `RunOptions.at`. */
-  readonly startedAt: number
-  readonly endedAt: number
-  /** The latest attempts that did not complete the run, oldest first, or null. This and all below need version 5. */
-  readonly failures: readonly RunFailure[] | null
-  /** The number of attempts that did not count because their holders were shut down. */
-  readonly interruptions: number
-  /** The earliest time for the next attempt; null if there was no backoff. */
-  readonly retryAt: ClusterTime | null
-  /** The record is never evicted. */
-  readonly keep: boolean
-  /** The number of failed attempts at all runs of the job, up to this record. */
-  readonly jobFailures: number
-  /** When a run of the job was last completed, up to this record, like `endedAt`; 0 if none was. */
-  readonly jobSucceededAt: number
-}
-
-export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'endedAt' | 'endedBy'> {
-  /** Free text from the holder, or from the operator who broke or revoked the lock. */
-  readonly cause: string | null
-  /** Whether the attempt counts toward `maxAttempts`. */
-  readonly isCounted: boolean
 }
 
 /** A position in the index of waiters. `session` is the session's sequence number, or 0 without a session. */

@@ -2,7 +2,8 @@
 // records, so a member that loaded a checkpoint agrees with one that replayed the log.
 import { costs, textBytes } from '../collections/memory-costs.ts'
 import { defaultStoredOptions, isDefault, storedOptions } from './lock-options.ts'
-import type { RunRecord, TombstoneCharge } from './record-types.ts'
+import type { TombstoneCharge } from './record-types.ts'
+import type { RunRecord } from './run-record.ts'
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
 import { bucketNumber, ensureBucket } from '../dedup/tombstones.ts'

@@ -10,7 +10,7 @@
 //   4        0.2.0    multi-locks, jobs, maximum hold time, lock delay, proclaim, owners, the memory limit and membership
 //                     changes; a rejected acquire no longer claims its session
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
-//                     work per entry; shares of the table per identity; request ids scoped by identity; Redis keys
+//                     work per entry; the quarantine and the kept job runs of a restored cluster; shares of the table per identity; request ids scoped by identity; Redis keys
 //                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
 import { asClusterVersion } from '../../base/ids.ts'
 
@@ -38,6 +38,7 @@ export const since = {
   boundedWork: asClusterVersion(5),
   requireAccess: asClusterVersion(5),
   statusFrames: asClusterVersion(5),
+  quarantine: asClusterVersion(5),
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),
 } as const

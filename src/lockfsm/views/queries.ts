@@ -27,7 +27,7 @@ import { liveSession } from '../rules/sessions.ts'
 import { grantOf, visitHolders } from '../rules/holders.ts'
 import { sortedFrom } from '../collections/ordered-set.ts'
 import { storedRequestId } from '../rules/request-scope.ts'
-import { requestsOf } from '../state/state.ts'
+import { quarantineLeftMs, requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
 
@@ -414,4 +414,10 @@ export function listLocks(
     if (scanned > holdersScannedPerRead / 2) return { locks, next: lock.name }
   }
   return { locks, next: range.next }
+}
+
+/** Returns the quarantine of a restored cluster, or null if there is none or it has ended. */
+export function viewQuarantine(state: LockState): { readonly remainingMs: number } | null {
+  const remainingMs = quarantineLeftMs(state)
+  return remainingMs === 0 ? null : { remainingMs }
 }

@@ -18,6 +18,7 @@ import { isCompatible, isCooldown } from '../rules/holders.ts'
 import { waitsForBackoff } from '../rules/runs.ts'
 import { revocationOf } from '../state/deadlines.ts'
 import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
+import { isQuarantined } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 
 interface HolderLiveness {
@@ -138,11 +139,11 @@ export function blockingLocks(state: LockState, wait: Request): readonly Blockin
 }
 
 function busyLocks(state: LockState, wait: Request): readonly Lock[] {
-  return awaitedLocks(state, wait).filter((lock) => !isFreeFor(lock, wait.sequence))
+  return awaitedLocks(state, wait).filter((lock) => isQuarantined(state) || !isFreeFor(lock, wait.sequence))
 }
 
 function waitReason(state: LockState, lock: Lock, { sequence, options }: Request): WaitsFor {
-  if (waitsForBackoff(state, lock.name, options)) return 'rest'
+  if (isQuarantined(state) || waitsForBackoff(state, lock.name, options)) return 'rest'
   if (isFreeFor(lock, sequence)) return 'other_lock'
   if (isCompatible(lock, options)) return 'queue'
   const { holder, group } = lock

@@ -28,6 +28,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     case 'requestCancelled':
     case 'runConfirmed':
     case 'runsForgotten':
+    case 'quarantineShortened':
       return ok(outcome)
     case 'released':
       return ok(releasedBody(outcome))
@@ -256,9 +257,13 @@ function memoryIsFull(bytes: number): string {
 }
 
 function notFree(
-  { code, requestId, lock, holders, queueLength }: Extract<Rejection, { readonly queueLength: number }>,
+  { code, requestId, lock, holders, queueLength, quarantineMs }: Extract<Rejection, { readonly queueLength: number }>,
   call: Call,
 ): ProblemDetails {
+  if (quarantineMs !== undefined) {
+    const detail = `the cluster was recovered and is in quarantine: it grants no lock for another ${Math.ceil(quarantineMs / 1000)} s`
+    return { code, detail, requestId, holders: [], queueLength, quarantineMs }
+  }
   const which = lock === undefined ? 'the lock' : `lock ${lock}`
   const orBackoff = holders.length === 0 && 'once' in Object(call.body) ? ', or the run is in backoff' : ''
   const detail =

@@ -27,6 +27,9 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   releaseFailed: null,
   confirmRun: null,
   forgetRuns: null,
+  startQuarantine: null,
+  shortenQuarantine: null,
+  restoreRuns: null,
   changeLocks: 'no simulated client uses keys',
 }
 

@@ -1,0 +1,42 @@
+// The record of a job run (jobs.ts). Checkpoints contain it, and so does the initial log of a restored cluster.
+import type { GrantEndReason } from '../../base/enums.ts'
+import type { ClusterTime, LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
+
+export interface RunRecord {
+  readonly kind: 'run'
+  /** Allocated when the record was created. */
+  readonly sequence: Sequence
+  readonly lock: LockName
+  readonly name: string
+  readonly isDone: boolean
+  /** The attempt's number, from 1, or 0 for a reopened run. The fields down to `endedAt` describe this attempt. */
+  readonly attempt: number
+  readonly maxAttempts: number
+  readonly requestId: RequestId
+  readonly owner: string | null
+  readonly token: Token
+  readonly identity: string | null
+  readonly endedBy: GrantEndReason
+  /** Unix time in milliseconds, as in `RunOptions.at`. */
+  readonly startedAt: number
+  readonly endedAt: number
+  /** The latest attempts that did not complete the run, oldest first, or null. This and all below need version 5. */
+  readonly failures: readonly RunFailure[] | null
+  /** The number of attempts that did not count because their holders were shut down. */
+  readonly interruptions: number
+  /** The earliest time for the next attempt; null if there was no backoff. */
+  readonly retryAt: ClusterTime | null
+  /** The record is never evicted. */
+  readonly keep: boolean
+  /** The number of failed attempts at all runs of the job, up to this record. */
+  readonly jobFailures: number
+  /** When a run of the job was last completed, up to this record, like `endedAt`; 0 if none was. */
+  readonly jobSucceededAt: number
+}
+
+export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'endedAt' | 'endedBy'> {
+  /** Free text from the holder, or from the operator who broke or revoked the lock. */
+  readonly cause: string | null
+  /** Whether the attempt counts toward `maxAttempts`. */
+  readonly isCounted: boolean
+}
