@@ -21,10 +21,33 @@ const bundling = {
 
 export async function bundleClient(directory) {
   await writeWorkerText(join(source, 'client'))
-  const inputs = await bundleModules(join(directory, 'src'))
+  const inputs = [...(await bundleShared(join(directory, 'cjs'))), ...(await bundleModules(join(directory, 'src')))]
   await bundleCommonJs(join(directory, 'cjs'))
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
+}
+
+/**
+ * Bundles croner and the renewal worker's source into one CommonJS file that both module formats load, and returns its
+ * input files. The rest of the client cannot be shared like this: it would `require` Node.js built-ins, which fails in
+ * applications that are bundled as ES modules.
+ */
+async function bundleShared(outdir) {
+  const contents = `export { Cron, CronPattern } from 'croner'\nexport * from './client/renewal/worker-text.js'`
+  const { metafile } = await build({
+    ...bundling,
+    stdin: { contents, resolveDir: source },
+    outfile: join(outdir, 'shared.js'),
+    format: 'cjs',
+    metafile: true,
+  })
+  return Object.keys(metafile.inputs)
+}
+
+/** Returns an esbuild plugin that loads the output of `bundleShared` from `path`. */
+function useShared(path) {
+  const filter = /^croner$|\/worker-text\.js$/
+  return { name: 'useShared', setup: (bundler) => bundler.onResolve({ filter }, () => ({ path, external: true })) }
 }
 
 /**
@@ -46,7 +69,10 @@ async function bundleModules(outdir) {
     format: 'esm',
     splitting: true,
     metafile: true,
-    plugins: [leaveOutServer, importBuiltins].map((setup) => ({ name: setup.name, setup })),
+    plugins: [
+      useShared('../../cjs/shared.js'),
+      ...[leaveOutServer, importBuiltins].map((setup) => ({ name: setup.name, setup })),
+    ],
   })
   for (const name of libraries) write(join(outdir, entries[name]), `export * from '../chunks/${name}.js'\n`)
   write(join(outdir, entries.cli), `#!/usr/bin/env node\nimport '../chunks/cli.js'\n`)
@@ -88,6 +114,7 @@ async function bundleCommonJs(outdir) {
     ...asCommonJs,
     stdin: { contents, resolveDir: source },
     outfile: join(outdir, 'libraries.js'),
+    plugins: [useShared('./shared.js')],
   })
   for (const name of libraries)
     write(
