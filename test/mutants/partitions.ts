@@ -43,10 +43,14 @@ export const partitionMutants: readonly Mutant[] = [
     ],
     'partitions: failed work is restarted without backoff': ['Math.min(failures, retryDoublingsMax)', '0'],
     'partitions: a worker joins again while its old work is running': ['await Promise.all(this.#pending)', ''],
-    'partitions: a revoked partition is not acquired again': ['this.#startClaim(name, failuresNow)', 'void 0'],
+    'partitions: a revoked partition is not acquired again': ['this.#claim(name, failuresNow)', 'void 0'],
+    'partitions: a withdrawn grant causes a new request': [
+      'this.state.holderOf(name)?.session === this.session.id',
+      'false',
+    ],
     'partitions: a membership ends at the maximum hold time': ['maxHoldMs: 0, ', ''],
     'partitions: a worker gives a partition up because of an outdated assignment': [
-      'lock !== null && lock.token !== this.state.tokenOf(name)',
+      'lock !== null && lock.token !== this.state.holderOf(name)?.token',
       'false',
     ],
   }),

@@ -197,6 +197,26 @@ t.test('a revoked or broken partition restarts with a new token, and the others 
   ])
 })
 
+t.test('a worker does not request a partition again because of a grant that it has already given up', async (t) => {
+  const { cluster, join } = await groupOf(t, { nodes: 3 })
+  const a = join('a', 3, { maxPartitions: 1 })
+  await cluster.untilBalanced([a])
+  const b = join('b', 3, { maxPartitions: 1 })
+  await cluster.untilBalanced([a, b])
+  await a.stop()
+  // Partitions 0 and 1 now compete for the only place. Each outdated grant of one would displace the other.
+  let grants = 0
+  const counting = (async () => {
+    for await (const { type } of b.client.watch({ prefix: 'orders/' }))
+      if (type === 'granted' && ++grants > 9) await b.stop()
+  })()
+  await cluster.revokeLock('orders/partitions/1')
+  await cluster.advance(2000)
+  t.same([b.partitions, grants], [[0], 1])
+  await b.client.close()
+  await counting
+})
+
 t.test('a partition waits for an outside holder, and for the lock delay after a crash', async (t) => {
   const { cluster, join } = await groupOf(t)
   const outside = await cluster.client().acquire('orders/partitions/1')

@@ -99,8 +99,8 @@ export class GroupState {
     return this.members.filter(({ metadata }) => metadata?.['digest'] !== this.#group.digest)
   }
 
-  tokenOf(lock: string): number | undefined {
-    return this.#partitions.get(lock)?.token
+  holderOf(lock: string): Holder | undefined {
+    return this.#partitions.get(lock)
   }
 
   /**

@@ -73,7 +73,7 @@ export class Membership {
   /** Whether this member works on exactly the partitions that are assigned to it. */
   get isSettled(): boolean {
     const isRunning = ([name, { lock }]: [string, Claim]): boolean =>
-      lock !== null && !lock.signal.aborted && lock.token === this.state.tokenOf(name)
+      lock !== null && !lock.signal.aborted && lock.token === this.state.holderOf(name)?.token
     return this.#claims.size === this.#assigned?.size && [...this.#claims].every(isRunning)
   }
 
@@ -98,10 +98,10 @@ export class Membership {
     for (const [name, { lock, stopping }] of this.#claims) {
       // An assignment that predates the grant is no reason to give a partition up. Two workers could otherwise pass it
       // back and forth, each acting on the other's previous grant.
-      if (assigned.has(name) || (lock !== null && lock.token !== this.state.tokenOf(name))) continue
+      if (assigned.has(name) || (lock !== null && lock.token !== this.state.holderOf(name)?.token)) continue
       stopping.abort(new HoldfastError('aborted', `${name} moves to another worker`, { details: { lock: name } }))
     }
-    for (const name of assigned) if (!this.#claims.has(name)) this.#startClaim(name)
+    for (const name of assigned) this.#claim(name)
   }
 
   #reportDissent(): void {
@@ -115,14 +115,17 @@ export class Membership {
     context.options.onTrouble({ kind: 'partitions_differ', message })
   }
 
-  #startClaim(name: string, failures = 0): void {
+  #claim(name: string, failures = 0): void {
+    // A grant of this session without a claim was given up, and the event of its end will follow. Requesting the lock
+    // because of that grant would displace another request, whose withdrawn grant would do the same, without end.
+    if (this.#claims.has(name) || this.state.holderOf(name)?.session === this.session.id) return
     const partition = this.#deps.group.partitions.get(name) ?? name
     const claim: Claim = { partition, stopping: new AbortController(), lock: null }
     this.#claims.set(name, claim)
     const ended = this.#hold(name, claim, failures).then((failuresNow) => {
       this.#claims.delete(name)
       this.#pending.delete(ended)
-      if (this.#assigned?.has(name) === true && !this.#deps.context.scope.hasEnded) this.#startClaim(name, failuresNow)
+      if (this.#assigned?.has(name) === true && !this.#deps.context.scope.hasEnded) this.#claim(name, failuresNow)
     })
     this.#pending.add(ended)
   }
