@@ -30,7 +30,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   startQuarantine: null,
   shortenQuarantine: null,
   restoreRuns: null,
-  changeLocks: 'no simulated client uses keys',
+  changeLocks: null,
 }
 
 /** The commands that should be in `applied` and are not. */
