@@ -5,7 +5,6 @@ import { consumesSpace, createsRequest } from '../node/commands/submission.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
-import type { Pool } from './core/pool.ts'
 import type { Responder, Result } from './core/responder.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
@@ -20,8 +19,7 @@ export class CommandCall implements CallRequest {
   readonly #since = performance.now()
   #queuedAt: number | null = null
   #isAnswered = false
-  /** The pool that this call counts toward while it is in progress. */
-  #pool: Pool | null = null
+  #isCounted = false
 
   constructor(operation: CommandOperation, call: Call, command: UnstampedCommand, responder: Responder) {
     this.command = command
@@ -32,17 +30,16 @@ export class CommandCall implements CallRequest {
   }
 
   begin(): void {
-    const { node, quotas } = this.#call.backend
-    const { replica } = node
+    const { replica } = this.#call.backend.node
     if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
     if (!this.#responder.isOpen) return
     const overQuota = this.#checkQuotas()
     if (overQuota !== null) return this.#reject(overQuota)
-    this.#moveTo(quotas.pools.calls)
+    this.#count(1)
     const cancel = replica.call(this)
     const abandon = (): void => {
       // The node gives an abandoned acquire or session opening no result. Other commands continue.
-      if (createsRequest(this.command)) this.#moveTo(null)
+      if (createsRequest(this.command) && this.#isCounted) this.#count(-1)
       cancel()
     }
     // An overloaded node responds before `call` returns.
@@ -51,7 +48,7 @@ export class CommandCall implements CallRequest {
 
   queued(): void {
     this.#queuedAt = performance.now()
-    this.#moveTo(this.#call.backend.quotas.pools.waiting_calls)
+    this.#call.backend.quotas.pools.calls.add(this.#call.auth.identity, -1)
     this.#responder.queued()
   }
 
@@ -59,7 +56,7 @@ export class CommandCall implements CallRequest {
   respond(result: CommandResult): boolean {
     const { auth, backend } = this.#call
     this.#isAnswered = true
-    this.#moveTo(null)
+    if (this.#isCounted) this.#count(-1)
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
     auth.recordResult(this.command, result)
     if (!this.#responder.isOpen) return false
@@ -80,15 +77,23 @@ export class CommandCall implements CallRequest {
     if (auth.isOperatorAction && auth.hasAuditQuota) return backend.quotas.check(auth, 'audit_lines')
     if (!consumesSpace(command)) return null
     backend.quotas.warnOfTableQuotas(auth.identity)
-    const mayWait = command.kind === 'acquire' && command.waitMs > 0 && command.pollMs > 0
-    return backend.quotas.check(auth, 'calls') ?? (mayWait ? backend.quotas.check(auth, 'waiting_calls') : null)
+    return backend.quotas.check(auth, 'calls') ?? (this.#mayWait ? backend.quotas.check(auth, 'waiting_calls') : null)
   }
 
-  #moveTo(pool: Pool | null): void {
-    const { identity } = this.#call.auth
-    this.#pool?.add(identity, -1)
-    pool?.add(identity, 1)
-    this.#pool = pool
+  get #mayWait(): boolean {
+    return this.command.kind === 'acquire' && this.command.waitMs > 0 && this.command.pollMs > 0
+  }
+
+  /**
+   * A call counts as in progress until it is queued. It counts as waiting from the start, or a burst of calls could pass
+   * the check together and take the reserve.
+   */
+  #count(sign: 1 | -1): void {
+    const { auth, backend } = this.#call
+    const { calls, waiting_calls: waitingCalls } = backend.quotas.pools
+    if (this.#queuedAt === null) calls.add(auth.identity, sign)
+    if (this.#mayWait) waitingCalls.add(auth.identity, sign)
+    this.#isCounted = sign === 1
   }
 
   #reject(problem: ProblemDetails): void {
