@@ -15,6 +15,7 @@ import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
 import { nodeMutants } from './node.ts'
 import { partitionMutants } from './partitions.ts'
+import { quotaMutants } from './quotas.ts'
 import { replicationMutants } from './replication.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...holdTimeMutants,
   ...revokingMutants,
   ...ownerMutants,
+  ...quotaMutants,
   ...runMutants,
   ...partitionMutants,
   ...multiLockMutants,

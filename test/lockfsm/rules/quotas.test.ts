@@ -1,0 +1,186 @@
+// Tests each identity's share of the pools of the lock table. `Table` checks the accounts after every entry.
+import t from 'tap'
+import { asClusterVersion, asToken } from '../../../src/base/ids.ts'
+import { quotaOf } from '../../../src/base/quota.ts'
+import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
+import type { KeyChange } from '../../../src/lockfsm/state/command.ts'
+import type { Result } from '../../../src/lockfsm/state/outcome.ts'
+import type { Limits } from '../../../src/lockfsm/state/state.ts'
+import { usedBytes } from '../../../src/lockfsm/state/usage.ts'
+import { keyStateOf } from '../../../src/lockfsm/rules/key-conditions.ts'
+import { fc } from '../../support/fast-check.ts'
+import { lockNamed, openSession, Table } from '../table.ts'
+
+const limit = 1_000_000
+
+function createTable(limits: Partial<Limits> = {}, memoryBytes: number | null = null, version = 5): Table {
+  const table = new Table(limits)
+  table.state.version = asClusterVersion(version)
+  table.send({ kind: 'nodeCapacity', memoryBytes, shortage: null })
+  return table.as('ann', { limit })
+}
+
+/** Repeats a command until it is rejected. Returns the rejection, and how often the command succeeded. */
+function exhaust(send: (count: number) => Result): { count: number; rejection: Result } {
+  for (let count = 0; count < 1000; count++) {
+    const result = send(count)
+    if (result.kind === 'refused') return { count, rejection: result }
+  }
+  throw new Error('nothing was rejected')
+}
+
+const atQuota = (name: string) => ({ code: 'quota_exceeded', limit: name, identity: 'ann' })
+
+function setKey(table: Table, name: string, change: KeyChange): Result {
+  const lock = lockNamed(name)
+  const keys = [{ lock, expected: keyStateOf(table.state, lock), change }]
+  return table.send({ kind: 'changeLocks', keys, owner: null, submittedAt: table.state.time }).result
+}
+
+t.test('an identity may use nine tenths of what the others leave free', async (t) => {
+  t.equal(quotaOf({ own: 0, total: 0, max: 1000 }), 900)
+  t.equal(quotaOf({ own: 20, total: 920, max: 1000 }), 90)
+  t.equal(quotaOf({ own: 0, total: 999, max: 1000 }), 1)
+  t.equal(quotaOf({ own: 5, total: 1200, max: 1000 }), 0)
+  const used = fc.integer({ min: 0, max: 400 })
+  fc.assert(
+    fc.property(used, fc.integer({ min: 1, max: 500 }), used, (small, more, rest) => {
+      const [large, max] = [small + more, 1000]
+      const total = small + large + rest
+      return large >= quotaOf({ own: large, total, max }) || small < quotaOf({ own: small, total, max })
+    }),
+  )
+  t.pass('a smaller user is never rejected before a larger one')
+})
+
+const memoryUses: Record<string, (table: Table, count: number) => Result> = {
+  grants: (table, count) => table.acquire({ lock: `a${count}`, metadata: `"${'m'.repeat(2000)}"` }).result,
+  waiters: (table) => table.acquire({ lock: 'a', waitMs: 60_000 }).result,
+  sessions: (table, count) =>
+    table.send(openSession({ requestId: `s${count}`, metadata: `"${'m'.repeat(2000)}"`, submittedAt: 0 })).result,
+  'the names of released locks': (table, count) => {
+    const lock = String(count).padEnd(512, 'a')
+    const { result } = table.acquire({ lock })
+    return result.kind === 'granted' ? table.release(result.token, { lock }) : result
+  },
+  'job runs': (table, count) => {
+    const { result } = table.acquire({ lock: `job${count % 3}`, once: `${count}`, owner: 'o'.repeat(500) })
+    return result.kind === 'granted' ? table.release(result.token, { lock: result.lock }) : result
+  },
+  'the values of keys': (table, count) =>
+    setKey(table, `a${count}`, { kind: 'create', value: 'v'.repeat(2000), ttlMs: null }),
+}
+
+for (const [name, use] of Object.entries(memoryUses)) {
+  t.test(`${name} of one identity leave memory for another`, async (t) => {
+    const table = createTable({}, 200_000)
+    t.match(exhaust((count) => use(table, count)).rejection, atQuota('memory'))
+    t.equal(table.state.accounts.get('ann')?.bytes, usedBytes(table.state), 'every byte is attributed')
+    table.reload()
+    t.match(use(table, 999), atQuota('memory'), 'H25 also after loading a checkpoint')
+    t.match(table.as('bob', { limit }).acquire({ lock: 'b' }).result, { kind: 'granted' })
+  })
+}
+
+t.test('at its quota, an identity still renews, retries, releases and gets the locks that it waits for', async (t) => {
+  const table = createTable({}, 200_000)
+  const session = table.open()
+  const { token } = table.hold({ requestId: 'holds' })
+  const waiter = table.acquire({ session, waitMs: 60_000 })
+  setKey(table, 'key', { kind: 'create', value: 'v', ttlMs: 5000 })
+  exhaust(() => table.acquire({ waitMs: 60_000 }).result)
+  t.match(table.renew(session), { renewals: [{ ttlMs: 30_000 }] })
+  t.not(table.renewGrant(token).kind, 'refused')
+  t.match(table.acquire({ requestId: 'holds' }).result, { kind: 'granted', token })
+  t.same(setKey(table, 'key', { kind: 'update', value: null, ttlMs: 9000 }), { kind: 'done' })
+  t.match(setKey(table, 'key', { kind: 'update', value: 'longer', ttlMs: 'keep' }), atQuota('memory'))
+  const proclaim = { lock: lockNamed('x'), token: asToken(token), metadata: '"more"', revision: null }
+  t.match(table.send({ kind: 'proclaim', ...proclaim }).result, atQuota('memory'))
+  t.match(table.release(token), { kind: 'released' })
+  t.match(table.lastResult(waiter), { kind: 'granted' })
+})
+
+const tombstoneUses: Record<string, (table: Table, count: number) => Result> = {
+  'cancels of unknown requests': (table, count) => table.cancel(`unknown${count}`),
+  'canceled waiters': (table, count) => {
+    const { result } = table.acquire({ requestId: `r${count}`, lock: 'busy', waitMs: 1000 })
+    return result.kind === 'refused' ? result : table.cancel(`r${count}`, { lock: 'busy' })
+  },
+  'expired grants': (table) => {
+    table.at(table.state.time + 1)
+    return table.acquire({ ttlMs: 1 }).result
+  },
+  'closed sessions': (table, count) => {
+    const { result } = table.send(openSession({ requestId: `s${count}`, submittedAt: 0 }))
+    return result.kind === 'sessionOpened' ? table.close(result.session) : result
+  },
+  'grants that are yet to be released': (table, count) => table.acquire({ lock: `a${count}` }).result,
+}
+
+for (const [name, use] of Object.entries(tombstoneUses)) {
+  t.test(`${name} of one identity leave tombstones for another`, async (t) => {
+    const table = createTable({ rememberedMax: 50 })
+    table.as('bob', { limit }).hold({ lock: 'busy' })
+    table.as('ann', { limit })
+    t.match(
+      exhaust((count) => use(table, count)),
+      { count: 45, rejection: atQuota('remembered') },
+    )
+    table.reload()
+    t.match(use(table, 999), atQuota('remembered'), 'H25 also after loading a checkpoint')
+    t.match(table.as('bob', { limit }).acquire({ lock: 'b' }).result, { kind: 'granted' })
+  })
+}
+
+t.test('an idle table gives an identity its share of tombstones back', async (t) => {
+  const table = createTable({ rememberedMax: 10 })
+  table.cancel('first')
+  t.equal(nextDeadline(table.state), null)
+  exhaust((count) => table.cancel(`unknown${count}`))
+  t.equal(nextDeadline(table.state), 70_000)
+  table.at(70_000)
+  t.equal(table.state.accounts.size, 0)
+  t.match(table.acquire().result, { kind: 'granted' })
+})
+
+t.test('a caller that may create nothing leaves no tombstones', async (t) => {
+  const table = createTable().as('ann', { limit: 0 })
+  t.same(table.cancel('unknown'), { kind: 'requestCancelled', state: 'none' })
+  t.equal(table.state.tombstones.count, 0)
+})
+
+t.test('one identity cannot take all sessions, or all requests without a session', async (t) => {
+  const table = createTable({ sessionsMax: 20, sessionlessMax: 20 })
+  const open = (count: number) => table.send(openSession({ requestId: `s${count}`, submittedAt: 0 })).result
+  t.match(exhaust(open), { count: 18, rejection: atQuota('sessions') })
+  const acquire = (count: number) => table.acquire({ lock: `a${count}` }).result
+  t.match(exhaust(acquire), { count: 18, rejection: atQuota('sessionless') })
+  t.match(setKey(table, 'key', { kind: 'create', value: 'v', ttlMs: null }), atQuota('sessionless'))
+  table.as('bob', { limit })
+  t.match([open(99), acquire(99)], [{ kind: 'sessionOpened' }, { kind: 'granted' }])
+})
+
+t.test('one identity cannot take all jobs, even if it never ends an attempt', async (t) => {
+  const table = createTable()
+  const by = { identity: 'ann', mayOperate: false, limit }
+  const attempts = Array.from({ length: 9001 }, (_, job) => table.acquireCommand({ lock: `a${job}`, once: 'run' }))
+  const outcomes = table.entry(
+    null,
+    attempts.map((command) => table.numbered({ by, ...command })),
+  )
+  t.match(
+    outcomes.slice(-2).map(({ result }) => result),
+    [{ kind: 'granted' }, { max: 9000, ...atQuota('jobs') }],
+  )
+  t.match(table.acquire({ lock: 'a0', once: 'next', waitMs: 1000 }).result, { kind: 'queued' }, 'its jobs still run')
+  t.match(table.as('bob', { limit }).acquire({ lock: 'b', once: 'run' }).result, { kind: 'granted' })
+})
+
+t.test('no share is enforced before cluster version 5, or for a node that only reports', async (t) => {
+  const old = createTable({ sessionlessMax: 20 }, null, 4)
+  const reporting = createTable({ sessionlessMax: 20 }).as('ann', { limit: null, mayOperate: true })
+  for (const table of [old, reporting])
+    t.equal(exhaust((count) => table.acquire({ lock: `a${count}` }).result).count, 20)
+  old.release(1, { lock: 'a0' })
+  t.equal(old.state.accounts.get('ann')?.tombstones, 0, 'the records of version 4 are unchanged')
+})

@@ -1,0 +1,103 @@
+// Tests that request ids are scoped by identity, and that a retry finds a record that is not scoped.
+import t from 'tap'
+import { asClusterVersion, asRequestId } from '../../../src/base/ids.ts'
+import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
+import { viewRequest } from '../../../src/lockfsm/views/queries.ts'
+import { lockNamed, openSession, Table } from '../table.ts'
+
+const requestId = 'order'
+const opening = openSession({ requestId, submittedAt: 0 })
+
+function createTable(version = 5): Table {
+  const table = new Table()
+  table.state.version = asClusterVersion(version)
+  return table
+}
+
+t.test('two identities use the same request id independently', async (t) => {
+  const table = createTable()
+  const ofAnn = table.as('ann').hold({ requestId, lock: 'a' })
+  const ofBob = table.as('bob').hold({ requestId, lock: 'b' })
+  t.same([ofAnn.requestId, ofBob.requestId], [requestId, requestId], 'results show the id as it was sent')
+  table.reload()
+  t.same(table.acquire({ requestId, lock: 'b' }).result, ofBob)
+  table.as('ann').release(ofAnn.token, { lock: 'a' })
+  t.has(table.acquire({ requestId, lock: 'a' }).result, { code: 'already_released', requestId })
+  t.match(table.as('cy').acquire({ requestId, lock: 'a' }).result, { kind: 'granted' })
+  t.not(table.as('ann').open(30_000, requestId), table.as('bob').open(30_000, requestId))
+})
+
+t.test("an identity cannot cancel another's request, even in advance", async (t) => {
+  const table = createTable()
+  table.as('bob').cancel(requestId)
+  const { token } = table.as('ann').hold({ requestId })
+  t.match(table.as('bob').cancel(requestId), { state: 'none' })
+  t.equal(table.holder(), token)
+  t.match(table.acquire({ requestId }).result, { code: 'request_cancelled' })
+})
+
+t.test("an operator can cancel, and a reader can see, another identity's request", async (t) => {
+  const table = createTable()
+  table.as('bob').hold({ requestId, lock: 'other' })
+  const { token } = table.as('ann').hold({ requestId })
+  const address = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
+  t.match(viewRequest(table.state, address, 'reader'), { token })
+  t.match(table.as('root', { mayOperate: true, limit: 9 }).cancel(requestId), { state: 'released', ownedBy: 'ann' })
+  t.same([table.holder(), table.holder('other')], [null, 1])
+})
+
+const unscoped: Record<string, () => Table> = {
+  'before cluster version 5': () => createTable(4).as('ann'),
+  'without an identity': () => createTable(),
+  'through a node that only reports': () => createTable().as('ann', { mayOperate: true }),
+}
+
+for (const [when, create] of Object.entries(unscoped)) {
+  t.test(`S4 a retry finds a request that was made ${when}`, async (t) => {
+    const table = create()
+    const held = table.hold({ requestId })
+    const session = table.open(30_000, requestId)
+    table.release(table.hold({ requestId: 'ended', lock: 'y' }).token, { lock: 'y' })
+    table.close(table.open(30_000, 'closed'))
+    table.cancel('canceled')
+    const pair = { requestId: 'pair', lock: 'p', others: ['q'], ttlMs: 200_000 }
+    table.release(table.hold(pair).token, { lock: 'p' })
+    table.state.version = asClusterVersion(5)
+    table.as('ann').reload()
+    t.same(table.acquire({ requestId }).result, held)
+    t.match(table.send(opening).result, { session, repeated: true })
+    t.match(table.acquire({ requestId: 'ended', lock: 'y' }).result, { code: 'already_released' })
+    t.match(table.send(openSession({ requestId: 'closed', submittedAt: 0 })).result, { code: 'session_ended' })
+    t.match(table.acquire({ requestId: 'canceled' }).result, { code: 'request_cancelled' })
+    table.at(100_000)
+    t.match(table.acquire(pair).result, { code: 'already_released' }, 'H56 by its remaining part')
+    t.match(table.cancel('pair', { lock: 'p' }), { state: 'released' })
+  })
+}
+
+t.test("a lookup does not fall back to another identity's request, nor later to its tombstone", async (t) => {
+  const table = createTable(4)
+  const { token } = table.as('ann').hold({ requestId })
+  table.state.version = asClusterVersion(5)
+  const ofBob = table.as('bob').hold({ requestId, lock: 'b' })
+  table.as('ann').release(token)
+  t.same(table.as('bob').acquire({ requestId, lock: 'b' }).result, ofBob)
+})
+
+t.test('S4 a retry takes effect once while the nodes change from open to report to require', async (t) => {
+  const table = createTable()
+  const send = (id: string, by: object) => table.send({ ...by, ...table.acquireCommand({ requestId: id, lock: id }) })
+  const report = { by: { identity: 'ann', mayOperate: true, limit: null } }
+  const require = { by: { identity: 'ann', mayOperate: false, limit: 9 } }
+  t.same(send('first', report).result, send('first', {}).result)
+  t.same(send('second', require).result, send('second', report).result)
+  t.equal(table.state.held, 2)
+})
+
+t.test('H19 a node that skipped the entry finds the outcome of a scoped request', async (t) => {
+  const table = createTable().as('ann')
+  const { commandId, result } = table.acquire({ requestId })
+  const by = { identity: 'ann', mayOperate: false, limit: null }
+  const command = { kind: 'acquire', session: null, requestId: asRequestId(requestId), others: null, by } as const
+  t.same(outcomeAfterSnapshot(table.state, commandId, command), result)
+})
