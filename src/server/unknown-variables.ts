@@ -1,0 +1,45 @@
+// Finds environment variables that look like settings but are none. A misspelled variable is otherwise ignored, and the
+// node runs with the default. Only names are reported, because a value may be a secret.
+import { hiddenOptions, options } from './flags.ts'
+
+/** Variables of the client, of `holdfast run` and of `cluster.sh`, which often share an environment with a node. */
+const otherVariables =
+  /^HOLDFAST_(?:ENDPOINTS|KEY|KEY_FILE|CA_FILE|LOCK|TOKENS?|READING_TOKEN|DEADLINE_MS|ONCE|RUN|ATTEMPT|FOLDER|\w+_BASE)$/
+/** Kubernetes injects these for each service in the namespace. The group is the name of the service. */
+const serviceVariable = /^(\w+?)_(?:SERVICE_HOST|SERVICE_PORT(?:_\w+)?|PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_[A-Z]+)?)?)$/
+/** Also matches the names that a byte order mark or `export` in an environment file produces. */
+const holdfastPrefix = /^\W*(?:export\s+)?holdfast_/i
+const nameLengthMax = 100
+
+/** Returns one warning for each unknown `HOLDFAST_*` variable. */
+export function unknownVariableWarnings(environment: Readonly<Record<string, string | undefined>>): readonly string[] {
+  const known = new Set([...options, ...hiddenOptions].map(({ variable }) => variable))
+  const isInjected = (name: string): boolean => `${serviceVariable.exec(name)?.[1]}_SERVICE_HOST` in environment
+  return Object.keys(environment)
+    .filter((name) => holdfastPrefix.test(name) && !known.has(name) && !otherVariables.test(name) && !isInjected(name))
+    .map((name) => {
+      const shown = name.slice(0, nameLengthMax)
+      const quoted = JSON.stringify(shown).replace('\ufeff', '\\ufeff')
+      return `the environment variable ${quoted} is unknown and has no effect (the most similar one is ${nearestTo(shown)})`
+    })
+}
+
+function nearestTo(name: string): string {
+  const normalized = name.replace(holdfastPrefix, 'HOLDFAST_').toUpperCase()
+  const distances = options.map(({ variable }) => ({ variable, distance: editDistance(normalized, variable) }))
+  return distances.reduce((nearest, other) => (other.distance < nearest.distance ? other : nearest)).variable
+}
+
+/** The Levenshtein distance. */
+function editDistance(a: string, b: string): number {
+  let above = Array.from({ length: b.length + 1 }, (_, column) => column)
+  for (let row = 0; row < a.length; row++) {
+    const current = [row + 1]
+    for (let column = 0; column < b.length; column++) {
+      const replaced = (above[column] ?? 0) + Number(a[row] !== b[column])
+      current.push(Math.min(replaced, (above[column + 1] ?? 0) + 1, (current[column] ?? 0) + 1))
+    }
+    above = current
+  }
+  return above[b.length] ?? 0
+}
