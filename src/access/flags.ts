@@ -14,13 +14,14 @@ export const accessOptions = [
     variable: 'HOLDFAST_ACCESS_FILE',
     value: 'file',
     meaning: 'identities, key hashes and permissions, as written by `holdfast key`; reloaded when it changes',
-    byDefault: 'none; all requests are allowed',
+    byDefault: 'none; all requests are allowed, or none if the cluster has ever enforced permissions',
   },
   {
     flag: 'access',
     variable: 'HOLDFAST_ACCESS',
     value: 'mode',
-    meaning: 'access control mode: `require`, or `report` to allow all requests and log those that would be denied',
+    meaning:
+      'access control mode: `require`; `report` to allow all requests and log those that would be denied; or `open` to allow all requests without an access file, even if the cluster has enforced permissions',
     byDefault: 'require, if an access file is set',
   },
   {
@@ -42,10 +43,15 @@ export function readAccessFlags(
 ): AccessFlags | null {
   const file = flagValue('access-file')
   const mode = flagValue('access') ?? 'require'
+  if (mode === 'open') {
+    if (file !== null) throw usageError('--access open cannot be used with --access-file. Use `--access report`')
+    return null
+  }
   if (mode !== 'report' && mode !== 'require')
-    throw usageError(`--access: ${JSON.stringify(mode)} is not report or require`)
+    throw usageError(`--access: ${JSON.stringify(mode)} is not open, report or require`)
   if (file === null) {
-    if (flagValue('access') !== null) throw usageError('--access-file is missing; it is required with --access')
+    if (flagValue('access') !== null)
+      throw usageError('--access-file is missing; it is required with --access require or report')
     return null
   }
   if (mode === 'require' && !arePeersProven) {

@@ -30,7 +30,7 @@ export class Policy {
   readonly #subjects = new Map<string, Identity>()
 
   constructor(file: AccessFile) {
-    this.#file = file
+    this.#file = structuredClone(file)
     this.digest = hash('sha256', JSON.stringify(file)).slice(0, 12)
     for (const [name, given] of Object.entries(file.identities)) {
       const identity: Identity = { name, permissions: permissionsOf(given), limit: given.limit ?? defaultQuota }

@@ -30,8 +30,10 @@ export interface Config {
   readonly httpTls: PortTls | null
   /** TLS settings of the peer port, or null for plaintext. */
   readonly peerTls: PortTls | null
-  /** Access control settings. If null, every request is allowed. */
+  /** Access control settings. Null if the node has no access file. */
   readonly access: AccessFlags | null
+  /** False with `--access open`: the node then serves all callers even if its cluster enforces permissions. */
+  readonly failsClosed: boolean
   /** The path of the audit log, or null for stdout. */
   readonly auditFile: string | null
   readonly dataDirectory: string
@@ -107,6 +109,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     peerTls,
     peerListen,
     access: readAccessFlags(given, configError, { arePeersProven: peerTls?.isRequired === true || isAlone }),
+    failsClosed: given('access') !== 'open',
     auditFile: given('audit-file'),
     http,
     httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${formatAddress(advertisedAddress(http, own))}`)),

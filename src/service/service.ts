@@ -14,6 +14,7 @@ import type { AuditSink } from './auth/audit.ts'
 import { Authorizer } from './auth/authorizer.ts'
 import type { Caller } from './auth/authorizer.ts'
 import { Connections } from './auth/connections.ts'
+import { Enforcement } from './auth/enforcement.ts'
 import { Quotas } from './auth/quotas.ts'
 import { Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
@@ -43,6 +44,8 @@ export interface ServiceOptions {
   readonly log: Log
   /** Default: every call is allowed. */
   readonly access?: Access | undefined
+  /** Without `access`: serve no clients if the cluster enforces permissions. Default: false. */
+  readonly failsClosed?: boolean
   /** Default: no audit log is written. */
   readonly audit?: AuditSink
   /** The maximum number of client connections of all transports. Default: no limit. */
@@ -73,8 +76,10 @@ export class Service implements Backend {
     this.log = log
     this.wallClock = wallClock
     this.reads = new Reads(node)
-    this.authorizer = new Authorizer(node, this.reads, access ?? null, audit)
-    this.reauthorizer = access?.mode === 'require' ? new Reauthorizer(node, access, after) : null
+    const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
+    const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
+    this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit })
+    this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
     this.quotas = new Quotas(this.authorizer, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
@@ -84,6 +89,11 @@ export class Service implements Backend {
       'Calls denied for authentication, permission, ownership or quota; with `--access report`, calls that would be ' +
         'denied.',
       () => this.authorizer.audit.denials,
+    )
+    this.metrics.gauge(
+      'key_expires_timestamp_seconds',
+      'When the next access key expires, as a Unix timestamp; +Inf if none will.',
+      () => (access?.nextKeyExpiry ?? Infinity) / 1000,
     )
     this.#keys = {
       backend: this,
@@ -203,7 +213,7 @@ function administer(operation: AdminOperation, call: Call, responder: Responder)
       return record('disconnected')
     }
     if (download === null) record('problem' in result ? result.problem.code : 'ok')
-    else download.once('close', () => record(download.readableEnded ? 'ok' : 'disconnected'))
+    else watchDownload(call, download, record)
     responder.respond(result, index ?? null)
   }
   const fail = (error: unknown): void => {
@@ -215,4 +225,17 @@ function administer(operation: AdminOperation, call: Call, responder: Responder)
   } catch (error) {
     fail(error)
   }
+}
+
+/** A download can take long, so its start is audited too, and it is aborted if its caller loses the permission. */
+function watchDownload({ auth, backend }: Call, download: Readable, record: (outcome: string) => void): void {
+  if (auth.isAudited) auth.recordAction('started')
+  backend.reauthorizer?.watchStream(auth, ({ code, detail }) => {
+    record(code)
+    download.destroy(new Error(detail))
+  })
+  download.once('close', () => {
+    backend.reauthorizer?.forget(auth)
+    record(download.readableEnded ? 'ok' : 'disconnected')
+  })
 }

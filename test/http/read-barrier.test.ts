@@ -8,6 +8,7 @@ import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
+import { Table } from '../lockfsm/table.ts'
 import { ask, isProblem, post } from './calling.ts'
 import type { Asked } from './calling.ts'
 import { serveReplica, startOneMember } from './one-member.ts'
@@ -16,7 +17,7 @@ const { key, ...hashed } = createKey()
 const identities = { ann: { hold: ['a'], keys: [hashed] } }
 
 /** A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum. */
-async function serveLagging(t: Test, { isGuarded = false } = {}) {
+async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } = {}) {
   const lock = createState(defaultLimits)
   const commands: UnstampedCommand[] = []
   const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0 }
@@ -36,7 +37,7 @@ async function serveLagging(t: Test, { isGuarded = false } = {}) {
       },
     },
     undefined,
-    isGuarded ? { access } : {},
+    isGuarded ? { access } : { failsClosed },
   )
   t.teardown(() => app.close())
   return { app, lock, commands, cluster }
@@ -100,19 +101,48 @@ t.test('a command from a lagging node names its actor, so that the lock table ch
   cluster.catchUp = { version: newestClusterVersion }
   await release()
   t.same(
-    commands.map(({ by }) => by?.identity),
+    commands.filter(({ kind }) => kind === 'release').map(({ by }) => by?.identity),
     [undefined, 'ann'],
   )
 })
 
 t.test('an anonymous holder can renew at a node that has not applied its grant yet', async (t) => {
   const { app, lock, commands, cluster } = await serveLagging(t, { isGuarded: true })
-  lock.version = newestClusterVersion
-  const renew = () => post(app, '/v1/locks/a/renew', { token: 1 })
+  Object.assign(lock, { version: newestClusterVersion, requiresAccess: true })
+  const leader = new Table()
+  const { token } = leader.hold({ lock: 'a' })
+  const renew = () => post(app, '/v1/locks/a/renew', { token })
   isProblem(t, await renew(), 'unauthenticated')
-  cluster.catchUp = { held: 1 }
+  cluster.catchUp = { held: 1, locks: leader.state.locks }
   await renew()
   t.match(commands, [{ kind: 'renewGrant' }])
+})
+
+t.test(
+  'a lagging node without an access file serves no call before it knows whether its cluster is open',
+  async (t) => {
+    const { app, commands, cluster } = await serveLagging(t, { failsClosed: true })
+    const release = () => post(app, '/v1/locks/a/release', { token: 1 })
+    cluster.catchUp = null
+    isProblem(t, await release(), 'no_leader')
+    t.equal((await ask(app, { method: 'GET', url: '/v1/locks?consistency=stale' })).status, 200, 'this needs no quorum')
+    cluster.catchUp = { requiresAccess: true }
+    isProblem(t, await release(), 'no_leader', { detail: /has no access file/ })
+    t.same(commands, [])
+  },
+)
+
+t.test('in an open cluster only the first call waits for that barrier', async (t) => {
+  const { app, commands, cluster } = await serveLagging(t, { failsClosed: true })
+  for (const token of [1, 2]) await post(app, '/v1/locks/a/release', { token })
+  t.same([commands.length, cluster.barriers], [2, 1])
+})
+
+t.test('a checkpoint keeps the record that the cluster enforces permissions', async (t) => {
+  const table = new Table()
+  table.send({ kind: 'requireAccess' })
+  table.reload()
+  t.ok(table.state.requiresAccess)
 })
 
 t.test('a membership change is retryable until a new cluster has its first version', async (t) => {

@@ -2,8 +2,8 @@
 // and reports in its exit code whether the cluster has a quorum and its configuration is in force.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
-import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
-import type { Environment } from '../../client/internal.ts'
+import { isRecord, isString, listOf, orAbsent, processEnvironment, shapeOf } from '../../client/internal.ts'
+import type { ClusterStatus, Environment } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
@@ -30,6 +30,10 @@ export function addStatus(program: Command): void {
     const timeoutMs = Math.min(responseMaxMs, flags.timeout)
     const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
+    const configErrors = [
+      ...nodes.flatMap(configRemarks),
+      ...(await configRemarksOfSilent(environment, nodes, timeoutMs)),
+    ]
     environment.close()
     const leader = leaderOf(nodes)
     const output = new Output(flags)
@@ -38,10 +42,10 @@ export function addStatus(program: Command): void {
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
-    const configErrors = nodes.flatMap(configRemarks)
     for (const remark of configErrors) output.remark(remark)
     checkOneCluster(nodes)
-    if (leader !== null && configErrors.length > 0) throw new Failure('misconfigured', notInForce)
+    const isClosed = nodes.some((node) => node.kind === 'silent' && node.why === 'no access file')
+    if (leader !== null && (isClosed || configErrors.length > 0)) throw new Failure('misconfigured', notInForce)
     if (leader !== null) return
     checkAdmitted(nodes)
     for (const remark of notJoinedReasons.flat()) output.remark(remark)
@@ -83,8 +87,36 @@ function memoryText(node: NodeStatus | undefined): string | null {
 
 function configRemarks(node: NodeStatus): readonly string[] {
   if (node.kind === 'silent') return []
-  const { self, configErrors = [] } = node.view
-  return configErrors.map(({ source, detail }) => printable(`${self}: ${source} is not in force: ${detail}`))
+  return notInForceRemarks(node.view.self, node.view.configErrors)
+}
+
+const hasConfigErrors = shapeOf({
+  members: listOf(
+    shapeOf({ id: isString, configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))) }),
+  ),
+})
+
+/** Asks one node about the members that did not respond themselves, which it may reach over its peer links. */
+async function configRemarksOfSilent(
+  environment: Environment,
+  nodes: readonly NodeStatus[],
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  const answered = nodes.filter((node) => node.kind === 'answered')
+  const [first] = answered
+  if (first === undefined || answered.length === nodes.length) return []
+  const response = await environment
+    .exchange({ endpoint: first.url, method: 'GET', path: '/v1/cluster?details=true', timeoutMs })
+    .catch(() => null)
+  const body = response?.body
+  if (!hasConfigErrors(body)) return []
+  return body.members
+    .filter(({ id }) => !answered.some(({ view }) => view.self === id))
+    .flatMap(({ id, configErrors }) => notInForceRemarks(id, configErrors))
+}
+
+function notInForceRemarks(member: string, errors: ClusterStatus['configErrors'] = []): readonly string[] {
+  return errors.map(({ source, detail }) => printable(`${member}: ${source} is not in force: ${detail}`))
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {
@@ -127,10 +159,16 @@ export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
   const lacksOwners = views.some(
     ({ access, leader, version = 1 }) => access?.mode === 'require' && leader !== null && version < ownersSince,
   )
+  const willClose =
+    views.some(({ access }) => access?.mode === 'require') &&
+    views.some(({ access, upgrade }) => upgrade && access?.mode === 'open')
   return [
     ...denials,
     ...(files.length > 1 ? [`the access files differ (${files.join('; ')})`] : []),
     ...(modes.length > 1 ? [`the --access modes differ (${modes.join('; ')})`] : []),
+    ...(willClose
+      ? ['once the upgrade is finalized, a node without an access file serves no clients unless it has --access open']
+      : []),
     ...(lacksOwners
       ? [
           'lock ownership is not enforced until the upgrade is finalized, so one identity can release the locks of another',

@@ -71,6 +71,8 @@ async function queryNode(environment: Environment, url: string, timeoutMs: numbe
     if (detail !== undefined && (status === 401 || status === 403))
       return { kind: 'silent', url, why: 'refused', detail }
     if (detail !== undefined && code === 'overloaded') return { kind: 'silent', url, why: code, detail }
+    // This request needs no leader, so the code comes only from a node that serves no clients.
+    if (detail !== undefined && code === 'no_leader') return { kind: 'silent', url, why: 'no access file', detail }
     return isClusterView(body) ? { kind: 'answered', url, view: body } : { kind: 'silent', url, why: 'not Holdfast' }
   } catch (error) {
     if (!(error instanceof ExchangeError)) throw error
@@ -89,7 +91,7 @@ const reasons: Readonly<Record<ExchangeError['kind'], string>> = {
   aborted: 'not asked',
 }
 
-/** Throws a `Failure` if no node returned its view and at least one denied access or was overloaded. */
+/** Throws a `Failure` if no node returned its view and at least one denied access or rejected the request. */
 export function checkAdmitted(nodes: readonly NodeStatus[]): void {
   const silent = nodes.filter((node) => node.kind === 'silent')
   if (silent.length < nodes.length) return
@@ -98,7 +100,7 @@ export function checkAdmitted(nodes: readonly NodeStatus[]): void {
       'refused',
       'the nodes require an access key with read permission. Set HOLDFAST_KEY or HOLDFAST_KEY_FILE',
     )
-  const full = silent.find(({ why }) => why === 'overloaded')
+  const full = silent.find(({ why }) => why === 'overloaded' || why === 'no access file')
   if (full !== undefined) throw new Failure('unreachable', printable(`${full.url}: ${full.detail ?? full.why}`))
 }
 

@@ -1,7 +1,7 @@
 // Authenticates callers and authorizes their calls. Permissions are checked here and never in the lock table, because
 // nodes can have different access files for a while and must still apply every entry in the same way.
 import { noCredential } from '../../access/access.ts'
-import type { Credential, AuthnResult, Access } from '../../access/access.ts'
+import type { Credential, AuthnResult, Access, PolicyChange } from '../../access/access.ts'
 import type { Identity } from '../../access/policy.ts'
 import { Permissions } from '../../access/permissions.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
@@ -20,7 +20,9 @@ import { NotReady, Rejection } from '../core/rejections.ts'
 import type { Input } from '../core/responder.ts'
 import { auditedFields, AuditLog } from './audit.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
-import { denialFor, mayOperate } from './permissions.ts'
+import type { Enforcement } from './enforcement.ts'
+import { restrictToOwnerless } from './ownerless.ts'
+import { denialFor, mayOperate, unauthenticated } from './permissions.ts'
 import type { Requirement } from './permissions.ts'
 
 /** The sender of a request, or of all calls on a multiplexed connection. */
@@ -35,18 +37,28 @@ export interface Protected {
   readonly requires: Requirement | null
 }
 
+interface AuthorizerDeps {
+  readonly reads: Reads
+  readonly access: Access | null
+  readonly enforcement: Enforcement
+  readonly audit: AuditSink
+}
+
 export class Authorizer {
-  /** Null if the node has no access file, so that every call is allowed. */
+  /** Null if the node has no access file, so that every call is allowed unless `enforcement` has closed it. */
   readonly access: Access | null
   readonly audit: AuditLog
   readonly node: ServedNode
+  readonly enforcement: Enforcement
   readonly #reads: Reads
 
-  constructor(node: ServedNode, reads: Reads, access: Access | null, audit: AuditSink) {
+  constructor(node: ServedNode, { reads, access, enforcement, audit }: AuthorizerDeps) {
     this.node = node
     this.#reads = reads
     this.access = access
+    this.enforcement = enforcement
     this.audit = new AuditLog(node.setup.self, audit)
+    access?.onChange((change) => this.audit.action(reloadEvent(change)))
   }
 
   /** Calls `identified` synchronously, unless the signature of a token has to be verified. */
@@ -92,6 +104,14 @@ export class Authorizer {
     this.#reads.requireBarrier()
     return false
   }
+
+  /** The command that a caller without an identity may send instead of this one, or null. Throws NotReady. */
+  ownerlessCommand(command: UnstampedCommand): UnstampedCommand | null {
+    const { replica } = this.node
+    const allowed = replica === null ? null : restrictToOwnerless(replica.lock, command)
+    if (allowed === null) this.#reads.requireBarrier()
+    return allowed
+  }
 }
 
 /** An authorized call. It determines the actor of the command, what the response may show, and the audit events. */
@@ -122,10 +142,17 @@ export class AuthContext {
       : Permissions.all
   }
 
-  /** Null if the call is allowed. */
+  /** Whether the node enforces permissions and the caller has sent no key or token. */
+  get isAnonymous(): boolean {
+    return this.authentication.kind === 'none' && this.#authorizer.isEnforced
+  }
+
+  /** Null if the call is allowed. Throws a Rejection if this node cannot decide that, or is closed. */
   denial(authentication = this.authentication): ProblemDetails | null {
     const { requires } = this.#operation
-    if (this.#authorizer.access === null || requires === null) return null
+    if (requires === null) return null
+    this.#authorizer.enforcement.admit(this)
+    if (this.#authorizer.access === null) return null
     return denialFor(authentication, requires, this.#input, this.#authorizer.hasOwnerless)
   }
 
@@ -140,8 +167,9 @@ export class AuthContext {
     return isVisible ? requestId : asRequestId('')
   }
 
-  /** Sets the actor of a new command. Throws NotReady. */
-  attachActor(command: UnstampedCommand): UnstampedCommand {
+  /** Sets the actor of a new command. Throws a Rejection. */
+  attachActor(given: UnstampedCommand): UnstampedCommand {
+    const command = this.isAnonymous ? this.#restrictAnonymous(given) : given
     const authorizer = this.#authorizer
     if (authorizer.access === null || !authorizer.hasOwners()) return command
     const actors = actorsOf(this.authentication.identity)
@@ -200,6 +228,23 @@ export class AuthContext {
     if (this.isAudited || (owners.length > 0 && by?.mayOperate === true)) this.recordAction(outcomeOf(result), owners)
   }
 
+  /** Whether the call only reads this node's own state. */
+  get isLocal(): boolean {
+    const operation = this.#operation
+    return (
+      Object(this.#input.query).consistency === 'stale' ||
+      ('run' in operation && operation.requires?.permission === 'read')
+    )
+  }
+
+  #restrictAnonymous(command: UnstampedCommand): UnstampedCommand {
+    const allowed = this.#authorizer.ownerlessCommand(command)
+    if (allowed !== null) return allowed
+    const denial = unauthenticated(noCredential)
+    this.recordDenial(denial)
+    throw new Rejection(denial)
+  }
+
   #mayOperate(command: UnstampedCommand): boolean {
     const { requires } = this.#operation
     if (requires === null) return false
@@ -243,6 +288,11 @@ export class AuthContext {
       ...end,
     }
   }
+}
+
+function reloadEvent({ before, after }: PolicyChange): AuditEvent {
+  const object = { digest: after.digest, previousDigest: before.digest, ...before.changesIn(after) }
+  return { identity: null, credential: null, address: null, act: 'reloadAccessFile', object, outcome: 'ok' }
 }
 
 const onSessions = { permission: 'operate', on: 'allLocks' } as const

@@ -46,7 +46,7 @@ export function denialFor(
     const missing = missingScope(authentication.identity.permissions, requires, input)
     return missing === null ? null : forbidden(authentication.identity, requires.permission, missing)
   }
-  // The lock table restricts an anonymous command to grants that have no owner.
+  // The command is then restricted to those (ownerless.ts).
   if (authentication.kind === 'none' && requires.only !== undefined && hasOwnerless()) return null
   return unauthenticated(authentication)
 }

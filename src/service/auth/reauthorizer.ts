@@ -1,16 +1,18 @@
-// Applies changes of the access file to calls in progress: waits and streams that would now be denied are ended. Grants
-// are not, because no lock ends before the deadline that its holder was promised. They expire when renewals are denied.
-import type { Access } from '../../access/access.ts'
+// Ends the waits, event streams and downloads that would now be denied, because the access file has changed, a credential
+// has lapsed or the node has closed. Grants are not ended, because no lock ends before the deadline that its holder was
+// promised. They expire when renewals are denied.
 import type { ProblemDetails } from '../../api/problem.ts'
 import { TransientMap } from '../../base/transient.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
-import type { AuthContext } from './authorizer.ts'
+import type { AuthContext, Authorizer } from './authorizer.ts'
+import { closedProblem } from './enforcement.ts'
+import type { Enforcement } from './enforcement.ts'
 
 /** A client with another key for its identity retries within this time, and keeps its queue position. */
 const retryGraceMs = 400
-/** Tokens also expire without a change of the file. A wait times out soon anyway, but a stream never would. */
-const streamsEveryMs = 1000
+/** Keys and tokens expire, and issuers withdraw signing keys, without a change of the access file. */
+const checkEveryMs = 1000
 
 /** Calls `fire` once, `delayMs` from now. */
 export type After = (delayMs: number, fire: () => void) => void
@@ -21,17 +23,21 @@ type End = (problem: ProblemDetails) => void
 
 export class Reauthorizer {
   readonly #node: ServedNode
+  readonly #enforcement: Enforcement
+  readonly #isEnforced: boolean
   readonly #waits = new TransientMap<AuthContext, End>()
   readonly #streams = new Map<AuthContext, End>()
-  readonly #stopListening: () => void
+  readonly #stopListening: (() => void) | undefined
   readonly #after: After
   #isClosed = false
 
-  constructor(node: ServedNode, access: Access, after = afterRealTime) {
+  constructor({ node, access, enforcement, isEnforced }: Authorizer, after = afterRealTime) {
     this.#node = node
+    this.#enforcement = enforcement
+    this.#isEnforced = isEnforced
     this.#after = after
-    this.#checkStreamsPeriodically()
-    this.#stopListening = access.onChange(({ before, after }) => {
+    this.#checkPeriodically()
+    this.#stopListening = access?.onChange(({ before, after }) => {
       for (const [auth, end] of this.#waits) this.#endIf(auth.denial(auth.reauthenticate()), auth, end)
       this.#checkStreams()
       for (const identity of before.identitiesReducedBy(after)) this.#endWaitsSoon(identity)
@@ -55,13 +61,27 @@ export class Reauthorizer {
 
   close(): void {
     this.#isClosed = true
-    this.#stopListening()
+    this.#stopListening?.()
   }
 
-  #checkStreamsPeriodically(): void {
+  #checkPeriodically(): void {
     if (this.#isClosed) return
-    this.#checkStreams()
-    this.#after(streamsEveryMs, () => this.#checkStreamsPeriodically())
+    this.#enforcement.check()
+    if (this.#enforcement.isClosed) {
+      for (const [auth, end] of [...this.#waits, ...this.#streams]) this.#endIf(closedProblem, auth, end)
+    } else if (this.#isEnforced) {
+      this.#checkCredentialsOfWaits()
+      this.#checkStreams()
+    }
+    this.#after(checkEveryMs, () => this.#checkPeriodically())
+  }
+
+  /** Skips the permissions, which cost more to check and change only with the access file. */
+  #checkCredentialsOfWaits(): void {
+    for (const [auth, end] of this.#waits) {
+      const now = auth.reauthenticate()
+      if (now.kind !== 'proven') this.#endIf(auth.denial(now), auth, end)
+    }
   }
 
   #checkStreams(): void {

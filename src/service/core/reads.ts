@@ -106,6 +106,11 @@ export class Reads {
     throw this.#node.replica?.readiness().ready === true ? interruption : new NotReady(whyNotReady(this.#node))
   }
 
+  /** Like `requireBarrier`, but a node that is not ready waits for a leader instead of rejecting the call at once. */
+  interruptForBarrier(): void {
+    if (!this.#isBarrierPassed) throw interruption
+  }
+
   /** Whether the cluster has this version. A negative result is decided after the read barrier. */
   hasVersion(needed: ClusterVersion): boolean {
     if (clusterVersion(this.#node) >= needed) return true

@@ -12,6 +12,7 @@ import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
 import { anonymize, usageMetricsText } from '../../telemetry/usage-metrics.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
+import { closedProblem } from '../auth/enforcement.ts'
 import { unauthenticated } from '../auth/permissions.ts'
 import { appliedIndex, clusterVersion, noLeader, shortageOf, shortageProblem, whyMissing } from '../core/node-status.ts'
 import { ok, RawBody } from '../core/responder.ts'
@@ -36,8 +37,9 @@ export const readAccess = operation({
   requires: null,
   summary: "Show the caller's identity and permissions",
   responses: { ok: api.CallerView },
-  errors: ['unauthenticated', 'overloaded'],
+  errors: ['unauthenticated', 'overloaded', 'no_leader'],
   run: ({ auth, backend }, done) => {
+    if (backend.authorizer.enforcement.isClosed) return done({ problem: closedProblem })
     const { authentication, identity, permissions } = auth
     if (authentication.kind !== 'proven' && authentication.kind !== 'none') {
       auth.recordDenial(unauthenticated(authentication))
@@ -86,7 +88,8 @@ export const readiness = operation({
     'nodes accept',
   responses: { ok: api.Readiness },
   errors: ['no_leader', 'disk_low', 'overloaded'],
-  run: ({ backend: { node } }, done) => {
+  run: ({ backend: { node, authorizer } }, done) => {
+    if (authorizer.enforcement.isClosed) return done({ problem: closedProblem })
     if (node.replica?.readiness().ready !== true) return done({ problem: noLeader(node) })
     const everywhere = shortageProblem(node, node.replica.leader)
     const here = shortageProblem(node, node.setup.self)

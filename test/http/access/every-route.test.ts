@@ -100,7 +100,10 @@ t.test('every route for operators and administrators is written to the audit log
     const answer = await cluster.as(right).call(method, path, body)
     t.notOk([401, 403].includes(answer.status), operationId)
     const act = await eventually(
-      () => cluster.acts.find(({ act, identity }) => act === operationId && identity === right) ?? null,
+      () =>
+        cluster.acts.find(
+          ({ act, identity, outcome }) => act === operationId && identity === right && outcome !== 'started',
+        ) ?? null,
     )
     t.match(act, { time: /^\d{4}-.*Z$/, address: '127.0.0.1', outcome: answer.body.code ?? 'ok' }, operationId)
   }

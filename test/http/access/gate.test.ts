@@ -124,7 +124,7 @@ t.test('an anonymous caller can only renew and end locks and sessions that have 
   t.equal((await stranger.lock('renew', 'old', { token })).status, 200)
   t.equal((await stranger.call('POST', `/v1/sessions/${session}/renew`)).status, 200)
   isProblem(t, await stranger.lock('acquire', 'new', { session }), 'unauthenticated')
-  isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'not_owner')
+  isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
   await stranger.call('DELETE', `/v1/locks/x/requests/${requestId}`)
   t.equal(node.replica?.lock.tombstones.count, 0, 'strangers leave nothing behind')
   t.equal((await stranger.lock('release', 'old', { token })).status, 200)

@@ -1,0 +1,103 @@
+// Tests with real processes that one misconfigured node neither opens a secured cluster nor goes unnoticed.
+import t from 'tap'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createKey } from '../../src/access/access-keys.ts'
+import { LockClient } from '../../src/client/lock-client.ts'
+import { holdfast } from '../cli/command-line.ts'
+import { call } from '../support/processes/http-client.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
+
+t.setTimeout(300_000)
+
+const [admin, reader] = [createKey(), createKey()]
+const keysOf = ({ id, sha256 }: typeof admin) => [{ id, sha256 }]
+const identities = { admin: { administer: true, keys: keysOf(admin) }, reader: { read: ['x'], keys: keysOf(reader) } }
+const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }) }), 'access.json')
+const cluster = await ProcessCluster.prepare(t, 3)
+const [n1, n3] = [cluster.node('n1'), cluster.node('n3')]
+const ca = await authority()
+const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3']), ca.certificate)
+const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
+for (const node of cluster.nodes) node.start(node === n3 ? tls : { ...tls, 'access-file': accessFile })
+await n1.ready()
+
+const get = (url: string, key?: string) =>
+  call(url, { method: 'GET', headers: key === undefined ? {} : { authorization: `Bearer ${key}` } })
+const status = (endpoints = n1.url) =>
+  holdfast(t, ['status'], { HOLDFAST_ENDPOINTS: endpoints, HOLDFAST_KEY: admin.key })
+const isClosed = async () => (await get(`${n3.url}/readyz`)).text.includes('has no access file')
+
+/** Sends anonymous calls to n3 from its first moment on, until it reports that it is closed. Returns those it served. */
+async function servedUntilClosed(): Promise<readonly string[]> {
+  const served: string[] = []
+  await until('n3 is closed', async () => {
+    const responses = await Promise.all([
+      call(`${n3.url}/v1/locks/secret/break`, { body: {} }),
+      get(`${n3.url}/v1/locks`),
+      get(`${n3.url}/v1/locks?consistency=stale`),
+    ])
+    served.push(
+      ...responses.filter(({ text }) => text.includes('secret') && text.includes('token')).map(({ text }) => text),
+    )
+    return isClosed()
+  })
+  return served
+}
+
+t.test('a node without an access file serves no client, and clients with a key fail over', async (t) => {
+  await until('n3 is closed', isClosed)
+  for (const path of ['/v1/backup?consistency=stale', '/v1/cluster', '/v1/events', '/v1/access', '/metrics'])
+    t.match(await get(n3.url + path), { status: 503, text: /--access open/ }, path)
+  await using client = new LockClient({ endpoints: [n3.url, n1.url], key: admin.key, onTrouble: () => {} })
+  await t.resolves(client.withLock('x', async () => {}))
+  t.match(await status(`${n1.url},${n3.url}`), { code: 120, out: /n3 +no access file/, err: /serves no clients/ })
+  await until('the other nodes report it, for the console', async () =>
+    (await get(`${n1.url}/v1/cluster?details=true`, admin.key)).text.includes('serves no clients'),
+  )
+  t.match(await status(), { code: 120, err: /n3: access_file is not in force/ })
+})
+
+t.test('it stays closed after a restart, and with a wiped disk', async (t) => {
+  const headers = { authorization: `Bearer ${admin.key}` }
+  await call(`${n1.url}/v1/locks/secret/acquire`, { body: { ttlMs: 600_000 }, headers })
+  await n3.kill()
+  n3.start(tls)
+  t.same(await servedUntilClosed(), [])
+  await n3.kill()
+  rmSync(n3.directory, { recursive: true })
+  n3.start(tls)
+  await n3.exited()
+  const incarnation = /replace-disk n3 (\w{32})/.exec(n3.log)?.[1]
+  await until(
+    'the disk is replaced',
+    async () =>
+      (await call(`${n1.url}/v1/cluster/members/n3/replace`, { body: { incarnation }, headers })).status === 200,
+  )
+  n3.start(tls)
+  t.same(await servedUntilClosed(), [])
+  t.match((await get(`${n1.url}/v1/locks/secret`, admin.key)).body, { holders: { length: 1 } })
+})
+
+t.test('with --access open it serves all callers', async (t) => {
+  await n3.kill()
+  n3.start({ ...tls, access: 'open' })
+  await n3.ready()
+  t.equal((await get(`${n3.url}/v1/locks/secret`)).status, 200)
+})
+
+t.test('files that are not in force show in the API, status and the metrics until they are corrected', async (t) => {
+  const before = [accessFile, own.key].map((file) => [file, readFileSync(file, 'utf8')] as const)
+  const broken = async () =>
+    (await get(`${n1.url}/metrics`, reader.key)).text.match(/(?<=in_force\{source=")\w+(?="} 0)/g) ?? []
+  for (const [file] of before) writeFileSync(file, '{\n"identities": {},\n}')
+  await until('both sources are reported', async () => (await broken()).length === 2)
+  t.same(await broken(), ['access_file', 'peer_tls'])
+  t.match(await status(), { code: 120, err: /n1: access_file is not in force: .*line 2: remove the comma/ })
+  const { text } = await get(`${n1.url}/v1/cluster`, reader.key)
+  t.match(text, '"source":"access_file"')
+  t.notMatch(text, accessFile, 'only administrators see the cause')
+  for (const [file, content] of before) writeFileSync(file, content)
+  await until('status succeeds', async () => (await status()).code === 0)
+})
