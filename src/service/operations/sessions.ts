@@ -70,6 +70,14 @@ export const renewSessions = operation({
     kind: 'renewSessions',
     renewals: body.sessions.map((session) => ({ session: asSessionId(session), ttlMs: null })),
   }),
+  result: (outcome, call) => {
+    if (outcome.kind !== 'sessionsRenewed' || !call.auth.isAnonymous) return resultOf(outcome, call)
+    // An anonymous caller must not learn which sessions of others exist, or why they were revoked.
+    const renewals = outcome.renewals.map((renewal) =>
+      'refusal' in renewal ? ({ session: renewal.session, refusal: 'session_ended' } as const) : renewal,
+    )
+    return resultOf({ kind: 'sessionsRenewed', renewals }, call)
+  },
 })
 
 export const closeSession = operation({

@@ -121,7 +121,8 @@ t.test('an anonymous caller learns nothing about locks that have an owner, and c
   )
   t.equal(node.replica?.lock.epochs.values().next().value?.number, index, 'no command reached the log')
   const batch = await anonymous.call('POST', '/v1/sessions/renew', { sessions: [old.session, session, 's-999'] })
-  t.match(batch.body, { renewed: { length: 1 } })
+  t.same(Object.keys(batch.body), ['renewed', 'gone'])
+  t.same(batch.body['gone'], [session, 's-999'])
   const ttlMs = 86_400_000
   t.has((await anonymous.lock('renew', 'old', { token: old.token, ttlMs })).body, { ttlMs: 60_000 })
   t.has((await anonymous.call('POST', `/v1/sessions/${old.session}/renew`, { ttlMs })).body, { ttlMs: 30_000 })
