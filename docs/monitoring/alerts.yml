@@ -123,6 +123,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot use its current {{ $labels.source }}: changes have no effect, and a restart may fail'
+      - alert: HoldfastKeyExpiring
+        expr: min(holdfast_key_expires_timestamp_seconds) - time() < 7 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: 'an API key expires in {{ $value | humanizeDuration }}: rotate it, then revoke it'
       - alert: HoldfastStatesDiffer
         expr: increase(holdfast_digest_differences_total[1h]) > 0
         labels: { severity: critical }

@@ -6,7 +6,9 @@ const mode = oneOf(['open', 'report', 'require'], {
     '`open`: the node has no access file; `report`: it serves all callers and logs the calls that it would deny; ' +
     '`require`: it enforces permissions',
 })
-const Scopes = Type.Array(Type.String(), { description: 'lock names, prefixes that end in `/`, or `*` for all locks' })
+const Scopes = Type.Array(Type.String(), {
+  description: 'lock names, prefixes that end in `/` or `*`, or `*` for all locks',
+})
 
 const Usage = Type.Object({
   identity: Type.String(),

@@ -127,6 +127,17 @@ tests:
           - exp_labels: { severity: warning, instance: n1, source: access_file }
             exp_annotations:
               summary: 'n1 cannot use its current access_file: changes have no effect, and a restart may fail'
+  - name: an API key expires in a week
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_key_expires_timestamp_seconds{instance="n1"}', values: '604860x5' }
+    alert_rule_test:
+      - { eval_time: 1m, alertname: HoldfastKeyExpiring, exp_alerts: [] }
+      - eval_time: 2m
+        alertname: HoldfastKeyExpiring
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'an API key expires in 6d 23h 59m 0s: rotate it, then revoke it' }
   - name: every write takes half a second
     interval: 15s
     input_series:
