@@ -18,7 +18,9 @@ export { parseEndpointList } from './shared/endpoint-list.ts'
 export { howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
 export type { ErrorCode, Holder, HoldfastError, RunInfo } from './shared/errors.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
-export { checkLockNames, checkRun, lockDelayMaxMs, runAttemptsMax } from './shared/lock-options.ts'
+export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'
+export { reportOf } from './shared/run-outcome.ts'
+export type { AttemptReport, StopRequest } from './shared/run-outcome.ts'
 export { checkLockName, checkShare, permitsMax, resolveOptions, ttlMaxMs, ttlMinMs } from './shared/options.ts'
 export type {
   BreakResult,

@@ -1,5 +1,6 @@
 // Tests run-once jobs through the client. Above all, only completed work may mark a run as done.
 import t from 'tap'
+import type { RunWork } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
@@ -11,7 +12,7 @@ const crash = () => Promise.reject(new Error('disk full'))
 
 t.test('the first caller fails, the second completes the run, and the third learns that it is done', async (t) => {
   cluster.setDate('2026-12-24T03:00:00Z')
-  const first = t.rejects(client.once('backup', once, crash), { message: 'disk full' })
+  const first = t.rejects(client.once('backup', once, crash, { retryMs: 0 }), { message: 'disk full' })
   const others = ['b', 'c'].map((owner) => client.once('backup', once, ({ run }) => run, { owner }))
   await first
   t.match(await Promise.all(others), [
@@ -36,13 +37,13 @@ t.test('a run is not done by disposing, closing or losing its lock', async (t) =
   await cluster.loseLock(await client.acquire('left', asked))
   await adopting.adopt('left', (await client.acquire('left', asked)).token)
   await adopting.close()
-  t.match(await lastRun('left'), { state: 'failed', attempt: 5 })
+  t.match(await lastRun('left'), { state: 'failed', attempt: 4, failures: { length: 5 } })
   {
     await using lock = await client.acquire('left', asked)
     await t.rejects(lock.release({ outcome: 'fail' as 'failed' }), { code: 'invalid_option' })
     await lock.release()
   }
-  t.match(await lastRun('left'), { state: 'done', attempt: 6 })
+  t.match(await lastRun('left'), { state: 'done', attempt: 4 })
 })
 
 t.test(
@@ -54,15 +55,19 @@ t.test(
       { code: 'aborted' },
     )
     await t.rejects(
-      client.once('halfway', once, () => cluster.loseLock('halfway')),
+      client.once('halfway', once, () => cluster.loseLock('halfway'), { retryMs: 0 }),
       { code: 'lock_lost' },
     )
-    t.match(await lastRun('halfway'), { state: 'failed', attempt: 2 })
+    t.match(await lastRun('halfway'), {
+      state: 'failed',
+      attempt: 1,
+      failures: [{ counted: false }, { counted: true }],
+    })
     const ran = await client.once('halfway', once, async ({ lock }) => {
       await cluster.loseLock(lock)
       await lock.release({ outcome: 'done' })
     })
-    t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 3 }])
+    t.match([ran, await lastRun('halfway')], [{ ran: true }, { state: 'done', attempt: 2 }])
   },
 )
 
@@ -70,7 +75,7 @@ t.test(
   'work that releases the lock as failed, or exceeds its maximum hold time, does not complete its run',
   async (t) => {
     await t.rejects(
-      client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' })),
+      client.once('undone', once, ({ lock }) => lock.release({ outcome: 'failed' }), { retryMs: 0 }),
       /released it with the outcome "failed"/,
     )
     const hanging = client.once(
@@ -124,13 +129,55 @@ t.test('a grant that came too late to be used does not finish its run', async (t
   await partition.heal()
   await cluster.advance(1_000)
   await between.release()
-  t.match((await cluster.until(second)).run, { attempt: 3 })
+  t.match((await cluster.until(second)).run, { attempt: 2 })
 })
 
 t.test('invalid run names and options are rejected before anything is sent', async (t) => {
   const refused = { code: 'invalid_option' }
   for (const name of [undefined, '', 'monday\n', ' monday', 'x'.repeat(129), new Date(), 24])
     await t.rejects(client.once('odd', name as string, crash), refused)
-  for (const options of [{ once, limit: 2 }, { once, maxAttempts: 0 }, { maxAttempts: 2 }])
+  for (const options of [
+    { once, limit: 2 },
+    { once, maxAttempts: 0 },
+    { maxAttempts: 2 },
+    { keep: true },
+    { once, retryMs: -1 },
+  ])
     await t.rejects(client.acquire('odd', options), refused)
+})
+
+t.test('a run records the cause of each failure as one short line, whatever was thrown', async (t) => {
+  const options = { retryMs: 0, maxAttempts: 9 }
+  for (const thrown of [new Error('disk\nfull'), `\ufeff\ud800${'é'.repeat(9000)}`, { errno: 5 }])
+    await t.rejects(client.once('causes', once, () => Promise.reject(thrown), options))
+  const causes = (await lastRun('causes'))?.failures?.map(({ cause }) => cause)
+  t.same(causes, ['disk full', `\ufffd${'é'.repeat(254)}…`, '{ errno: 5 }'])
+})
+
+t.test('an abort by timeout uses an attempt, unlike a shutdown', async (t) => {
+  const abort = new AbortController()
+  const work = () => abort.abort(new DOMException('too slow', 'TimeoutError'))
+  await t.rejects(client.once('timed', once, work, { signal: abort.signal }), { code: 'aborted' })
+  t.match(await lastRun('timed'), { failures: [{ counted: true }], retryInMs: 15_000 })
+})
+
+t.test('standbys that are granted a run during a network partition use none of its attempts', async (t) => {
+  const clients = [1, 2, 3].map(() => cluster.client({ ttlMs: 3_000 }))
+  const work: RunWork<unknown> = ({ run, signal }) =>
+    run.attempt > 1 || new Promise((end) => signal.addEventListener('abort', end))
+  const calls: Promise<unknown>[] = []
+  for (const each of clients) {
+    calls.push(each.once('outage', once, work, { retryMs: 0 }).catch(() => {}))
+    await cluster.advance(150)
+  }
+  const partition = cluster.partition(clients)
+  await cluster.advance(4_500)
+  await partition.heal()
+  await cluster.until(Promise.all(calls))
+  t.match(await lastRun('outage'), { state: 'done', attempt: 2 })
+})
+
+t.test('a migration with keep is marked as kept', async (t) => {
+  await client.once('migrate', 'schema-1', () => {}, { keep: true })
+  t.match(await lastRun('migrate'), { state: 'done', keep: true })
 })

@@ -1,6 +1,7 @@
 // Tests schedules across multiple clients whose wall clocks differ and jump.
 import t from 'tap'
 import type { Test } from 'tap'
+import { isHoldfastError } from '../../src/client/index.ts'
 import type { ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
@@ -12,12 +13,12 @@ function jobOf(t: Test, when: When = '59 23 * * *') {
   cluster.setDate('2026-12-24T23:58:59Z')
   const begun: string[] = []
   const errors: unknown[] = []
-  const start = (given: ScheduleOptions & { work?: ScheduledWork; clockAheadMs?: number } = {}) => {
-    const { work, clockAheadMs = 0, ...options } = given
+  const start = (given: ScheduleOptions & { work?: ScheduledWork; clockAheadMs?: number; when?: When } = {}) => {
+    const { work, clockAheadMs = 0, when: own = when, ...options } = given
     const client = cluster.client({ clockAheadMs, ttlMs: 2_000, timeoutMs: 1_000 })
     const noted: ScheduledWork = (held) => (begun.push(`${held.run.name} ${held.run.attempt}`), work?.(held))
     t.teardown(() => cluster.until(client.close()))
-    return { client, schedule: client.schedule(t.name, when, noted, { onError: (e) => errors.push(e), ...options }) }
+    return { client, schedule: client.schedule(t.name, own, noted, { onError: (e) => errors.push(e), ...options }) }
   }
   return { begun, errors, start }
 }
@@ -26,6 +27,15 @@ async function jumpTo(date: string): Promise<void> {
   cluster.setDate(date)
   await cluster.advance(3_000)
 }
+
+function missedIn(errors: readonly unknown[]): readonly string[] {
+  const runs = errors.flatMap((error) =>
+    isHoldfastError(error) && error.code === 'run_missed' ? (error.details.runs ?? []) : [],
+  )
+  return [...new Set(runs)].sort()
+}
+
+const untilAborted: ScheduledWork = ({ signal }) => new Promise((end) => signal.addEventListener('abort', end))
 
 function slowWork() {
   let finish = (): void => {}
@@ -85,13 +95,14 @@ t.test('runs do not pile up behind slow work or an outage', async (t) => {
   await cluster.advance(18_000)
   finish()
   await cluster.advance(1_000)
-  t.same([begun, errors], [['2026-12-24T23:59:00Z 1', '2026-12-24T23:59:15Z 1'], []])
+  t.same(begun, ['2026-12-24T23:59:00Z 1', '2026-12-24T23:59:15Z 1'])
+  t.same(missedIn(errors.splice(0)), ['2026-12-24T23:59:05Z', '2026-12-24T23:59:10Z'])
   const partition = cluster.partition(clients)
   await cluster.advance(19_000)
   await partition.heal()
   await cluster.advance(2_500)
   t.same(begun.slice(2), ['2026-12-24T23:59:35Z 1'])
-  t.ok(errors.length > 0, 'the runs that were missed are reported')
+  t.same(missedIn(errors), ['2026-12-24T23:59:20Z', '2026-12-24T23:59:25Z', '2026-12-24T23:59:30Z'])
 })
 
 t.test('a new schedule catches up only if it is asked to', async (t) => {
@@ -125,7 +136,104 @@ t.test('stopping lets running work finish, cancels the wait of a standby, and st
 
 t.test('wrong arguments throw at once', async (t) => {
   const { start } = jobOf(t)
-  for (const options of [{ retryMs: 0 }, { catchUpMs: NaN }, { maxAttempts: 0 }, { ttlMs: 5 }])
+  for (const options of [
+    { retryMs: -1 },
+    { jitterMs: Infinity },
+    { startDeadlineMs: 5 },
+    { catchUpMs: NaN },
+    { maxAttempts: 0 },
+    { ttlMs: 5 },
+  ])
     t.throws(() => start(options), { code: 'invalid_option' })
   t.throws(jobOf(t, '0 0 30 2 *').start, { code: 'invalid_option' })
+})
+
+t.test('with the defaults, five machines complete a run whose dependency is down for half a minute', async (t) => {
+  const { begun, start } = jobOf(t)
+  const upAt = cluster.now() + 32_000
+  const work = () => cluster.now() >= upAt || Promise.reject(new Error('connection refused'))
+  const [first] = [1, 2, 3, 4, 5].map(() => start({ work }))
+  await cluster.advance(48_000)
+  t.equal(begun.length, 3)
+  t.match(await first?.client.runs(t.name), [{ state: 'done', attempt: 3 }])
+})
+
+t.test('a run survives a rolling deployment that replaces every process, and uses no attempt', async (t) => {
+  const { errors, start } = jobOf(t)
+  const old = [1, 2, 3].map(() => start({ work: untilAborted }).client)
+  await cluster.advance(2_000)
+  for (const client of old) {
+    start()
+    await cluster.advance(100)
+    await cluster.until(client.close())
+  }
+  await cluster.advance(100)
+  t.match(await start().client.runs(t.name), [{ state: 'done', attempt: 1, failures: [{ counted: false }] }])
+  t.same(errors, [])
+})
+
+t.test('a job that crashes its process every time runs out of attempts, and the next process reports it', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  for (let count = 0; count < 3; count++) {
+    const client = cluster.client({ ttlMs: 1_000 })
+    client.schedule(t.name, '59 23 * * *', untilAborted, { retryMs: 0 })
+    await cluster.advance(2_000)
+    cluster.crash(client)
+  }
+  start()
+  await cluster.advance(2_000)
+  t.match([begun.length, errors], [0, { length: 1, 0: { code: 'attempts_exhausted' } }])
+})
+
+t.test('running and starting schedulers pick up a run that was forgotten', async (t) => {
+  const { begun, start } = jobOf(t)
+  const { client, schedule } = start()
+  const forget = () =>
+    fetch(`${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}?run=2026-12-24T23:59:00Z`, {
+      method: 'DELETE',
+    })
+  await cluster.advance(2_000)
+  await forget()
+  t.same(await client.runs(t.name), [])
+  await cluster.advance(31_000)
+  t.equal(begun.length, 2)
+  await schedule.stop()
+  await forget()
+  start()
+  await cluster.advance(100)
+  t.equal(begun.length, 3)
+})
+
+for (const when of ['30 23 * * *', '10 0 * * *'])
+  t.test(`changing the cron expression to ${when} does not repeat the day that is done`, async (t) => {
+    const { begun, errors, start } = jobOf(t)
+    const { schedule } = start()
+    await cluster.advance(2_000)
+    await schedule.stop()
+    start({ when, catchUpMs: 3_600_000 })
+    await jumpTo('2026-12-25T00:10:00Z')
+    t.equal(begun.length, 1)
+    await jumpTo(when === '10 0 * * *' ? '2026-12-26T00:10:00Z' : '2026-12-25T23:30:00Z')
+    t.same([begun.length, errors], [2, []])
+  })
+
+t.test('jitter delays a run equally in all processes, also in one that starts during the delay', async (t) => {
+  const { begun, start } = jobOf(t)
+  const { schedule } = start({ jitterMs: 20_000 })
+  await cluster.advance(1_100)
+  await schedule.stop()
+  for (const _ of [1, 2, 3]) start({ jitterMs: 20_000 })
+  await cluster.advance(100)
+  t.same(begun, [])
+  await cluster.advance(20_000)
+  t.same(begun, ['2026-12-24T23:59:00Z 1'])
+})
+
+t.test('a run that cannot start by its deadline is reported as missed', async (t) => {
+  const { begun, errors, start } = jobOf(t)
+  const lock = await start({ startDeadlineMs: 2_000 }).client.acquire(t.name)
+  await cluster.advance(4_000)
+  await lock.release()
+  await cluster.advance(1_000)
+  t.same([begun, missedIn(errors)], [[], ['2026-12-24T23:59:00Z']])
 })

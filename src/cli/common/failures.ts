@@ -60,6 +60,7 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
     ending: 'refused',
     advice: 'Another client changed the value with the same token. Retry the command',
   },
+  run_missed: { ending: 'refused', advice: 'Run `holdfast jobs` to see the state of each job' },
   not_exclusive: { ending: 'refused', advice: 'Nothing was done' },
   member_change_refused: { ending: 'refused', advice: 'Nothing was done' },
   majority_at_risk: { ending: 'refused', advice: 'Nothing was done. Use --force to override this check' },

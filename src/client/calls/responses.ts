@@ -57,9 +57,11 @@ export const isGrant = acceptingApiType<Static<typeof api.Grant>>()(
     maxValidForMs: orAbsent(isCount),
     mode: enumOf<Mode>(),
     ...attempt,
+    mustConfirm: orAbsent(isBoolean),
     fence: orAbsent(isCount),
   }),
 )
+export const isRunConfirmed = shapeOf({ lock: isString, token: isCount })
 const namedGrant = { lock: isString, token: isCount }
 const endFields = { endedBy: orAbsent(enumOf<EndedBy>()), reason: orAbsent(isString) }
 export const isMultiLockGrant = acceptingApiType<Static<typeof api.MultiLockGrant>>()(
@@ -192,6 +194,14 @@ export const isSessionsView = acceptingApiType<Static<typeof api.SessionsView>>(
   shapeOf({ sessions: listOf(shapeOf({ ...sessionFields, requests: isCount })), cursor: orNull(isString) }),
 )
 
+const isRunFailure = shapeOf({
+  attempt: isCount,
+  owner: orNull(isString),
+  endedAt: isString,
+  endedBy: enumOf<EndedBy>(),
+  cause: orNull(isString),
+  counted: isBoolean,
+})
 export const isRun: Check<RunInfo> = shapeOf({
   name: isString,
   state: enumOf<RunState>(),
@@ -202,13 +212,25 @@ export const isRun: Check<RunInfo> = shapeOf({
   startedAt: isString,
   endedAt: orAbsent(isString),
   endedBy: orAbsent(enumOf<EndedBy>()),
+  failures: orAbsent(listOf(isRunFailure)),
+  retryInMs: orAbsent(isCount),
+  keep: orAbsent(isBoolean),
 })
 const jobFields = { job: isString, waiting: isCount }
-export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(shapeOf({ ...jobFields, runs: listOf(isRun) }))
+export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(
+  shapeOf({
+    ...jobFields,
+    runs: listOf(isRun),
+    reopened: orAbsent(listOf(isString)),
+    cursor: orAbsent(orNull(isString)),
+  }),
+)
 export const isJobsView = acceptingApiType<Static<typeof api.JobsView>>()(
   shapeOf({ jobs: listOf(shapeOf({ ...jobFields, last: orNull(isRun) })), cursor: orNull(isString) }),
 )
-export const areRunsForgotten = acceptingApiType<Static<typeof api.ForgetResponse>>()(shapeOf({ forgotten: isCount }))
+export const areRunsForgotten = acceptingApiType<Static<typeof api.ForgetResponse>>()(
+  shapeOf({ forgotten: isCount, remaining: orAbsent(isCount) }),
+)
 
 const isMember = shapeOf({
   id: isString,

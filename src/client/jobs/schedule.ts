@@ -1,25 +1,21 @@
-// Implements `once` and `schedule`: jobs that many processes request and only one executes.
+// Implements `schedule`. While a scheduler is up, each due run is completed by some process or reported to `onError`.
 //
 // At each scheduled time, every process requests the run named after that time. One executes it and the others stand
 // by. The wall clock only decides when a process sends its request, so a late process still names the same run. A run
-// is retried only until the next is due. Outages and slow work therefore cause no backlog, and no process requests a
-// run so old that the cluster has dropped its record.
-import type { HeldLock } from '../locks/lock.ts'
-import { acquireLock } from '../locks/session.ts'
-import { runUnderLock } from '../locks/with-lock.ts'
-import { isHoldfastError, lockLost } from '../shared/errors.ts'
-import type {
-  OnceOptions,
-  OnceResult,
-  RunWork,
-  Schedule,
-  ScheduledWork,
-  ScheduleOptions,
-  When,
-} from '../shared/job-types.ts'
+// is retried only until the next is due, so outages and slow work cause no backlog.
+//
+// The duty to finish a run must not depend on the processes that were up at its scheduled time, because a deployment
+// replaces them all. Between runs, a scheduler therefore reads the job and joins its latest run if that is unfinished.
+import type { limits } from '../../api/limits.ts'
+import type { JobStatus } from '../calls/responses.ts'
+import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { isPermanent } from '../locks/election.ts'
 import type { ClientContext } from '../locks/context.ts'
+import { retryDefaultMs } from '../shared/lock-options.ts'
 import { listenTo, pause } from '../shared/stop-signal.ts'
+import { runOnce } from './once.ts'
+import { jitterOf, latestTime, runBefore, runTimeFor } from './periods.ts'
 import { lastDue, runNameOf, timetableOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 
@@ -32,8 +28,21 @@ export interface ScheduleRequest {
 
 /** How often the wall clock is checked, because timers notice neither clock changes nor a suspended machine. */
 const clockCheckMs = 1000
-const retryDefaultMs = 10_000
+/** How often the job is read between runs, to find a run that was reopened or that another process left unfinished. */
+const jobCheckMs = 30_000
+/** The default catch-up of a job in regular operation. It covers the clock skew between an old and a new process. */
+const handoverMs = 30_000
+const retryMinMs = 1000
+/** How long after the end of a wait its grant is still accepted. */
+const lateGrantMs = 250
+/** The longest delay of a Node.js timer, with a margin. */
+const timerMaxMs = 2 ** 30
+const runAttemptsDefault: typeof limits.runAttemptsDefault = 3
 const retryDoublingsMax = 6
+/** The most runs that are read at once, and the most whose outcome is tracked. */
+const runsMax = 100
+
+type History = Pick<JobStatus, 'runs' | 'reopened'>
 
 export class RunningSchedule implements Schedule {
   readonly name: string
@@ -42,6 +51,12 @@ export class RunningSchedule implements Schedule {
   readonly #timetable: Timetable
   readonly #stopping = new AbortController()
   readonly #ended: Promise<void>
+  readonly #startedAt: number
+  /** The names of due runs that this process has not seen completed and has not reported. */
+  readonly #unresolved = new Set<string>()
+  /** The latest period that this process took part in; null before the first. */
+  #joined: number | null = null
+  #hasInherited = false
 
   /** Throws `invalid_option` or `closed`. */
   constructor(context: ClientContext, request: ScheduleRequest) {
@@ -49,7 +64,8 @@ export class RunningSchedule implements Schedule {
     this.name = request.name
     this.#context = context
     this.#job = request
-    const from = Math.max(0, this.#now() - Math.ceil(request.options.catchUpMs ?? 0))
+    this.#startedAt = this.#now()
+    const from = Math.max(0, this.#startedAt - Math.ceil(request.options.catchUpMs ?? 0))
     this.#timetable = timetableOf(request.when, from)
     this.#ended = this.#loop(from)
   }
@@ -69,10 +85,14 @@ export class RunningSchedule implements Schedule {
   }
 
   async #loop(from: number): Promise<void> {
-    const { signal } = this.#job.options
+    const { signal, jitterMs = 0 } = this.#job.options
     const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
     try {
-      for (let due = await this.#due(from); due !== null; due = await this.#due(due)) await this.#run(due)
+      // A run is still ahead if its scheduled time has passed but its jitter has not.
+      const latest = jitterMs === 0 ? null : latestTime(this.#timetable, from)
+      const after = latest !== null && this.#startOf(latest) > from ? latest - 1 : from
+      for (let due = await this.#due(after); due !== null; due = await this.#due(due)) await this.#run(due)
+      if (!this.#isStopped() && this.#unresolved.size > 0) this.#resolve(await this.#read(runsMax))
     } catch (error) {
       // Only the user's `when` function can throw here, and without it no further run can be scheduled.
       this.#report(error)
@@ -83,51 +103,180 @@ export class RunningSchedule implements Schedule {
   }
 
   /**
-   * Waits for a scheduled time after `last` and returns the latest one that is due; null when the schedule has ended.
+   * Waits for a scheduled time after `last` and returns the latest one that is due, or returns an earlier one whose run
+   * needs a scheduler. Returns null when the schedule has ended.
    */
   async #due(last: number): Promise<number | null> {
     let after = last
     let first = this.#timetable(after)
+    let checkInMs = this.#joined === null || this.#unresolved.size > 0 ? 0 : jobCheckMs
     while (first !== null && !this.#isStopped()) {
       const now = this.#now()
-      if (first <= now) return lastDue(this.#timetable, { first, now })
-      if (now >= after) await this.#pause(Math.min(first - now, clockCheckMs))
-      // The clock was set back, so recompute the next time. Otherwise a clock that was a year ahead would stall the
-      // job.
-      else [after, first] = [now, this.#timetable(now)]
+      if (first <= now) return this.#skipToLatest(first, now)
+      // The clock was set back, so recompute the next time. Otherwise a clock that was a year ahead would stall the job.
+      if (now < after) [after, first] = [now, this.#timetable(now)]
+      else if (checkInMs > 0) {
+        await this.#pause(Math.min(first - now, clockCheckMs))
+        checkInMs -= clockCheckMs
+      } else {
+        const unfinished = await this.#findUnfinished(after, first - now)
+        if (unfinished !== null) return unfinished
+        checkInMs = jobCheckMs
+      }
     }
     return null
   }
 
-  async #run(planned: number): Promise<void> {
-    const { retryMs = retryDefaultMs } = this.#job.options
-    const until = this.#timetable(planned) ?? Infinity
-    const leftMs = (): number => Math.max(0, until - this.#now())
-    for (let failures = 0; leftMs() > 0 && !this.#isStopped(); failures++) {
-      if ((await this.#attempt(planned, leftMs())) === 'over') return
-      await this.#pause(Math.min(leftMs(), retryMs * 2 ** Math.min(failures, retryDoublingsMax)))
-    }
+  /** Returns the latest due time. Earlier ones since the start are missed, unless another process executed them. */
+  #skipToLatest(first: number, now: number): number {
+    const due = lastDue(this.#timetable, { first, now })
+    let skipped = this.#timetable(Math.max(first - 1, this.#startedAt))
+    for (; skipped !== null && skipped < due && this.#unresolved.size < runsMax; skipped = this.#timetable(skipped))
+      this.#unresolved.add(runNameOf(skipped))
+    return due
   }
 
-  async #attempt(planned: number, waitMs: number): Promise<'over' | 'again'> {
+  /** Returns the scheduled time of the period that contains `time`, if this process must join its run. */
+  async #findUnfinished(time: number, withinMs: number): Promise<number | null> {
+    const history = await this.#read(this.#joined === null || this.#unresolved.size > 0 ? runsMax : 2, withinMs)
+    if (history === null) return null
+    this.#resolve(history)
+    const { runs, reopened = [] } = history
+    const planned = runs.length + reopened.length === 0 ? null : latestTime(this.#timetable, time)
+    if (planned === null) return null
+    if (reopened.includes(runNameOf(planned))) return planned
+    if (this.#joined !== null) return null
+    this.#inherit(planned, history)
+    const name = runNameOf(runTimeFor(this.#timetable, planned, runs))
+    const run = runs.find((each) => each.name === name)
+    if (run !== undefined) return run.state === 'done' ? null : planned
+    return this.#wasHandedOver(planned, history) ? planned : null
+  }
+
+  /** Once after the start: tracks the previous run if it outlasted its period, because its schedulers may be gone. */
+  #inherit(planned: number, { runs }: History): void {
+    if (this.#hasInherited) return
+    this.#hasInherited = true
+    const before = runBefore(this.#timetable, planned, runs)
+    if (before === undefined || before.state === 'done') return
+    if (before.endedAt === undefined || Date.parse(before.endedAt) >= planned - handoverMs)
+      this.#unresolved.add(before.name)
+  }
+
+  /** Whether a run that has not begun was due while the job was in operation, so that its schedulers left it behind. */
+  #wasHandedOver(planned: number, { runs }: History): boolean {
+    const before = runBefore(this.#timetable, planned, runs)
+    if (before === undefined) return false
+    if (before.endedAt === undefined || Date.parse(before.endedAt) >= planned) return true
+    return this.#job.options.catchUpMs === undefined && this.#startedAt - this.#startOf(planned) <= handoverMs
+  }
+
+  /** Takes part in the period that starts at `planned`, until its run is settled or the period is over. */
+  async #run(planned: number): Promise<void> {
+    const { retryMs = retryDefaultMs, startDeadlineMs = Infinity } = this.#job.options
+    const [start, end] = [this.#startOf(planned), this.#timetable(planned) ?? Infinity]
+    // Only the first period after a start can overlap with a period of an earlier schedule.
+    const mayHaveChanged = this.#joined === null || this.#joined <= this.#startedAt
+    this.#joined = planned
+    while (this.#now() < start && this.#now() >= planned && !this.#isStopped())
+      await this.#pause(Math.min(start - this.#now(), clockCheckMs))
+    let time = planned
+    let hasReachedCluster = this.#isStopped()
+    for (let failures = 0; this.#now() < end && !this.#isStopped();) {
+      const history = await this.#read(mayHaveChanged || this.#unresolved.size > 0 ? runsMax : 2, end - this.#now())
+      if (history === null) {
+        if (!this.#isStopped()) this.#resolve(null)
+        await this.#pause(Math.min(end - this.#now(), retryMinMs))
+        continue
+      }
+      hasReachedCluster = true
+      if (mayHaveChanged) time = runTimeFor(this.#timetable, planned, history.runs)
+      const name = runNameOf(time)
+      this.#inherit(planned, history)
+      this.#unresolved.delete(name)
+      this.#resolve(history)
+      const hasBegun = history.runs.some((run) => run.name === name) || history.reopened?.includes(name) === true
+      const until = hasBegun ? end : Math.min(end, start + startDeadlineMs)
+      if (until <= this.#now()) break
+      const result = await this.#attempt(time, until - this.#now())
+      if (result === 'over') return
+      if (result === 'again') continue
+      // The cluster enforces the backoff. This pause matters for other errors, and for older clusters.
+      const delayMs = Math.max(retryMinMs, retryMs * 2 ** Math.min(failures++, retryDoublingsMax))
+      await this.#pause(Math.min(end - this.#now(), delayMs))
+    }
+    this.#unresolved.add(runNameOf(time))
+    // A successor cannot know about a run that never reached the cluster.
+    if (this.#isStopped() && !hasReachedCluster) this.#resolve(null)
+  }
+
+  async #attempt(planned: number, waitMs: number): Promise<'over' | 'failed' | 'again'> {
     const { name, work: scheduled, options } = this.#job
-    let hasStarted = false
+    const seen = { attempt: 0 }
     const work: RunWork<unknown> = (attempt) => {
-      hasStarted = true
+      seen.attempt = attempt.run.attempt
       return scheduled({ plannedAt: new Date(planned), ...attempt })
     }
+    // During an outage, an acquire may be granted up to `timeoutMs` after `waitMs`, which is too late for this run.
+    const waiting = new AbortController()
+    const leave = listenTo(this.#stopping.signal, () => waiting.abort())
+    const isTimed = waitMs < timerMaxMs
+    const timer = isTimed ? this.#context.environment.setTimer(waitMs + lateGrantMs, () => waiting.abort()) : null
     try {
       const request = { name, run: runNameOf(planned), work, options: { ...options, waitMs } }
-      await runOnce(this.#context, request, this.#stopping.signal)
+      await runOnce(this.#context, request, waiting.signal)
       return 'over'
     } catch (error) {
       const code = isHoldfastError(error) ? error.code : null
-      const wasStopped = this.#isStopped() && (code === 'closed' || code === 'aborted')
-      // It is not an error of this client if another process is still working when the next run is due.
-      if (wasStopped || (!hasStarted && (code === 'wait_timeout' || code === 'lock_held'))) return 'over'
+      const hasStarted = seen.attempt > 0
+      if (this.#isStopped() && (code === 'closed' || code === 'aborted')) {
+        // A shutdown uses the only attempt of an at-most-once run.
+        if (hasStarted && options.maxAttempts === 1) this.#report(error)
+        return 'over'
+      }
+      if (!hasStarted && (code === 'wait_timeout' || code === 'lock_held' || code === 'aborted')) return 'again'
       this.#report(error)
-      return !hasStarted && (code === 'attempts_exhausted' || isPermanent(error)) ? 'over' : 'again'
+      if (!hasStarted) return code === 'attempts_exhausted' || isPermanent(error) ? 'over' : 'failed'
+      return seen.attempt >= (options.maxAttempts ?? runAttemptsDefault) ? 'again' : 'failed'
+    } finally {
+      timer?.cancel()
+      leave()
     }
+  }
+
+  /** Reports the unresolved runs that are neither done nor in progress. Without a history, it reports them all. */
+  #resolve(history: History | null): void {
+    const runs = history?.runs ?? []
+    const missed: string[] = []
+    for (const name of this.#unresolved) {
+      const state = runs.find((run) => run.name === name)?.state
+      if (state === 'running') continue
+      this.#unresolved.delete(name)
+      const isBeyondPage = state === undefined && runs.length >= runsMax && runs.every((run) => run.name > name)
+      if (state !== 'done' && !isBeyondPage) missed.push(name)
+    }
+    if (missed.length === 0) return
+    const which =
+      missed.length === 1 ? `run ${missed[0]}` : `${missed.length} runs from ${missed[0]} to ${missed.at(-1)}`
+    const what = history === null ? 'may have missed' : 'missed'
+    const why = history === null ? 'the cluster did not respond' : 'no process completed the work in time'
+    const details = { lock: this.name, runs: missed }
+    this.#report(new HoldfastError('run_missed', `job ${this.name} ${what} ${which}: ${why}`, { details }))
+  }
+
+  /** Returns null if the cluster did not respond. After a permanent error, the request for the run reports it. */
+  async #read(limit: number, withinMs = Infinity): Promise<History | null> {
+    const { scope, operations, options } = this.#context
+    const timeoutMs = Math.max(1, Math.min(withinMs, this.#job.options.timeoutMs ?? options.timeoutMs))
+    try {
+      return await scope.run(this.#stopping.signal, (signal) => operations.job(this.name, { limit, signal, timeoutMs }))
+    } catch (error) {
+      return isPermanent(error) && !this.#isStopped() ? { runs: [] } : null
+    }
+  }
+
+  #startOf(planned: number): number {
+    return planned + jitterOf(this.#timetable, this.name, { planned, jitterMs: this.#job.options.jitterMs ?? 0 })
   }
 
   /** Passes an error to `onError`. An exception from that callback must not end the schedule. */
@@ -158,38 +307,4 @@ export class RunningSchedule implements Schedule {
 function warn(job: string, error: unknown): void {
   const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
   process.emitWarning(`the scheduled job ${job} failed: ${why}`, 'HoldfastWarning')
-}
-
-export interface RunRequest<Result> {
-  readonly name: string
-  readonly run: string
-  readonly work: RunWork<Result>
-  readonly options: OnceOptions
-}
-
-/** Executes one run of a job, or waits as a standby until another client has. `waitSignal` aborts only the wait. */
-export async function runOnce<Result>(
-  context: ClientContext,
-  { name, run, work, options }: RunRequest<Result>,
-  waitSignal = options.signal,
-): Promise<OnceResult<Result>> {
-  const { waitMs = Infinity } = options
-  let lock: HeldLock
-  // Catch `already_done` only from the wait. If the work throws it, it concerns another job and must propagate.
-  try {
-    lock = await acquireLock(context, name, { ...options, once: run, waitMs, signal: waitSignal })
-  } catch (error) {
-    if (!isHoldfastError(error) || error.code !== 'already_done' || error.details.run === undefined) throw error
-    return { ran: false, run: error.details.run }
-  }
-  const held = lock.run ?? { name: run, attempt: 1 }
-  const result = await runUnderLock(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
-  if (lock.outcome === 'failed')
-    throw lockLost({
-      what: `lock ${name}`,
-      why: 'the job released it with the outcome "failed"',
-      lock: name,
-      token: lock.token,
-    })
-  return { ran: true, result }
 }

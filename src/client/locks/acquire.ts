@@ -250,7 +250,8 @@ function leaseWithoutSession(
     downgrade: (options) => operations.downgrade({ ...options, lock, token }),
     proclaim: (proclamation) => operations.proclaim(lock, token, proclamation),
     proclaiming: operations.proclaiming,
-    release: ({ outcome, signal, timeoutMs }) => operations.release({ lock, token, outcome, signal, timeoutMs }),
+    release: ({ outcome, cause, signal, timeoutMs }) =>
+      operations.release({ lock, token, outcome, cause, signal, timeoutMs }),
     abandon: () => {},
     unconfirmed: (held) => resources.markUnconfirmed(held),
     ended: (held) => {

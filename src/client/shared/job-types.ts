@@ -49,13 +49,27 @@ export type ScheduledWork = (attempt: RunAttempt & { readonly plannedAt: Date })
 
 /** The options of `schedule`. */
 export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
-  /** On startup, also executes the latest run that was due within this time, unless it is already done. Default: 0. */
+  /**
+   * On startup, also executes the latest run that was due within this time, unless it is already done. A run that
+   * has begun is joined in any case. Default: 30,000 if the job executed the run before it, and otherwise 0.
+   */
   readonly catchUpMs?: number | undefined
-  /** The delay before this client retries a failed run. It doubles after each failure. Default: 10,000. */
-  readonly retryMs?: number | undefined
+  /**
+   * Delays each run by a pseudorandom time below this, and by at most half the time to the next run. All processes
+   * compute the same delay. Default: 0.
+   */
+  readonly jitterMs?: number | undefined
+  /**
+   * A run whose first attempt cannot start within this time after its scheduled time and jitter is missed. At least
+   * 1,000. Default: until the next run is due.
+   */
+  readonly startDeadlineMs?: number | undefined
   /** Stops the schedule when it aborts, and asks any running work to stop. */
   readonly signal?: AbortSignal | undefined
-  /** Called when an attempt of this client fails, or a run exhausts its attempts. Default: a process warning. */
+  /**
+   * Called when an attempt of this client fails, when a run is given up (`attempts_exhausted`), and when runs are missed
+   * (`run_missed`). Default: a process warning.
+   */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 

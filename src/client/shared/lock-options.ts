@@ -13,8 +13,22 @@ import type { limits } from '../../api/limits.ts'
  * new hidden class for every call, which raises the client's CPU time per lock by half.
  */
 export function withLockOptions<More extends object>(from: LockOptions, more: More): LockOptions & More {
-  const { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit, once, maxAttempts } = from
-  const options = { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit, once, maxAttempts }
+  const { owner, metadata, minHoldMs, maxHoldMs, lockDelayMs, mode, permits, limit } = from
+  const { once, maxAttempts, retryMs, keep } = from
+  const options = {
+    owner,
+    metadata,
+    minHoldMs,
+    maxHoldMs,
+    lockDelayMs,
+    mode,
+    permits,
+    limit,
+    once,
+    maxAttempts,
+    retryMs,
+    keep,
+  }
   return Object.assign(options satisfies Required<LockOptions>, more)
 }
 
@@ -46,6 +60,8 @@ export function ttlWithin(ttlMs: number, { maxHoldMs = 0 }: HoldingOptions): num
 }
 
 export const runAttemptsMax: (typeof limits)['runAttemptsMax'] = 1000
+/** With three attempts, the last starts 45 s after the first failure, so a run survives an outage of half a minute. */
+export const retryDefaultMs = 15_000
 const runBytesMax = 128
 
 /** Extracts the run from a grant or holder in an API response; null if it has none. */
@@ -59,13 +75,18 @@ export function heldRunIn({
   return run === undefined || attempt === undefined ? null : { name: run, attempt }
 }
 
-/** Throws `invalid_option` if `once` or `maxAttempts` is invalid or conflicts with the lock mode. */
-export function checkRun({ once, maxAttempts, mode = 'exclusive', limit }: RunOptions & ShareOptions): void {
+/** Throws `invalid_option` if an option of the run is invalid or conflicts with the lock mode. */
+export function checkRun(options: RunOptions & ShareOptions): void {
+  const { once, maxAttempts, retryMs = 0, keep = false, mode = 'exclusive', limit } = options
   if (once === undefined) {
-    if (maxAttempts !== undefined) throw invalid('maxAttempts', 'is valid only with `once`')
+    const stray = (['maxAttempts', 'keep'] as const).find((name) => options[name] !== undefined)
+    if (stray !== undefined) throw invalid(stray, 'is valid only with `once`')
     return
   }
   checkRunName(once)
+  if (typeof retryMs !== 'number' || !(retryMs >= 0))
+    throw mustBe('retryMs', 'a number of milliseconds, 0 or more', retryMs)
+  if (typeof keep !== 'boolean') throw mustBe('keep', 'true or false', keep)
   if (mode !== 'exclusive' || limit !== undefined)
     throw invalid('once', 'requires an exclusive lock, because a run has one holder at a time')
   if (

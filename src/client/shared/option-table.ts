@@ -84,6 +84,9 @@ const oneLock = {
   permits: shareOption,
   once: runOption,
   maxAttempts: runOption,
+  // Programs pass the options of a schedule to other methods too, so `retryMs` without `once` is not an error.
+  retryMs: ((_, { options }) => checkRun({ once: 'run', retryMs: options.retryMs })) satisfies Check,
+  keep: runOption,
 }
 /** `lead` waits forever, so it has no use for `timeoutMs`. */
 const { timeoutMs: _timeoutMs, ...withoutTimeout } = oneLock
@@ -96,6 +99,7 @@ const multiLock = {
   permits: singleLockOnly,
   once: singleLockOnly,
   maxAttempts: singleLockOnly,
+  keep: singleLockOnly,
 }
 const run = {
   ...grant,
@@ -105,6 +109,8 @@ const run = {
   limit: jobOption,
   permits: jobOption,
   maxAttempts: jobOption,
+  retryMs: jobOption,
+  keep: jobOption,
 }
 const acquire = { ...oneLock, ...lease, waitMs } satisfies Checks<AcquireOptions>
 const tryAcquire = { ...oneLock, ...lease, retry: checkRetry } satisfies Checks<TryAcquireOptions>
@@ -134,7 +140,8 @@ const checkedCalls = {
   schedule: {
     ...run,
     catchUpMs: rule('a number of milliseconds, 0 or more', (ms) => typeof ms === 'number' && ms >= 0),
-    retryMs,
+    jitterMs: rule('a finite number of milliseconds, 0 or more', (ms) => Number.isFinite(ms) && Number(ms) >= 0),
+    startDeadlineMs: rule('a number of milliseconds, 1000 or more', (ms) => typeof ms === 'number' && ms >= 1000),
     onError: callback,
   } satisfies Checks<ScheduleOptions>,
   partitions: {
@@ -174,7 +181,7 @@ const checkedCalls = {
 /** An invalid option must not prevent a release, so for these methods even an unknown name only causes a warning. */
 const ending = { signal: checkedWhereUsed, timeoutMs: checkedWhereUsed } satisfies Checks<CallOptions>
 const endingCalls = {
-  'lock.release': { ...ending, outcome: checkedWhereUsed } satisfies Checks<ReleaseOptions>,
+  'lock.release': { ...ending, outcome: checkedWhereUsed, cause: checkedWhereUsed } satisfies Checks<ReleaseOptions>,
   'lock.downgrade': ending,
   'group.release': ending,
   'session.close': ending,

@@ -127,6 +127,13 @@ export interface RunOptions {
    * After this many failed or lost attempts at the run, calls reject with `attempts_exhausted`. 1 to 1000. Default: 3.
    */
   readonly maxAttempts?: number | undefined
+  /**
+   * If this attempt fails or is lost, no client can start the next for this long. The delay doubles with each attempt,
+   * up to 64 times its value or one day. Default: 15,000 for `once` and `schedule`, and otherwise 0.
+   */
+  readonly retryMs?: number | undefined
+  /** Never evicts the run from the cluster's history. Use it for migrations, which must not run again. Default: false. */
+  readonly keep?: boolean | undefined
 }
 
 /** The options that describe the requested grant. They are sent to the cluster under these names. */
@@ -269,9 +276,12 @@ export interface ClientLock extends Lock {
 export interface ReleaseOptions extends CallOptions {
   /**
    * The outcome of the run, for a lock acquired with `once`. Default: `done`. An explicit `done` is sent even if the
-   * lock was lost, and is accepted unless the next attempt has started.
+   * lock was lost, and is accepted unless the next attempt has started. `interrupted` is for an orderly shutdown: it
+   * uses no attempt, up to ten times per run, unless `maxAttempts` is 1.
    */
   readonly outcome?: RunOutcome | undefined
+  /** Why the attempt failed or was interrupted. The run records its first 256 characters. */
+  readonly cause?: string | undefined
 }
 
 /** The options of `acquireAll` and `withLocks`. A multi-lock is always exclusive and cannot belong to a job run. */

@@ -44,6 +44,10 @@ const samples: Record<OptionName, unknown> = {
   maxAttempts: 7,
   outcome: 'failed',
   retry: { attempts: 2 },
+  keep: true,
+  cause: 'why',
+  jitterMs: 1,
+  startDeadlineMs: 1000,
   catchUpMs: 60_000,
   retryMs: 500,
   maxPartitions: 1,
@@ -59,6 +63,7 @@ const samples: Record<OptionName, unknown> = {
 const companions: Partial<Record<string, object>> = {
   permits: { limit: 3 },
   maxAttempts: { once: 'a run' },
+  keep: { once: 'a run' },
   timeoutMs: { waitMs: 0 },
 }
 
@@ -185,7 +190,7 @@ async function verdictOf(call: CallName, name: string, sample: unknown): Promise
   return 'ignored'
 }
 
-const singleLock = ['mode', 'limit', 'permits', 'once', 'maxAttempts']
+const singleLock = ['mode', 'limit', 'permits', 'once', 'maxAttempts', 'keep']
 const notForRuns = ['mode', 'limit', 'permits']
 const rejected: Partial<Record<CallName, readonly string[]>> = {
   LockClient: ['key', 'keyFile', 'caFile'],

@@ -31,7 +31,7 @@ t.test('a run that was given up can be forgotten, whatever its name', async (t) 
     isProblem(t, await acquire(app, 'odd', asked), 'attempts_exhausted')
     t.same((await forget(`odd?run=${encodeURIComponent(run)}`)).body, { job: 'odd', forgotten: 1 })
   }
-  t.same((await get(app, '/v1/jobs/odd')).body, { job: 'odd', waiting: 0, runs: [] })
+  t.same((await get(app, '/v1/jobs/odd')).body, { job: 'odd', waiting: 0, runs: [], reopened: [], cursor: null })
 })
 
 t.test('jobs are listed by prefix, page by page', async (t) => {

@@ -1,0 +1,55 @@
+// Relates the recorded runs of a job to the periods of its schedule. A period lasts from one scheduled time to the next.
+import { hash } from 'node:crypto'
+import { isScheduledName } from '../../base/run-names.ts'
+import type { RunInfo } from '../shared/errors.ts'
+import { lastDue, runNameOf } from './timetable.ts'
+import type { Timetable } from './timetable.ts'
+
+/** Eight years, the longest gap between two leap days. */
+const lookBackMaxMs = 8 * 366 * 86_400_000
+
+/** Returns the last scheduled time up to `now`, or null if there is none. */
+export function latestTime(timetable: Timetable, now: number): number | null {
+  for (let spanMs = 4000; ; spanMs *= 8) {
+    const from = Math.max(0, now - spanMs)
+    const first = timetable(from)
+    if (first !== null && first <= now) return lastDue(timetable, { first, now })
+    if (from === 0 || spanMs > lookBackMaxMs) return null
+  }
+}
+
+/** Returns the run of the scheduled time before `planned`, if it is among `runs`. */
+export function runBefore(timetable: Timetable, planned: number, runs: readonly RunInfo[]): RunInfo | undefined {
+  const previous = runs.length === 0 ? null : latestTime(timetable, planned - 1)
+  return previous === null ? undefined : runs.find(({ name }) => name === runNameOf(previous))
+}
+
+/**
+ * Returns the delay of a run. It is a hash rather than a random number: with random delays the earliest process would
+ * start the run, so the jitter would shrink as processes are added.
+ */
+export function jitterOf(
+  timetable: Timetable,
+  job: string,
+  { planned, jitterMs }: { planned: number; jitterMs: number },
+): number {
+  if (jitterMs === 0) return 0
+  const fraction = Number.parseInt(hash('sha256', `${job} ${planned}`, 'hex').slice(0, 8), 16) / 2 ** 32
+  return Math.floor(fraction * Math.min(jitterMs, ((timetable(planned) ?? Infinity) - planned) / 2))
+}
+
+/**
+ * Returns the scheduled time of the run that stands for the period starting at `planned`. That is `planned` itself,
+ * unless the schedule was changed and the old schedule has a run that is later, or closer to `planned` than to the time
+ * before. The schedule counts as unchanged if the job has a run for that earlier time.
+ */
+export function runTimeFor(timetable: Timetable, planned: number, runs: readonly RunInfo[]): number {
+  const times = runs.filter(({ name }) => isScheduledName(name)).map(({ name }) => Date.parse(name))
+  if (times.length === 0 || times.includes(planned)) return planned
+  const previous = latestTime(timetable, planned - 1)
+  if (previous === null || runs.some(({ name }) => name === runNameOf(previous))) return planned
+  // The upper bound keeps a run from a clock that was far ahead from blocking the job (H52).
+  const next = timetable(planned) ?? planned
+  const others = times.filter((time) => time > (previous + planned) / 2 && time < next)
+  return others.length === 0 ? planned : Math.max(...others)
+}
