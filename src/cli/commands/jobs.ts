@@ -31,15 +31,42 @@ export function addJobs(program: Command): void {
 }
 
 export function addRuns(program: Command): void {
-  const command = withExamples(program.command('runs'), 'holdfast runs backup')
+  const command = withExamples(program.command('runs'), 'holdfast runs backup', 'holdfast runs backup --failures')
     .summary('list the recent runs of a job')
-    .description('List the last 100 runs of a job, newest first, with the latest attempt of each.')
+    .description('List the runs of a job, newest first, with the latest attempt of each.')
     .argument('<name>', 'job (lock) name')
-  withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    const job = await store.operations.job(name)
-    new Output(flags).result(job, () => tableLines(runHeader, job.runs.map(runRow), { cellMax }))
+    .option('--failures', 'list every failed or interrupted attempt with its cause', false)
+    .addOption(limitOption().default(100))
+  withConnection(command).action(listRuns)
+}
+
+async function listRuns(job: string, flags: ConnectionFlags & { limit: number; failures: boolean }): Promise<void> {
+  await using store = openConnection(flags)
+  let first: object | undefined
+  const { items: runs, isCut } = await readPages(flags.limit, async (request) => {
+    const { cursor = null, ...page } = await store.operations.job(job, request)
+    first ??= page
+    return { items: page.runs, cursor }
   })
+  const output = new Output(flags)
+  output.result({ ...first, runs, isCut }, () =>
+    flags.failures
+      ? tableLines(['RUN', 'ATTEMPT', 'OWNER', 'ENDED', 'CAUSE'], runs.flatMap(failureRows))
+      : tableLines(runHeader, runs.map(runRow), { cellMax }),
+  )
+  if (isCut) output.remark(`showing only the latest ${flags.limit}; increase --limit to see more`)
+}
+
+function failureRows({ name, failures = [] }: RunInfo): readonly (readonly Cell[])[] {
+  return failures
+    .toReversed()
+    .map(({ attempt, counted, owner, endedAt, endedBy, cause }) => [
+      name,
+      counted ? String(attempt) : `${attempt} (not counted)`,
+      owner,
+      endedAt.replace(/\.\d+/, ''),
+      cause ?? endedBy.replaceAll('_', ' '),
+    ])
 }
 
 export function addForgetRun(program: Command): void {
@@ -50,7 +77,7 @@ export function addForgetRun(program: Command): void {
   )
     .summary('delete the record of a job run so that it can run again')
     .description(
-      'Delete the record of a run that has completed or exhausted its attempts, so that it can run again. An attempt in progress is not affected.',
+      'Delete the record of a run that has completed or exhausted its attempts, so that it can run again. Schedulers pick up their latest run within 30 seconds. An attempt in progress is not affected.',
     )
     .argument('<name>', 'job (lock) name')
     .argument('[run]', 'run name')
@@ -72,12 +99,13 @@ async function forget(job: string, run: string | undefined, flags: ConnectionFla
   new Output(flags).result({ job, forgotten }, () => [])
 }
 
-const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION']
+const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION', 'CAUSE']
 
 function runRow(run: RunInfo | null): readonly Cell[] {
   if (run === null) return runHeader.map(() => null)
-  const { name, state, attempt, maxAttempts, startedAt, endedAt, endedBy = 'released' } = run
+  const { name, state, attempt, maxAttempts, startedAt, endedAt, endedBy = 'released', failures } = run
   const how = endedBy === 'released' ? state : `${state} (${endedBy})`
+  const cause = state === 'done' ? null : (failures?.at(-1)?.cause ?? null)
   const took = endedAt === undefined ? null : durationText(Date.parse(endedAt) - Date.parse(startedAt))
   return [
     name,
@@ -86,5 +114,6 @@ function runRow(run: RunInfo | null): readonly Cell[] {
     ownerText(run, '-'),
     startedAt.replace(/\.\d+/, ''),
     took,
+    cause,
   ]
 }

@@ -41,6 +41,7 @@ interface RenewFlags extends ConnectionFlags {
 
 interface ReleaseFlags extends ConnectionFlags {
   readonly failed: boolean
+  readonly cause?: string
 }
 
 export function addAcquire(program: Command): void {
@@ -94,6 +95,7 @@ export function addRelease(program: Command): void {
       'for a lock acquired with --once: mark the attempt as failed, so that the next waiter retries the run',
       false,
     )
+    .option('--cause <text>', 'with --failed: why the attempt failed, for the history of the job')
   withConnection(command).action(async (name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
     const others = parseGrants(more)
     process.exitCode = await (others.length === 0
@@ -144,8 +146,10 @@ async function renew(lock: string, token: number, flags: RenewFlags): Promise<nu
 }
 
 async function release(lock: string, token: number, flags: ReleaseFlags): Promise<number> {
+  const { failed, cause } = flags
+  if (cause !== undefined && !failed) throw new Failure('usage', '--cause requires --failed. Nothing was sent')
   await using store = openConnection(flags)
-  await store.operations.release({ lock, token, outcome: flags.failed ? 'failed' : undefined })
+  await store.operations.release({ lock, token, outcome: failed ? 'failed' : undefined, cause })
   new Output(flags).result({ lock, token, released: true }, () => [])
   return 0
 }

@@ -3,8 +3,8 @@
 import { isatty } from 'node:tty'
 import { Help, Option } from 'commander'
 import type { Command } from 'commander'
-import { howEnded, isHoldfastError, ttlMaxMs } from '../../client/internal.ts'
-import type { LockClient, LockGroup, RunOptions } from '../../client/internal.ts'
+import { howEnded, isHoldfastError, retryDefaultMs, ttlMaxMs } from '../../client/internal.ts'
+import type { LockClient, LockGroup } from '../../client/internal.ts'
 import { closeClient, openClient } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { exitCodes } from '../common/exit-codes.ts'
@@ -30,7 +30,7 @@ import {
   modeOf,
   modeOptions,
 } from '../common/lock-flags.ts'
-import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
+import type { HoldLimitFlags, MultiLockFlags, ModeFlags, OnceFlags } from '../common/lock-flags.ts'
 import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
@@ -38,7 +38,7 @@ import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lo
 import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
 import { holderState, ownerText } from '../output/lock-tables.ts'
 
-export interface RunFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimitFlags, MultiLockFlags {
+export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLimitFlags, MultiLockFlags {
   readonly ttl: number
   readonly wait: number
   readonly minHold: number
@@ -129,8 +129,11 @@ Run-once jobs:
   With --once, the run is complete when the command exits with 0 on one host.
   The other hosts wait (--wait defaults to 24h), then exit with 0 without
   running the command. If the command or its host fails, the next waiter
-  retries. After --max-attempts, the waiters exit with ${exitCodes.refused.code}. In a crontab,
-  write % as \\%.
+  retries after --retry-delay. After --max-attempts, the waiters exit with ${exitCodes.refused.code}.
+  A command that was sent SIGTERM, SIGINT, SIGHUP or SIGQUIT has not completed
+  its run, even if it exits with 0; holdfast then exits with 128 + n. Such a
+  stop uses no attempt, up to ten times per run, unless --max-attempts is 1.
+  In a crontab, write % as \\%.
 
 Environment of the command:
   HOLDFAST_LOCK         lock name
@@ -214,7 +217,7 @@ async function runLocked({ client, name, flags, prepared, signals, output }: Run
   const { minHold: minHoldMs } = flags
   const acquireOptions = {
     ...modeOf(flags),
-    ...runOf(flags),
+    ...runOf(flags, retryDefaultMs),
     ...holdLimitsOf(flags),
     waitMs: flags.wait,
     signal: signals.ended,

@@ -15,6 +15,11 @@ export interface MultiLockFlags {
   readonly also?: readonly string[]
 }
 
+export interface OnceFlags extends Pick<RunOptions, 'once' | 'maxAttempts'> {
+  readonly retryDelay?: number
+  readonly keep?: boolean | undefined
+}
+
 export interface ModeFlags {
   readonly shared?: true
   readonly limit?: number
@@ -71,11 +76,18 @@ export function onceOptions(): readonly Option[] {
     new Option('--max-attempts <count>', 'with --once: maximum number of attempts for the run (default: 3)').argParser(
       count({ min: 1, max: runAttemptsMax }),
     ),
+    new Option(
+      '--retry-delay <duration>',
+      'with --once: backoff after a failed attempt, on all hosts; doubles each time (default: 15s for `run`, otherwise 0)',
+    ).argParser(duration({ maxMs: ttlMaxMs })),
+    new Option('--keep', 'with --once: never evict the run from the history; use it for migrations'),
   ]
 }
 
-export function runOf({ once, maxAttempts }: RunOptions): RunOptions {
-  if (once === undefined && maxAttempts !== undefined)
-    throw new Failure('usage', '--max-attempts requires --once. Nothing was sent')
-  return { once, maxAttempts }
+export function runOf({ once, maxAttempts, retryDelay, keep }: OnceFlags, retryDefaultMs = 0): RunOptions {
+  if (once !== undefined) return { once, maxAttempts, retryMs: retryDelay ?? retryDefaultMs, keep }
+  const given = { '--max-attempts': maxAttempts, '--retry-delay': retryDelay, '--keep': keep }
+  for (const [flag, value] of Object.entries(given))
+    if (value !== undefined) throw new Failure('usage', `${flag} requires --once. Nothing was sent`)
+  return {}
 }

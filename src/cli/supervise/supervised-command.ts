@@ -66,6 +66,7 @@ export class SupervisedCommand {
   #finalDeadline: Deadline | null = null
   #killedAt: Instant | null = null
   #giveUp: () => void = () => {}
+  #hasExited = false
 
   constructor(options: CommandOptions, child: ChildProcess) {
     this.#options = options
@@ -73,6 +74,7 @@ export class SupervisedCommand {
     if (child.pid !== undefined) this.#tree.started(child.pid)
     this.#exit = new Promise((resolve) => {
       child.once('exit', (code, signal) => {
+        this.#hasExited = true
         this.#tree.leaderReaped()
         options.watchdog.sendReaped()
         resolve({ kind: 'ended', code: signal === null ? (code ?? 1) : signalCode(signal) })
@@ -81,6 +83,11 @@ export class SupervisedCommand {
     })
     options.lock.signal.addEventListener('abort', this.#check)
     this.#check()
+  }
+
+  /** Whether the command itself has exited. Its descendants may still be running. */
+  get hasExited(): boolean {
+    return this.#hasExited
   }
 
   /** Resolves when all of the command's processes have exited, or the remaining ones cannot be killed. */

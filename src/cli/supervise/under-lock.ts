@@ -1,7 +1,8 @@
 // Runs a command under a lock, from the grant to the release. Both `run` and `elect` use it.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import type { ClientLock } from '../../client/internal.ts'
+import { reportOf } from '../../client/internal.ts'
+import type { AttemptReport, ClientLock, StopRequest } from '../../client/internal.ts'
 import { defaultGraceMs, graceMaxMs } from './deadline.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -10,6 +11,7 @@ import { warnOfZombies } from './pid1.ts'
 import { startSupervised } from './supervised-command.ts'
 import type { CommandResult, CommandOptions, SupervisedCommand } from './supervised-command.ts'
 import type { Output } from '../output/output.ts'
+import { signalCode, terminationSignals } from './signals.ts'
 import type { SignalHandler } from './signals.ts'
 import { printable } from '../output/table.ts'
 import { WatchdogLink } from './watchdog-link.ts'
@@ -103,7 +105,7 @@ export async function runUnderLock({
 }: UnderLockOptions): Promise<CommandResult> {
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
-    await release(lock, output)
+    await release(lock, reportOf(null, { isShutdown: true, cause: 'stopped before the command started' }), output)
     return { kind: 'ended', code: signals.code ?? 0 }
   }
   // If this process was suspended after the grant, another client may hold the lock by now. Do not start the command.
@@ -120,18 +122,34 @@ export async function runUnderLock({
     supervised = await startSupervised({ ...prepared, lock })
   } catch (error) {
     prepared.watchdog.done()
-    await release(lock, output)
+    await release(lock, reportOf(`the command could not be started: ${String(error)}`, null), output)
     throw startFailure(prepared.command[0] ?? '', error)
   }
-  signals.deliverTo((signal) => supervised.deliver(signal))
-  for (const signal of early) supervised.deliver(signal)
+  const stops: NodeJS.Signals[] = []
+  const deliver = (signal: NodeJS.Signals): void => {
+    if (terminationSignals.includes(signal) && !supervised.hasExited) stops.push(signal)
+    supervised.deliver(signal)
+  }
+  signals.deliverTo(deliver)
+  for (const signal of early) deliver(signal)
   const end = await supervised.end()
   signals.deliverTo(null)
-  const isDone = end.kind === 'ended' && end.code === 0 && (lock.run ?? null) !== null
-  if (isDone) await releaseAsDone(lock, output)
+  const [stop] = stops
+  const isRun = (lock.run ?? null) !== null
+  const report = reportOf(end.kind === 'ended' && end.code !== 0 ? `exit code ${end.code}` : null, stopOf(end, stop))
+  if (isRun && report.outcome === 'done') await releaseAsDone(lock, output)
   // Also try to release a lost lock, but do not report a failure to do so.
-  else if (!callerReleases) await release(lock, end.kind === 'lost' ? null : output)
-  return end
+  else if (!callerReleases) await release(lock, report, end.kind === 'lost' ? null : output)
+  if (!isRun || stop === undefined || end.kind !== 'ended' || end.code !== 0) return end
+  // Exit code 0 would tell the caller that the run is done.
+  output.remark(`the command exited with 0 after ${stop}, so its run does not count as done`)
+  return { kind: 'ended', code: signalCode(stop) }
+}
+
+function stopOf(end: CommandResult, signal: NodeJS.Signals | undefined): StopRequest | null {
+  if (end.kind === 'lost')
+    return { isShutdown: false, cause: 'the command was stopped because the lock was being lost' }
+  return signal === undefined ? null : { isShutdown: true, cause: `stopped by ${signal}` }
 }
 
 /**
@@ -164,11 +182,11 @@ async function releaseAsDone(lock: HeldLock, output: Output): Promise<void> {
  * Releases the lock and only warns on failure, since the command has ended. With `--once`, the next waiter retries the
  * run.
  */
-async function release(lock: HeldLock, output: Output | null): Promise<void> {
+async function release(lock: HeldLock, report: AttemptReport, output: Output | null): Promise<void> {
   const remainingMs = lock.remainingMs()
   if (remainingMs <= 0) return
   try {
-    await lock.release({ outcome: 'failed', timeoutMs: Math.max(1, Math.min(releaseMaxMs, remainingMs)) })
+    await lock.release({ ...report, timeoutMs: Math.max(1, Math.min(releaseMaxMs, remainingMs)) })
   } catch (error) {
     const left = durationText(remainingMs)
     output?.remark(
