@@ -144,7 +144,7 @@ export class KeyDraft implements Keys {
   #touchWritable(name: string): Entry {
     const entry = this.#touch(name)
     if (entry.state !== 'native') return entry
-    const detail = `nothing was done: lock ${JSON.stringify(shorten(name))} is in use by a native client, so it cannot be written as a key`
+    const detail = `nothing was done: lock ${JSON.stringify(shorten(name))} is unavailable and is not a Redis key, so it cannot be written`
     return this.#fail(new Rejection({ code: 'lock_held', detail }))
   }
 

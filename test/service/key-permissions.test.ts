@@ -62,3 +62,25 @@ t.test('keys count toward the limit of their identity', async (t) => {
   t.equal(await acquireAll('a', 'b'), true)
   t.equal(await follower.transact((keys) => keys.expire('app/a', 90_000), { as: 'ann' }), true)
 })
+
+t.test('with --access report, a transaction is served, and what would be denied is audited', async (t) => {
+  const { follower, keyring, audited } = await start(t)
+  Object.assign(keyring?.access ?? {}, { mode: 'report' })
+  for (const name of ['other', 'app/a', 'app/b'])
+    t.equal(await follower.transact(acquire(name, 'mine'), { as: 'ann' }), true)
+  t.match(audited, [
+    { outcome: 'forbidden', enforced: false },
+    { outcome: 'quota_exceeded', enforced: false },
+  ])
+})
+
+t.test('an anonymous caller can extend and release a key without an owner, but not set another', async (t) => {
+  const { follower, keyring } = await start(t)
+  Object.assign(keyring?.access ?? {}, { mode: 'report' })
+  await follower.transact(acquire('app/a', 'mine'))
+  Object.assign(keyring?.access ?? {}, { mode: 'require' })
+  t.match(await follower.transact(acquire('app/b', 'mine')), { code: 'unauthenticated' })
+  t.match(await follower.transact(valueOf('app/a')), { code: 'unauthenticated' })
+  t.equal(await follower.transact((keys) => keys.get('app/a')?.value === 'mine' && keys.expire('app/a', 9000)), true)
+  t.equal(await follower.transact(release('app/a', 'mine')), true)
+})

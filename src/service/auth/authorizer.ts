@@ -223,7 +223,7 @@ export class AuthContext {
     const owners = result.kind === 'outcome' ? ownersIn(result.result) : this.#presumedOwners(command)
     if (by !== undefined && owners.length > 0 && !this.#mayOperate(command))
       this.recordDenial({ code: 'not_owner', detail: `it belongs to ${owners.join(', ')}` })
-    else if (result.kind === 'outcome' && this.#isOverLimit(result.result))
+    else if (result.kind === 'outcome' && this.#isOverLimit(command, result.result))
       this.recordDenial({ code: 'quota_exceeded', detail: this.#describeQuota(result.result) })
     if (this.isAudited || (owners.length > 0 && by?.mayOperate === true)) this.recordAction(outcomeOf(result), owners)
   }
@@ -262,9 +262,11 @@ export class AuthContext {
     return owner === null ? noOwners : [owner]
   }
 
-  #isOverLimit(result: FinalResult): boolean {
+  #isOverLimit(command: UnstampedCommand, result: FinalResult): boolean {
     if (result.kind === 'refused') return result.code === 'quota_exceeded' && result.identity !== undefined
-    if (this.#authorizer.isEnforced || (result.kind !== 'granted' && result.kind !== 'sessionOpened')) return false
+    if (this.#authorizer.isEnforced) return false
+    const createsKey = command.kind === 'changeLocks' && command.keys.some(({ change }) => change?.kind === 'create')
+    if (!createsKey && result.kind !== 'granted' && result.kind !== 'sessionOpened') return false
     const [{ identity }, { replica }] = [this.authentication, this.#authorizer.node]
     return identity !== undefined && replica !== null && usedBy(replica.lock, identity.name) > identity.limit
   }
