@@ -33,7 +33,7 @@ export interface TlsPortEvents {
 
 export class TlsPort {
   readonly setup: TlsPortOptions
-  /** Connections that are unclassified or in the TLS handshake, by remote address. */
+  /** Connections that are unclassified or in the TLS handshake, by `keyOf`. */
   readonly #pending = new Map<string, Socket>()
   #plain = 0
 
@@ -62,7 +62,7 @@ export class TlsPort {
           return
         }
         socket.off('error', ignore)
-        this.#pending.delete(remoteOf(socket))
+        this.#pending.delete(keyOf(socket))
         this.#plain++
         socket.once('close', () => this.#plain--)
         events.plain(socket)
@@ -86,9 +86,9 @@ export class TlsPort {
     })
     credentials.subscribe(({ options }) => server.setSecureContext(options))
     server.on('secureConnection', (socket) => {
-      const raw = this.#pending.get(remoteOf(socket))
+      const raw = this.#pending.get(keyOf(socket))
       if (raw === undefined) return void socket.destroy()
-      this.#pending.delete(remoteOf(socket))
+      this.#pending.delete(keyOf(socket))
       events.secure(socket, raw)
     })
     server.on('tlsClientError', (error, socket) => {
@@ -101,10 +101,10 @@ export class TlsPort {
 
   #track(socket: Socket): void {
     const { firstByteTimeoutMs, pendingMax } = this.setup
-    const remote = remoteOf(socket)
-    this.#pending.set(remote, socket)
+    const key = keyOf(socket)
+    this.#pending.set(key, socket)
     socket.once('close', () => {
-      if (this.#pending.get(remote) === socket) this.#pending.delete(remote)
+      if (this.#pending.get(key) === socket) this.#pending.delete(key)
     })
     socket.on('error', ignore)
     socket.setTimeout(firstByteTimeoutMs, hangUp)
@@ -115,6 +115,11 @@ export class TlsPort {
 
 export function remoteOf({ remoteAddress, remotePort }: Socket): string {
   return `${remoteAddress}:${remotePort}`
+}
+
+/** Identifies a connection before and after TLS wraps it. Several listening ports can share one `TlsPort`. */
+function keyOf(socket: Socket): string {
+  return `${remoteOf(socket)} ${socket.localPort}`
 }
 
 function hangUp(this: Socket): void {
