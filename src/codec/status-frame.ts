@@ -1,10 +1,11 @@
 // Frames with which a node asks a peer for its status on behalf of an operator. They are sent only to members that
 // support cluster version 5, and have no effect on consensus.
+import type { Address } from '../base/address.ts'
 import { configErrorLimits } from '../base/config-source.ts'
 import type { ConfigSourceError } from '../base/config-source.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, flag, node, nodes, text } from './fields.ts'
-import { layoutOf, rowsOf } from './layout.ts'
+import { layoutOf, noneOrOne, rowsOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 
 export type StatusFrame = StatusRequest | StatusReport
@@ -30,7 +31,16 @@ export interface MemberStatus {
   readonly isReady: boolean
   /** The members to which the sender's outbound link is established. */
   readonly linked: readonly NodeId[]
+  readonly redisAddresses: RedisAddresses
 }
+
+/** The addresses that a node advertises for its Redis and Sentinel ports. Null if the port is off. */
+export interface RedisAddresses {
+  readonly redis: Address | null
+  readonly sentinel: Address | null
+}
+
+export const noRedisAddresses: RedisAddresses = { redis: null, sentinel: null }
 
 export interface CertificateExpiry {
   readonly port: string
@@ -47,6 +57,8 @@ export interface ReplicationLag {
 /** Clamped to the range of `Date`, so that a peer's value can always be formatted. */
 const date: Field<number> = { take: (reader) => Math.min(reader.count(), 8.64e15) }
 
+const advertised = noneOrOne(layoutOf<Address>({ host: text(1100), port: count }))
+
 export const statusFrames: Kinds<StatusFrame> = {
   statusRequest: [34, { id: count }],
   statusReport: [
@@ -61,6 +73,7 @@ export const statusFrames: Kinds<StatusFrame> = {
       lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
       isReady: flag,
       linked: nodes,
+      redisAddresses: layoutOf<RedisAddresses>({ redis: advertised, sentinel: advertised }),
     },
   ],
 }

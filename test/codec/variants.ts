@@ -205,7 +205,15 @@ export const frames: Variants<LinkFrame> = {
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
   statusRequest: [{ id: 1 }],
   statusReport: [
-    { id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [] },
+    {
+      id: 1,
+      certificates: [],
+      configErrors: [],
+      lags: [],
+      isReady: false,
+      linked: [],
+      redisAddresses: { redis: null, sentinel: null },
+    },
     {
       id: 1,
       certificates: [{ port: 'peer', expiresAt: 2 ** 40 }],
@@ -213,6 +221,7 @@ export const frames: Variants<LinkFrame> = {
       lags: [{ member, entries: 300 }],
       isReady: true,
       linked: [member],
+      redisAddresses: { redis: { host: '::1', port: 7301 }, sentinel: { host: 'n1', port: 7401 } },
     },
   ],
 }

@@ -4,7 +4,13 @@
 import { configErrorsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId } from '../../base/ids.ts'
-import type { CertificateExpiry, MemberStatus, ReplicationLag, StatusFrame } from '../../codec/status-frame.ts'
+import type {
+  CertificateExpiry,
+  MemberStatus,
+  RedisAddresses,
+  ReplicationLag,
+  StatusFrame,
+} from '../../codec/status-frame.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { Host } from '../host/host.ts'
@@ -22,6 +28,7 @@ export interface MemberStatusesDeps {
   readonly host: Pick<Host, 'now'>
   readonly core: { readonly raft: RaftState; readonly disk: { readonly underWayMs: number } }
   readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
+  readonly redisAddresses: RedisAddresses
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
   isReady(): boolean
@@ -88,6 +95,7 @@ export class MemberStatuses {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),
       lags: lagsOf(raft),
+      redisAddresses: this.#deps.redisAddresses,
       isReady: this.#deps.isReady() && disk.underWayMs < stalledWriteMs,
       linked: raft.members.filter((member) => this.#deps.isConnected(member)),
     }

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
+import { noRedisAddresses } from '../../../src/codec/status-frame.ts'
 import { MemberStatuses } from '../../../src/node/operators/member-statuses.ts'
 import { DriverHarness } from '../core/driver-harness.ts'
 import { n2, n3, self } from './harness.ts'
@@ -15,6 +16,7 @@ function setUp({ versionOfN3 = 5 } = {}) {
       self,
       host,
       core,
+      redisAddresses: noRedisAddresses,
       certificates: () => [],
       configSources: () => [],
       isReady: () => true,
@@ -33,6 +35,7 @@ function setUp({ versionOfN3 = 5 } = {}) {
       lags: [],
       isReady: true,
       linked: [],
+      redisAddresses: noRedisAddresses,
     })
   return { host, statuses, sent, results, collect, report }
 }
@@ -76,7 +79,7 @@ t.test('a member reports its links, and is not ready while its disk is stalled',
     const sent: object[] = []
     const statuses = new MemberStatuses({
       ...{ self, host, core: { raft: core.raft, disk: { underWayMs } }, peerVersions: { releaseOf: () => null } },
-      ...{ certificates: () => [], configSources: () => [], isReady: () => isReady },
+      ...{ redisAddresses: noRedisAddresses, certificates: () => [], configSources: () => [], isReady: () => isReady },
       isConnected: (member) => member === n2,
       send: (_to, frame) => void sent.push(frame),
     })
