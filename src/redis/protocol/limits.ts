@@ -1,0 +1,32 @@
+// The limits of the Redis ports. They bound the memory of a connection, and the time for which clients can keep the
+// event loop from running Raft.
+
+export const redisLimits = {
+  /** For one command, and for all commands between MULTI and EXEC together. */
+  requestBytes: 128 * 1024,
+  requestWords: 1024,
+  inlineBytes: 8 * 1024,
+  /** The time for sending the rest of a command. */
+  requestMs: 30_000,
+  /** Commands of one connection that have started and whose replies have not been sent. */
+  pipelined: 1024,
+  /** Replies that a client has not read. Its connection is closed beyond this size. */
+  outputBytes: 4 * 1024 * 1024,
+  databases: 16,
+  scriptBytes: 16 * 1024,
+  /** The memory of compiled scripts. The oldest are evicted, and clients load them again after NOSCRIPT. */
+  scriptCacheBytes: 16 * 1024 * 1024,
+  /** The limits on steps, time and replies are for all scripts of a transaction together. */
+  scriptSteps: 20_000,
+  scriptMs: 3,
+  scriptReplyBytes: 64 * 1024,
+  /** Everything that one script allocates, including its garbage. */
+  scriptMemoryBytes: 1024 * 1024,
+  /** One string or table. */
+  scriptObjectBytes: 64 * 1024,
+  /** Nested function calls, and nested tables in a reply. */
+  scriptDepth: 50,
+} as const
+
+/** Errors about unsupported commands point to this page. */
+export const guide = 'docs/guides/redis.md'
