@@ -11,6 +11,8 @@ import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
 import { hiddenOptions, logFormats, logLevels, options } from './flags.ts'
 import type { LogFormat, LogLevel } from './flags.ts'
+import { readRedisPorts } from './redis-flags.ts'
+import type { RedisPorts } from './redis-flags.ts'
 
 export interface Config {
   readonly id: NodeId
@@ -24,6 +26,9 @@ export interface Config {
   readonly http: Address
   /** The URL that this node advertises to clients and other nodes. */
   readonly httpUrl: string
+  /** Null if the Redis and Sentinel ports are off. */
+  readonly redis: RedisPorts | null
+  readonly requiresKeyTtl: boolean
   /** Additional origins from which browsers may send state-changing requests. */
   readonly allowedOrigins: readonly string[]
   /** TLS settings of the client port, or null for plaintext. */
@@ -101,6 +106,9 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const isAlone = members.size === 1 && join.length === 0 && isLoopback(peerListen)
   const bootstrapFlag = nameInUse(['no-bootstrap', 'never-found'], flags, given)
   const scheme = httpTls?.isRequired === true ? 'https' : 'http'
+  const httpUrl = parseUrl('http-url', text('http-url', `${scheme}://${formatAddress(advertisedAddress(http, own))}`))
+  const optionalAddress = (flag: string): Address | null =>
+    given(flag) === null ? null : parseAddress(flag, text(flag))
   return {
     id,
     members,
@@ -112,7 +120,9 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     failsClosed: given('access') !== 'open',
     auditFile: given('audit-file'),
     http,
-    httpUrl: parseUrl('http-url', text('http-url', `${scheme}://${formatAddress(advertisedAddress(http, own))}`)),
+    httpUrl,
+    redis: readRedisPorts({ address: optionalAddress, http, httpUrl, error: configError }),
+    requiresKeyTtl: parseSwitch('redis-require-ttl', text('redis-require-ttl', 'false')),
     allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
       .split(',')
       .filter((part) => part.trim() !== '')
@@ -262,20 +272,22 @@ export function isLoopback({ host }: Address): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d+){3}$/.test(host)
 }
 
-type SecurityConfig = Pick<Config, 'id' | 'http' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
+type SecurityConfig = Pick<Config, 'id' | 'http' | 'redis' | 'peerListen' | 'httpTls' | 'peerTls' | 'access'>
 
 /** The startup warning for a node that listens beyond loopback without TLS or access control, or null. */
-export function exposureWarning({ id, http, peerListen, httpTls, peerTls, access }: SecurityConfig): string | null {
+export function exposureWarning(config: SecurityConfig): string | null {
+  const { id, http, redis, peerListen, httpTls, peerTls, access } = config
+  const isExposed = ![http, redis?.redis.listen ?? http, redis?.sentinel?.listen ?? http].every(isLoopback)
   const open: (readonly [what: string, remedy: string])[] = []
   if (!isLoopback(peerListen) && peerTls?.isRequired !== true) {
     const make = `\`holdfast tls ca\`, \`holdfast tls cert ${id}\`, then --peer-cert, --peer-key and --peer-ca`
     open.push(['impersonate a member', peerTls === null ? make : '--peer-tls require'])
   }
-  if (!isLoopback(http) && httpTls?.isRequired !== true) {
+  if (isExposed && httpTls?.isRequired !== true) {
     const make = `\`holdfast tls cert ${id} --host HOST\`, then --http-cert and --http-key`
     open.push(['read and modify client traffic', httpTls === null ? make : '--http-tls require'])
   }
-  if (!isLoopback(http) && access?.mode !== 'require') {
+  if (isExposed && access?.mode !== 'require') {
     open.push([
       'release any lock',
       access === null ? '`holdfast key add NAME`, then --access-file' : '--access require',

@@ -2,6 +2,7 @@
 import { Command, Option as HelpOption } from 'commander'
 import { accessOptions } from '../access/flags.ts'
 import { tlsOptions } from '../tls/flags.ts'
+import { redisOptions } from './redis-flags.ts'
 
 export type LogLevel = (typeof logLevels)[number]
 export const logLevels = ['error', 'warn', 'info', 'debug', 'silent'] as const
@@ -100,6 +101,7 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       byDefault: '`--peer-address`',
     },
   ],
+  'Redis protocol': redisOptions,
   TLS: tlsOptions,
   'Access control': accessOptions,
   'Storage and memory': [

@@ -39,9 +39,14 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['service', 'api', 'lockfsm/state/version.ts', 'node/events/memoize.ts'],
     types: ['node/node-interface.ts', 'node/events', 'telemetry', 'tls'],
   },
+  redis: {
+    values: ['service', 'api/limits.ts', 'access/access.ts'],
+    types: ['api', 'node/node-interface.ts', 'codec/status-frame.ts', 'tls'],
+  },
   server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'lockfsm', 'node'] },
   'main.ts': {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
+    types: ['redis/server.ts'],
   },
   client: { values: ['tls/certificate-errors.ts'], types: ['api'] },
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
@@ -61,6 +66,7 @@ const layers: Record<string, string[]> = {
   'src/lockfsm': ['collections', 'dedup', 'state', 'rules', 'checkpoint', 'views'],
   'src/node': ['host', 'links', 'core', 'membership', 'checkpoints', 'commands', 'calls', 'events', 'operators'],
   'src/service': ['core', 'auth', 'operations'],
+  'src/redis': ['protocol', 'scripts', 'commands'],
   'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [

@@ -7,12 +7,14 @@ import { newestClusterVersion } from '../../lockfsm/state/version.ts'
 import type { Input } from '../core/responder.ts'
 import { AuthContext } from './authorizer.ts'
 import type { Authorizer, Caller, Protected } from './authorizer.ts'
+import { unauthenticated } from './permissions.ts'
 import type { Requirement } from './permissions.ts'
 
 const on = ({ body }: Input): readonly string[] => Object(body).locks
 const requiring = (requires: Requirement): Protected => ({ name: 'keyTransaction', requires })
 
 const operations = {
+  login: { name: 'redisLogin', requires: null },
   begin: requiring({ permission: 'read', on: 'someLock', only: 'ends' }),
   store: requiring({ permission: 'hold', on }),
   extend: requiring({ permission: 'hold', on, only: 'keeps' }),
@@ -50,6 +52,16 @@ export function keyDenial(authorizer: Authorizer, caller: Caller, steps: readonl
     if (problem !== null) return { auth, problem }
   }
   return null
+}
+
+/** Checks the password of a Redis connection, and records a denial. A revoked key passes, so that it can release. */
+export function loginDenial(authorizer: Authorizer, caller: Caller): ProblemDetails | null {
+  const auth = keyAuth(authorizer, caller, 'login', [])
+  const { authentication } = auth
+  if (authorizer.access === null || authentication.identity !== undefined) return null
+  const problem = unauthenticated(authentication)
+  auth.recordDenial(problem)
+  return authorizer.isEnforced ? problem : null
 }
 
 function accessOf({ change }: KeyStep): KeyAccess {

@@ -1,0 +1,226 @@
+// The state of one client, and the commands that both ports have: the handshake, authentication, subscriptions and
+// health checks. Each port adds its own commands.
+import { noCredential } from '../access/access.ts'
+import { limits } from '../api/limits.ts'
+import { ownRelease } from '../base/version.ts'
+import type { Caller } from '../service/auth/authorizer.ts'
+import { commands, find, syntaxError, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
+import type { Command } from './commands/command.ts'
+import type { Connection, Done, Handler, Plan } from './connection.ts'
+import { Aggregate, ErrorReply, map, ok, quote, Status } from './protocol/reply.ts'
+import type { ProtocolVersion, Reply } from './protocol/reply.ts'
+import type { Words } from './protocol/request-reader.ts'
+import { Subscriptions } from './subscriptions.ts'
+import type { Subscribers } from './subscriptions.ts'
+
+/** The commands that one port adds to a session. */
+export interface PortCommands {
+  readonly mode: 'standalone' | 'sentinel'
+  /** Returns undefined for a command that the port leaves to the session. Throws an ErrorReply. */
+  plan(words: Words): Plan | undefined
+  closed?(): void
+}
+
+export interface SessionDeps {
+  readonly id: number
+  readonly address: string | null
+  readonly connection: Connection
+  readonly subscribers: Subscribers
+  readonly createCommands: (session: Session) => PortCommands
+  /** Whether a client must authenticate first. */
+  needsPassword(): boolean
+  /** `isFinal` means that the connection must be closed. */
+  authenticate(password: string, done: (result: Caller | ErrorReply, isFinal?: boolean) => void): void
+}
+
+interface SessionCommand extends Command {
+  readonly isPublic?: true
+  /** Whether a RESP2 client may send the command while it has subscriptions. */
+  readonly isForSubscribers?: true
+  run(session: Session, args: readonly string[], done: Done): void
+}
+
+/** Clients choose their commands by this version. */
+const redisVersion = '7.0.0'
+const any = Infinity
+
+export class Session implements Handler {
+  protocol: ProtocolVersion = 2
+  caller: Caller
+  readonly #deps: SessionDeps
+  readonly #port: PortCommands
+  readonly #subscriptions: Subscriptions
+  #name: string | null = null
+  #library = 'redis'
+
+  static readonly #commands = commands<SessionCommand>({
+    hello: { arity: [0, any], isPublic: true, run: (session, args, done) => session.#hello(args, done) },
+    auth: {
+      arity: [1, 2],
+      isPublic: true,
+      run: (session, args, done) => session.#authenticate(args.at(-1) ?? '', done, () => ok),
+    },
+    quit: { arity: [0, any], isPublic: true, isForSubscribers: true, run: (_, __, done) => done([ok], 'close') },
+    ping: { arity: [0, 1], isForSubscribers: true, run: (session, [text], done) => done([session.#pong(text)]) },
+    echo: { arity: [1, 1], run: (_, args, done) => done(args) },
+    info: { arity: [0, any], run: (session, _, done) => done([info(session.#port.mode)]) },
+    client: { arity: [1, any], run: (session, args, done) => done([session.#client(args)]) },
+    subscribe: Session.#subscription(1, (subscriptions, names) => subscriptions.add('subscribe', names)),
+    psubscribe: Session.#subscription(1, (subscriptions, names) => subscriptions.add('psubscribe', names)),
+    unsubscribe: Session.#subscription(0, (subscriptions, names) => subscriptions.remove('subscribe', names)),
+    punsubscribe: Session.#subscription(0, (subscriptions, names) => subscriptions.remove('psubscribe', names)),
+  })
+
+  static #subscription(
+    min: number,
+    change: (subscriptions: Subscriptions, names: readonly string[]) => readonly Aggregate[],
+  ): SessionCommand {
+    return {
+      arity: [min, any],
+      isForSubscribers: true,
+      run: (session, names, done) => done(change(session.#subscriptions, names)),
+    }
+  }
+
+  constructor(deps: SessionDeps) {
+    this.#deps = deps
+    this.caller = { credential: noCredential, address: deps.address }
+    this.#subscriptions = new Subscriptions(deps.subscribers, deps.connection)
+    this.#port = deps.createCommands(this)
+  }
+
+  /** The label of the locks that this client acquires. */
+  get owner(): string {
+    return this.#name ?? `${this.#library}@${this.#deps.address ?? 'unknown'}`
+  }
+
+  plan(words: Words): Plan {
+    try {
+      const own = Session.#commands.get(words[0].toLowerCase())
+      if (own?.isPublic !== true) this.#requireAuthentication()
+      if (this.#isListening && own?.isForSubscribers !== true)
+        throw new ErrorReply(`ERR Can't execute ${quote(words[0])} while the connection has subscriptions`)
+      return this.#port.plan(words) ?? this.#planOwn(words)
+    } catch (error) {
+      if (error instanceof ErrorReply) return replyWith(error)
+      throw error
+    }
+  }
+
+  closed(): void {
+    this.#subscriptions.close()
+    this.#port.closed?.()
+  }
+
+  #planOwn(words: Words): Plan {
+    const command = find(Session.#commands, words)
+    if (command === undefined)
+      throw unknownCommand(
+        words[0],
+        this.#port.mode === 'sentinel' ? 'on the Sentinel port' : 'because it stores only locks',
+      )
+    return alone((done) => command.run(this, words.slice(1), done))
+  }
+
+  /** A RESP2 client cannot tell messages from replies, so it only listens while it has subscriptions. */
+  get #isListening(): boolean {
+    return this.protocol === 2 && this.#subscriptions.count > 0
+  }
+
+  #requireAuthentication(): void {
+    if (this.caller.credential.kind === 'none' && this.#deps.needsPassword())
+      throw new ErrorReply('NOAUTH Authentication required. Use a Holdfast access key or token as the password')
+  }
+
+  #authenticate(password: string, done: Done, then: () => Reply): void {
+    this.#deps.authenticate(password, (result, isFinal = false) => {
+      if (result instanceof ErrorReply) return isFinal ? done([result], 'close') : done([result])
+      this.caller = result
+      done([then()])
+    })
+  }
+
+  /** `HELLO [version [AUTH user password] [SETNAME name]]` */
+  #hello([version = String(this.protocol), ...options]: readonly string[], done: Done): void {
+    if (version !== '2' && version !== '3') throw new ErrorReply('NOPROTO unsupported protocol version')
+    let password: string | undefined
+    let name = this.#name
+    while (options.length > 0) {
+      const option = options.shift()?.toLowerCase()
+      if (option === 'auth' && options.length >= 2) password = options.splice(0, 2)[1]
+      else if (option === 'setname' && options.length >= 1) name = label(options.shift() ?? '')
+      else throw syntaxError()
+    }
+    const greet = (): Reply => {
+      this.protocol = version === '3' ? 3 : 2
+      this.#name = name
+      const [{ id }, { mode }] = [this.#deps, this.#port]
+      return map({
+        server: 'redis',
+        version: redisVersion,
+        proto: this.protocol,
+        id,
+        mode,
+        role: 'master',
+        modules: [],
+      })
+    }
+    if (password !== undefined) return this.#authenticate(password, done, greet)
+    this.#requireAuthentication()
+    done([greet()])
+  }
+
+  #client([subcommand = '', ...args]: readonly string[]): Reply {
+    const name = subcommand.toLowerCase()
+    const arity = ['id', 'getname'].includes(name) ? 0 : name === 'setname' ? 1 : name === 'setinfo' ? 2 : null
+    if (arity === null) throw unknownSubcommand('CLIENT', subcommand)
+    if (args.length !== arity) throw wrongArity(`client|${name}`)
+    const [first = '', second = ''] = args
+    if (name === 'id') return this.#deps.id
+    if (name === 'getname') return this.#name
+    if (name === 'setname') this.#name = label(first)
+    else if (first.toLowerCase() === 'lib-name') this.#library = label(second)?.slice(0, 64) ?? 'redis'
+    return ok
+  }
+
+  #pong(text: string | undefined): Reply {
+    return this.#isListening ? ['pong', text ?? ''] : (text ?? new Status('PONG'))
+  }
+}
+
+/** The plan of a command without keys. `start` may fail by throwing an ErrorReply before it calls `done`. */
+export function alone(start: (done: Done) => void): Plan {
+  return {
+    keys: [],
+    start: (done) => {
+      try {
+        start(done)
+      } catch (error) {
+        if (!(error instanceof ErrorReply)) throw error
+        done([error])
+      }
+    },
+  }
+}
+
+export function replyWith(reply: Reply): Plan {
+  return { keys: [], start: (done) => done([reply]) }
+}
+
+/** An empty name removes the name. */
+function label(text: string): string | null {
+  if (!/^[!-~]*$/.test(text) || text.length > limits.labelMax)
+    throw new ErrorReply(`ERR Client names must be at most ${limits.labelMax} ASCII characters without spaces`)
+  return text === '' ? null : text
+}
+
+/** Every node accepts writes, so each one reports that it is a master. */
+function info(mode: PortCommands['mode']): string {
+  const lines = [
+    ['# Server', `redis_version:${redisVersion}`, `redis_mode:${mode}`, `holdfast_version:${ownRelease}`],
+    ['# Persistence', 'loading:0'],
+    ['# Replication', 'role:master', 'connected_slaves:0'],
+    ['# Cluster', 'cluster_enabled:0'],
+  ]
+  return lines.map((section) => `${section.join('\r\n')}\r\n`).join('\r\n')
+}

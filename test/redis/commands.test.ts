@@ -1,0 +1,170 @@
+// The commands of the Redis port, where they differ from Redis or meet the rest of Holdfast. differential.test.ts
+// compares everything else with a real Redis.
+import t from 'tap'
+import { Keyring } from '../../src/testing/keyring.ts'
+import { frame, startRedis } from './in-process.ts'
+
+const { app, open } = await startRedis(t)
+const inspect = async (lock: string) => (await app.inject({ url: `/v1/locks/${encodeURIComponent(lock)}` })).json()
+const acquire = (lock: string) => app.inject({ method: 'POST', url: `/v1/locks/${lock}/acquire`, payload: {} })
+
+t.test('outside a script, only a conditional SET creates a key', async (t) => {
+  const client = await open()
+  for (const words of [
+    ['SET', 'c', 'v'],
+    ['SET', 'c', 'v', 'EX', 9],
+    ['SETEX', 'c', 9, 'v'],
+    ['MSET', 'c', 'v'],
+  ])
+    t.match(await client.send(...words), /^-ERR .* is allowed only in scripts.*docs\/guides\/redis\.md$/)
+  await client.send('MULTI')
+  t.match(await client.send('SET', 'c', 'v'), /only in scripts/)
+  t.match(await client.send('EXEC'), /^-EXECABORT/)
+  t.equal(await client.send('EXISTS', 'c'), ':0')
+  t.equal(await client.send('EVAL', 'return redis.call("set", KEYS[1], "v")', 1, 'c'), '+OK')
+})
+
+t.test('an unsupported command is named in its error, and the connection stays usable', async (t) => {
+  const client = await open()
+  for (const name of ['HSET', 'INCR', 'TIME', 'PUBLISH', 'KEYS', 'constructor'])
+    t.match(await client.send(name, 'k'), new RegExp(`^-ERR unknown command '${name}'.*docs/guides/redis\\.md$`))
+  t.match(await client.send('EVAL', 'return redis.call("time")', 0), /^-ERR unknown command 'time'.* in scripts/)
+  t.match(await client.send('SET', 'k', 'v', 'NX', 'PXAT', 1), /^-ERR PXAT is not supported/)
+  t.match(await client.send('a\r\n+OK'), /^-ERR unknown command 'a\?\?\+OK'/, 'input cannot forge a reply')
+  t.equal(await client.send('PING'), '+PONG')
+})
+
+t.test('Redis clients and native clients exclude each other, and share one sequence of tokens', async (t) => {
+  const client = await open()
+  const { token } = (await acquire('native')).json()
+  t.equal(await client.send('SET', 'native', 'v', 'NX'), '$-1')
+  t.equal(await client.send('DEL', 'native'), ':0')
+  t.match(await client.send('SET', 'native', 'v', 'XX'), /^-ERR .*in use by a native client/)
+  const value = (await client.send('GET', 'native')).replace(/^\$\d+ /, '')
+  t.equal(await client.send('DELIFEQ', 'native', value), ':0', 'the value that GET shows releases nothing')
+
+  await client.send('CLIENT', 'SETNAME', 'billing-7')
+  t.equal(await client.send('SET', 'key', 'v', 'NX', 'PX', 60_000), '+OK')
+  t.equal((await acquire('key')).json().code, 'lock_held')
+  const [holder] = (await inspect('key')).holders
+  t.equal(holder.owner, 'billing-7')
+  t.ok(holder.token > token)
+  t.equal(await client.send('HOLDFAST.TOKEN', 'key', 'v'), `:${holder.token}`)
+  t.equal(await client.send('HOLDFAST.TOKEN', 'key', 'other'), '$-1')
+})
+
+t.test('the conditional commands of newer Redis versions compare the value', async (t) => {
+  const client = await open()
+  t.equal(await client.send('SET', 'eq', 'a', 'IFEQ', 'a'), '$-1')
+  await client.send('SET', 'eq', 'a', 'NX')
+  t.equal(await client.send('SET', 'eq', 'b', 'IFEQ', 'x'), '$-1')
+  t.equal(await client.send('SET', 'eq', 'b', 'IFEQ', 'a', 'GET'), '$1 a')
+  t.equal(await client.send('DELEX', 'eq', 'IFEQ', 'a'), ':0')
+  t.equal(await client.send('DELEX', 'eq', 'IFEQ', 'b'), ':1')
+  await client.send('SET', 'eq', 'c', 'NX')
+  t.same([await client.send('DELIFEQ', 'eq', 'b'), await client.send('DELIFEQ', 'eq', 'c')], [':0', ':1'])
+})
+
+t.test('D4: a second SET with the same value fails, unless it is in another database', async (t) => {
+  const client = await open()
+  t.same([await client.send('SETNX', 'd', 'v'), await client.send('SETNX', 'd', 'v')], [':1', ':0'])
+  await client.send('SELECT', 3)
+  t.equal(await client.send('SETNX', 'd', 'v'), ':1')
+  t.equal((await inspect('db3/d')).holders.length, 1)
+  t.match(await client.send('SELECT', 16), /out of range/)
+})
+
+t.test('values are binary, and keys are lock names in UTF-8', async (t) => {
+  const client = await open()
+  const bytes = String.fromCharCode(...Array.from({ length: 256 }, (_, byte) => byte))
+  await client.send('EVAL', 'return redis.call("set", KEYS[1], ARGV[1])', 1, 'b\xc3\xbcro', bytes)
+  client.write(frame('GET', 'b\xc3\xbcro'))
+  t.equal(await client.read(), `$256\r\n${bytes}\r\n`)
+  t.equal((await inspect('büro')).holders.length, 1)
+  t.match(await client.send('SETNX', 'b\xfcro', 'v'), /^-ERR key 'b\?ro' is not UTF-8/)
+  for (const key of ['', 'a\0', '\xef\xbb\xbfa', 'k'.repeat(513)])
+    t.match(await client.send('SETNX', key, 'v'), /^-ERR key: must be 1 to 512 bytes/)
+  t.match(await client.send('SETNX', 'large', 'v'.repeat(4097)), /^-ERR value: must be at most 4096 bytes/)
+})
+
+t.test('a script or transaction that fails changes nothing', async (t) => {
+  const client = await open()
+  const set = 'redis.call("set", "half", "v") '
+  for (const rest of [
+    'error("no")',
+    'return redis.error_reply("NO")',
+    'while true do end',
+    'pcall(redis.call, "get", "")',
+  ])
+    t.match(await client.send('EVAL', set + rest, 0), /^-/)
+  await client.send('MULTI')
+  await client.send('SETNX', 'half', 'v')
+  await client.send('EVAL', 'error("no")', 0)
+  t.match(await client.send('EXEC'), /^-ERR user_script:1: no/)
+  t.equal(await client.send('EXISTS', 'half'), ':0')
+})
+
+t.test('EXEC does nothing if another client has changed a watched key', async (t) => {
+  const [client, other] = [await open(), await open()]
+  await client.send('SETNX', 'w', 'mine')
+  await client.send('WATCH', 'w')
+  await other.send('DEL', 'w')
+  await other.send('SETNX', 'w', 'mine')
+  await client.send('WATCH', 'w')
+  await client.send('MULTI')
+  await client.send('DEL', 'w')
+  t.equal(await client.send('EXEC'), '*-1')
+  t.equal(await client.send('EXISTS', 'w'), ':1')
+})
+
+t.test('D12: a script that this node does not know gets the exact error that clients look for', async (t) => {
+  const client = await open()
+  const sha = (await client.send('SCRIPT', 'LOAD', 'return 7')).slice(4)
+  t.equal(await client.send('EVALSHA', sha.toUpperCase(), 0), ':7')
+  await client.send('SCRIPT', 'FLUSH')
+  t.equal(await client.send('EVALSHA', sha, 0), '-NOSCRIPT No matching script. Please use EVAL.')
+})
+
+t.test('HELLO chooses the protocol, and a RESP2 subscriber only listens', async (t) => {
+  const client = await open()
+  t.match(await client.send('HELLO', 4), /^-NOPROTO/)
+  t.equal(await client.send('SUBSCRIBE', 'a'), '*3 $9 subscribe $1 a :1')
+  t.equal(await client.send('PING'), '*2 $4 pong $0')
+  t.match(await client.send('GET', 'k'), /while the connection has subscriptions/)
+  t.equal(await client.send('UNSUBSCRIBE'), '*3 $11 unsubscribe $1 a :0')
+  t.match(
+    await client.send('HELLO', 3, 'AUTH', 'user', 'unchecked', 'SETNAME', 'me'),
+    /^%7 .*proto :3 .*role \$6 master/,
+  )
+  t.equal(await client.send('CLIENT', 'GETNAME'), '$2 me')
+  t.equal(await client.send('SUBSCRIBE', 'a'), '>3 $9 subscribe $1 a :1')
+  t.equal(await client.send('GET', 'free'), '_')
+  t.match(await client.send('SUBSCRIBE', ...Array.from({ length: 64 }, (_, n) => n)), /^-ERR .* 64 subscriptions/)
+})
+
+t.test('with a flag, keys need a TTL by the end of their script', async (t) => {
+  const client = await (await startRedis(t, { requiresKeyTtl: true })).open()
+  t.match(await client.send('SETNX', 'k', 'v'), /^-ERR ttl: is required/)
+  t.equal(await client.send('EVAL', 'redis.call("msetnx", "k", "v") return redis.call("expire", "k", 9)', 0), ':1')
+})
+
+t.test('D13: the password is an access key, whose permissions cover every key that a script touches', async (t) => {
+  const keyring = new Keyring({ billing: { hold: ['billing:*'] } }, Date.now)
+  const audited: string[] = []
+  const redis = await startRedis(t, { access: keyring.access, audit: (line) => void audited.push(line) })
+  const client = await redis.open()
+  for (const words of [['PING'], ['HELLO', 3], ['EVAL', 'return 1', 0], ['SCRIPT', 'FLUSH'], ['SUBSCRIBE', 'a']])
+    t.match(await client.send(...words), /^-NOAUTH/)
+  for (const password of ['wrong', '', 'a\nb']) t.match(await client.send('AUTH', password), /^-WRONGPASS/)
+  t.match(JSON.parse(audited[0] ?? ''), { act: 'redisLogin', outcome: 'unauthenticated', address: '127.0.0.1' })
+
+  t.equal(await client.send('AUTH', 'default', keyring.keyOf('billing')), '+OK')
+  t.equal(await client.send('SETNX', 'billing:1', 'v'), ':1')
+  t.match(await client.send('SETNX', 'shipping:1', 'v'), /^-NOPERM .*billing may not hold "shipping:1"/)
+  t.match(await client.send('EVAL', 'return redis.pcall("get", "shipping:1")', 1, 'billing:1'), /^-NOPERM/)
+
+  keyring.revoke('billing')
+  t.equal(await client.send('DELIFEQ', 'billing:1', 'v'), ':1', 'a revoked key can still release')
+  t.match(await client.send('SETNX', 'billing:1', 'v'), /^-NOAUTH .*was revoked/)
+  t.equal(await client.next(), 'closed')
+})

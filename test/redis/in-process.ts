@@ -1,0 +1,73 @@
+// A one-member cluster in this process with its Redis port on loopback, and a client that speaks raw RESP.
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import type { Test } from 'tap'
+import { RedisServer } from '../../src/redis/server.ts'
+import { Service } from '../../src/service/service.ts'
+import type { ServiceOptions } from '../../src/service/service.ts'
+import { createLog } from '../../src/telemetry/log.ts'
+import { startOneMember } from '../http/one-member.ts'
+
+const host = '127.0.0.1'
+
+export async function startRedis(t: Test, options: Partial<ServiceOptions> = {}) {
+  const member = await startOneMember()
+  const service = new Service(member.node, { log: createLog('n1', 'silent'), ...options })
+  const server = new RedisServer(service, null)
+  const port = await server.serveLocks({ host, port: 0 })
+  t.teardown(async () => {
+    await member[Symbol.asyncDispose]()
+    await server.close()
+    service.close()
+  })
+  return { app: member.app, node: member.node, service, port, open: () => openRaw(t, port) }
+}
+
+export type Word = string | number
+
+/** Strings have one byte per character. */
+export function frame(...words: readonly Word[]): string {
+  return `*${words.length}\r\n${words.map((word) => `$${String(word).length}\r\n${word}\r\n`).join('')}`
+}
+
+export type RawClient = Awaited<ReturnType<typeof openRaw>>
+
+/** Connects to a port on loopback, or to the path of a Unix socket. */
+export async function openRaw(t: Test, to: number | string) {
+  const socket = typeof to === 'string' ? connect(to) : connect({ host, port: to, noDelay: true })
+  await once(socket, 'connect')
+  t.teardown(() => void socket.destroy())
+  let [input, isClosed, wake] = ['', false, () => {}]
+  socket.on('error', () => {})
+  socket.on('data', (chunk) => ((input += chunk.toString('latin1')), wake()))
+  socket.on('close', () => ((isClosed = true), wake()))
+
+  /** Resolves to the bytes of the next reply, or to `closed`. */
+  async function read(): Promise<string> {
+    for (;;) {
+      const end = endOfReply(input, 0)
+      if (end !== null) {
+        const reply = input.slice(0, end)
+        input = input.slice(end)
+        return reply
+      }
+      if (isClosed) return 'closed'
+      await new Promise<void>((resolve) => (wake = resolve))
+    }
+  }
+  const write = (bytes: string) => void socket.write(bytes, 'latin1')
+  /** Resolves to the reply with spaces for its line breaks, such as `$5 hello`. */
+  const next = async () => (await read()).replaceAll('\r\n', ' ').trimEnd()
+  return { socket, write, read, next, send: (...words: Word[]) => (write(frame(...words)), next()) }
+}
+
+function endOfReply(input: string, start: number): number | null {
+  const lineEnd = input.indexOf('\r\n', start)
+  if (lineEnd === -1) return null
+  const [type = '', count] = [input[start], Number(input.slice(start + 1, lineEnd))]
+  let end: number | null = lineEnd + 2
+  if (type === '$' && count >= 0) return end + count + 2 <= input.length ? end + count + 2 : null
+  const items = type === '%' ? 2 * count : '*>'.includes(type) ? count : 0
+  for (let item = 0; item < items && end !== null; item++) end = endOfReply(input, end)
+  return end
+}
