@@ -89,8 +89,6 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     if (value === undefined || value === '') throw new ConfigError(`--${flag} (or ${option?.variable}) is missing`)
     return value
   }
-  const count = (flag: string, defaultValue: number): number =>
-    parseCount(flag, text(flag, String(defaultValue)), 1, 1024 ** 5)
   const given = (flag: string): string | null =>
     flags[flag] ?? variable(knownOptions.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const { id, own, members, join } = readMembers(text, given)
@@ -143,16 +141,22 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
         : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
     finalizeAfterMs: parseCount('finalize-after-ms', text('finalize-after-ms', '600000'), 0, 2 ** 31 - 1),
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
-    compaction: {
-      entries: count('checkpoint-entries', 10_000),
-      records: count('checkpoint-records', 20_000),
-      logBytes: count('checkpoint-log-bytes', 8 * 1024 ** 2),
-      tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
-      heldBytesMax: count('log-held-bytes', 1024 ** 3),
-    },
+    compaction: readCompaction(text),
     noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
     logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
+  }
+}
+
+function readCompaction(text: (flag: string, defaultValue: string) => string): CompactionSizes {
+  const count = (flag: string, defaultValue: number): number =>
+    parseCount(flag, text(flag, String(defaultValue)), 1, 1024 ** 5)
+  return {
+    entries: count('checkpoint-entries', 10_000),
+    records: count('checkpoint-records', 20_000),
+    logBytes: count('checkpoint-log-bytes', 8 * 1024 ** 2),
+    tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
+    heldBytesMax: count('log-held-bytes', 1024 ** 3),
   }
 }
 

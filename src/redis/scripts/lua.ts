@@ -56,7 +56,7 @@ interface Exports extends LuaApi {
     get(index: Pointer): (...args: number[]) => void
     grow(slots: number, value: unknown): Pointer
   }
-  __wasm_call_ctors(): void
+  readonly __wasm_call_ctors: () => void
   setThrew(threw: number, value: number): void
 }
 

@@ -59,7 +59,7 @@ export class Sandbox {
       this.#allocate(old, oldBytes, bytes >>> 0),
     )
     const state = api.lua_newstate(allocator, 0)
-    const command = lua.addFunction('int', (_: Pointer) => this.#command())
+    const command = lua.addFunction('int', (_state: Pointer) => this.#command())
     const hook = lua.addFunction('void', (_: Pointer, record: Pointer) => this.#checkLimits(record))
     this.#state = state
     api.luaL_openlibs(state)
