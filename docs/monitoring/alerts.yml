@@ -128,6 +128,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'an API key expires in {{ $value | humanizeDuration }}: rotate it, then revoke it'
+      # The delay lets a restarted process join a run that its predecessor left unfinished.
+      - alert: HoldfastJobFailed
+        expr: max by (lock) (holdfast_job_failing) == 1 or max(holdfast_jobs_failing_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the latest run of {{ or $labels.lock "a job" }} has failed and is not being retried'
+      - alert: HoldfastRunHistoryFull
+        expr: max(increase(holdfast_runs_evicted_prematurely_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'the history of job runs is full, and has evicted runs that may execute again'
       - alert: HoldfastStatesDiffer
         expr: increase(holdfast_digest_differences_total[1h]) > 0
         labels: { severity: critical }

@@ -1,4 +1,5 @@
 // The metrics that are a single number in the state of the replica.
+import { historyBytesMax } from '../lockfsm/rules/run-history.ts'
 import { countOwnerless } from '../lockfsm/state/usage.ts'
 import { counts } from '../lockfsm/views/queries.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
@@ -142,6 +143,33 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
     name: 'memory_limit_bytes',
     help: 'Memory limit for locks and sessions: the smallest capacity of any member.',
     read: ({ lock }) => lock.memoryLimit ?? Infinity,
+  },
+  {
+    name: 'run_history_bytes',
+    help: 'Memory used by the history of job runs.',
+    read: ({ lock }) => lock.jobs.historyBytes,
+  },
+  {
+    name: 'run_history_kept_bytes',
+    help: 'Memory used by job runs with `keep`.',
+    read: ({ lock }) => lock.jobs.keptBytes,
+  },
+  {
+    name: 'run_history_limit_bytes',
+    help: 'Size of the history of job runs above which runs are evicted.',
+    read: ({ lock }) => historyBytesMax(lock),
+  },
+  {
+    name: 'runs_evicted_total',
+    help: 'Job runs that were evicted from the history.',
+    read: ({ lock }) => lock.jobs.evicted.routine + lock.jobs.evicted.premature,
+    isCounter: true,
+  },
+  {
+    name: 'runs_evicted_prematurely_total',
+    help: 'Evicted job runs that may be requested again: those not named after a date or time, and the newest of a job.',
+    read: ({ lock }) => lock.jobs.evicted.premature,
+    isCounter: true,
   },
   { name: 'sessions', help: 'Sessions.', read: ({ lock }) => counts(lock).sessions },
   { name: 'held', help: 'Requests that hold a lock.', read: ({ lock }) => counts(lock).held },

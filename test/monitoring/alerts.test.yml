@@ -308,3 +308,26 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, identity: ann, resource: jobs }
             exp_annotations: { summary: 'ann uses 90% of its quota for jobs' }
+  - name: two jobs stay failed, of which Prometheus may read one, a third recovers, and the history evicts a migration
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_job_failing{instance="n1", lock="backup"}', values: '0 1x10' }
+      - { series: 'holdfast_job_failing{instance="n2", lock="backup"}', values: '0 1x10' }
+      - { series: 'holdfast_job_failing{instance="n1", lock="report"}', values: '0 1x3 0x6' }
+      - { series: 'holdfast_jobs_failing_unlisted{instance="n1"}', values: '0 1x10' }
+      - { series: 'holdfast_runs_evicted_prematurely_total{instance="n1"}', values: '0x5 1x5' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: HoldfastJobFailed, exp_alerts: [] }
+      - { eval_time: 5m, alertname: HoldfastRunHistoryFull, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: HoldfastJobFailed
+        exp_alerts:
+          - exp_labels: { severity: warning, lock: backup }
+            exp_annotations: { summary: 'the latest run of backup has failed and is not being retried' }
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'the latest run of a job has failed and is not being retried' }
+      - eval_time: 7m
+        alertname: HoldfastRunHistoryFull
+        exp_alerts:
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'the history of job runs is full, and has evicted runs that may execute again' }

@@ -12,7 +12,7 @@ const directory = join(root, 'docs/monitoring')
 async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await using member = await startOneMember()
   const { app, node } = member
-  const { token } = (await acquire(app, 'a')).body
+  const { token } = (await acquire(app, 'a', { once: 'a run' })).body
   const waiting = acquire(app, 'a', { waitMs: 60_000 })
   await eventually(() => (node.replica?.calls.queued === 1 ? true : null))
   await post(app, lockPath('a', 'release'), { token })

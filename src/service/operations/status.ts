@@ -10,6 +10,7 @@ import { counts } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
 import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
+import { jobMetricsText } from '../../telemetry/job-metrics.ts'
 import { anonymize, usageMetricsText } from '../../telemetry/usage-metrics.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
 import { closedProblem } from '../auth/enforcement.ts'
@@ -103,9 +104,11 @@ export const metrics = operation({
   requires: { permission: 'read', on: 'someLock' },
   summary: 'Get metrics in the Prometheus text format',
   responses: { ok: api.MetricsText },
-  run: async ({ auth, backend: { metrics, quotas } }, done) => {
+  run: async ({ auth, backend: { metrics, quotas, node } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
-    done(ok(new RawBody(metrics.contentType, `${await metrics.text()}\n${await usageMetricsText(usage)}`)))
+    const jobs = jobMetricsText(node.replica?.lock ?? null, (job) => auth.permissions.on('read', job))
+    const texts = await Promise.all([metrics.text(), usageMetricsText(usage), jobs])
+    done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },
 })
 

@@ -17,6 +17,9 @@ export async function scrapeProcess(t: Test): Promise<string> {
   const node = cluster.node('n1')
   node.start({ ...files, 'http-tls': 'accept' })
   await node.ready()
+  // The metrics of jobs have samples only once a run has ended.
+  const { text: grant } = await call(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
+  await call(`${node.url}/v1/locks/report/release`, { body: { token: JSON.parse(grant).token } })
   const { text } = await call(`${node.url}/metrics`, { method: 'GET' })
   await node.kill()
   return text

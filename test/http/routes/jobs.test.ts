@@ -1,5 +1,5 @@
 import t from 'tap'
-import { acquire, ask, get, isProblem, release, tokenOf } from '../calling.ts'
+import { acquire, ask, get, isProblem, post, release, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 
 const member = await startOneMember()
@@ -56,3 +56,36 @@ t.test('invalid run options are rejected, and the error names the field', async 
   for (const query of ['run=', 'run=%ff', 'name=a']) isProblem(t, await forget(`backup?${query}`), 'invalid_request')
   t.same((await get(app, '/v1/jobs?prefix=wrong')).body, { jobs: [], cursor: null })
 })
+
+t.test(
+  'a confirmed attempt fails with a cause, backs off, and shows in the pages of runs and the metrics',
+  async (t) => {
+    const path = (verb: string) => `/v1/locks/nightly/${verb}`
+    await post(app, path('release'), { token: (await post(app, path('acquire'), { once: 'first' })).body.token })
+    const { token, mustConfirm } = (
+      await post(app, path('acquire'), { once: 'second', confirm: true, retryMs: 60_000 })
+    ).body
+    t.equal(mustConfirm, true)
+    t.match(await post(app, path('confirm'), { token }), { status: 200, body: { lock: 'nightly', token } })
+    t.match((await post(app, path('release'), { token, cause: 'why' })).body, {
+      code: 'invalid_request',
+      field: 'cause',
+    })
+    await post(app, path('release'), { token, outcome: 'failed', cause: 'why' })
+    t.match((await post(app, path('acquire'), { once: 'second' })).body, { code: 'lock_held', detail: /backoff/ })
+    t.match((await post(app, path('acquire'), { keep: true })).body, { code: 'invalid_request', field: 'keep' })
+    const { runs, cursor } = (await get(app, '/v1/jobs/nightly?limit=1')).body
+    t.match(runs, { length: 1, 0: { retryInMs: Number, failures: [{ attempt: 1, cause: 'why', counted: true }] } })
+    t.match((await get(app, `/v1/jobs/nightly?cursor=${String(cursor)}`)).body, {
+      runs: [{ name: 'first' }],
+      cursor: null,
+    })
+    const { text } = await get(app, '/metrics')
+    for (const series of [
+      'failing{lock="nightly"} 1',
+      'failures_total{lock="nightly"} 1',
+      'last_success_timestamp_seconds{lock="nightly"}',
+    ])
+      t.ok(text.includes(`holdfast_job_${series}`), series)
+  },
+)
