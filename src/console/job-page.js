@@ -1,4 +1,4 @@
-// The page of one job: its recent runs, their owners and their outcomes.
+// The page of one job: its recent runs, their owners and outcomes, and the causes of failed attempts.
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, Name, Title } from './components.js'
 import { duration, pluralize, timestamp } from './format.js'
@@ -22,6 +22,7 @@ export function JobPage({ query }) {
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
       ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('This job has no recorded runs.') : runTable(runs)))}
     <//>
+    ${failureCard(live.data?.runs ?? [])}
   `
 }
 
@@ -38,6 +39,25 @@ function runTable(runs) {
   ])
 }
 
+/** @param {readonly Run[]} runs */
+function failureCard(runs) {
+  const rows = runs.flatMap(({ name, failures = [] }) =>
+    failures.map((failure, index) => ({ ...failure, name, key: `${index} ${name}` })).toReversed(),
+  )
+  if (rows.length === 0) return null
+  return html`<${Card} title="Failed attempts">
+    ${table({ label: 'Failed attempts', rows: rows.slice(0, failuresShown), keyOf: ({ key }) => key }, [
+      { title: 'Run', cell: ({ name }) => html`<b><${Name} text=${name} /></b>` },
+      { title: 'Attempt', cell: ({ attempt, counted }) => (counted ? `${attempt}` : `${attempt} (not counted)`) },
+      { title: 'Owner', cell: ({ owner }) => (owner === null ? null : html`<${Name} text=${owner} />`) },
+      { title: 'Ended', kind: 'quiet', cell: ({ endedAt }) => timestamp(endedAt) },
+      { title: 'Cause', cell: ({ cause, endedBy }) => cause ?? causes[endedBy] },
+    ])}
+  <//>`
+}
+
+const failuresShown = 100
+
 /** @type {Record<NonNullable<Run['endedBy']>, string | null>} */
 const causes = {
   released: 'Owner reported a failure',
@@ -51,8 +71,9 @@ const causes = {
 }
 
 /** @param {Run} run */
-function causeOfFailure({ state, endedBy = 'unknown' }) {
-  return state === 'done' ? null : causes[endedBy]
+function causeOfFailure({ state, endedBy = 'unknown', failures }) {
+  if (state === 'done' || state === 'running') return null
+  return failures?.at(-1)?.cause ?? causes[endedBy]
 }
 
 /** @type {Record<Run['state'], { tone: import('./components.js').Tone, hint: string }>} */
