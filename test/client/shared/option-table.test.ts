@@ -46,7 +46,7 @@ const samples: Record<OptionName, unknown> = {
   retry: { attempts: 2 },
   keep: true,
   cause: 'why',
-  jitterMs: 1,
+  jitterMs: 900,
   startDeadlineMs: 1000,
   catchUpMs: 60_000,
   retryMs: 500,
@@ -64,6 +64,8 @@ const companions: Partial<Record<string, object>> = {
   permits: { limit: 3 },
   maxAttempts: { once: 'a run' },
   keep: { once: 'a run' },
+  retryMs: { once: 'a run' },
+  cause: { outcome: 'failed' },
   timeoutMs: { waitMs: 0 },
 }
 

@@ -1,0 +1,171 @@
+// Tests the rules for job runs from cluster version 5 on: backoff, confirmation, interruptions and the bounded history.
+import t from 'tap'
+import { asLockName, asToken } from '../../../src/base/ids.ts'
+import { isDateOrTime } from '../../../src/base/run-names.ts'
+import { fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
+import { checkState } from '../../../src/lockfsm/invariants.ts'
+import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
+import { historyBytesMax } from '../../../src/lockfsm/rules/run-history.ts'
+import { findRun } from '../../../src/lockfsm/state/jobs.ts'
+import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import type { Limits } from '../../../src/lockfsm/state/state.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import { jobHealth, viewJob } from '../../../src/lockfsm/views/jobs.ts'
+import { Table } from '../table.ts'
+import type { AcquireOptions } from '../table.ts'
+
+const lock = asLockName('x')
+const once = 'tonight'
+const waiting = { once, waitMs: 600_000, pollMs: 600_000 }
+
+function newTable({ historyKiB, ...limits }: Partial<Limits> & { historyKiB?: number } = {}): Table {
+  const table = new Table(limits)
+  table.state.version = newestClusterVersion
+  if (historyKiB !== undefined) resize(table, historyKiB)
+  return table
+}
+
+const resize = (table: Table, historyKiB: number) =>
+  table.send({ kind: 'nodeCapacity', memoryBytes: 4 * historyKiB * 1024, shortage: null })
+const lastRun = (table: Table) => viewJob(table.state, lock).runs[0]
+const has = (table: Table, run: string, job = 'x') => findRun(table.state, asLockName(job), run) !== null
+const minute = (index: number) => new Date(index * 60_000).toISOString()
+
+/** Completes a run, and lets its tombstones expire. */
+function finish(table: Table, run: string, options: AcquireOptions = {}): void {
+  table.release(table.hold({ once: run, ...options }).token, options)
+  table.at(table.state.time + 100_000)
+}
+
+t.test('the backoff of a run doubles, applies to every waiter, and survives a reload', async (t) => {
+  const table = newTable()
+  table.hold({ once, retryMs: 1_000 })
+  const [second, third] = [table.acquire({ ...waiting, retryMs: 1_000 }), table.acquire(waiting)]
+  table.fail()
+  table.reload()
+  t.same([table.holder(), nextDeadline(table.state), lastRun(table)?.retryInMs], [null, 1_000, 1_000])
+  table.at(999)
+  t.equal(table.holder(), null)
+  table.at(1_000)
+  t.match(table.lastResult(second), { kind: 'granted', attempt: 2 })
+  table.fail()
+  table.at(2_999)
+  t.equal(table.holder(), null)
+  table.at(3_000)
+  t.match(table.lastResult(third), { kind: 'granted', attempt: 3 })
+})
+
+t.test(
+  'a backoff delays new requests for its run, but no other request, and ends if the run is forgotten',
+  async (t) => {
+    const table = newTable()
+    table.fail(table.hold({ once, retryMs: 1_000 }).token)
+    t.equal(nextDeadline(table.state), 1_000, 'cluster time must advance although nothing waits')
+    t.match(table.acquire({ once }).result, { code: 'lock_held' })
+    const standby = table.acquire(waiting)
+    const { token } = table.hold({ once: 'another' })
+    const plain = table.acquire({ waitMs: 500 })
+    table.release(token)
+    t.match([table.lastResult(standby), table.lastResult(plain)], [{ kind: 'queued' }, { kind: 'granted' }])
+    table.release(table.holder() ?? NaN)
+    table.send({ kind: 'forgetRuns', lock, run: once })
+    table.at(0)
+    t.match(table.lastResult(standby), { kind: 'granted', attempt: 1 })
+  },
+)
+
+t.test('a grant that must be confirmed uses an attempt only after its confirmation', async (t) => {
+  const table = newTable()
+  const asked = { once, mustConfirm: true, ttlMs: 1_000 }
+  const unconfirmed = table.hold(asked)
+  table.at(1_000)
+  t.match(table.send({ kind: 'confirmRun', lock, token: asToken(unconfirmed.token) }).result, { code: 'token_stale' })
+  const granted = table.hold(asked)
+  t.match(granted, { attempt: 1, mustConfirm: true })
+  table.send({ kind: 'confirmRun', lock, token: granted.token })
+  table.reload()
+  table.at(2_000)
+  t.match(lastRun(table), { state: 'failed', attempt: 1, failures: [{ endedBy: 'expired', isCounted: true }] })
+})
+
+t.test('ten interruptions of a run use no attempt and cause no backoff, unless it has only one attempt', async (t) => {
+  const table = newTable()
+  const interrupt = (options: AcquireOptions) => table.fail(table.hold(options).token, { isInterrupted: true })
+  for (let count = 0; count < 10; count++) interrupt({ once, retryMs: 1_000 })
+  t.match(jobHealth(table.state), [{ failures: 0 }])
+  interrupt({ once })
+  t.match(table.hold({ once }), { attempt: 2 })
+  table.fail()
+  interrupt({ once: 'at most once', maxAttempts: 1 })
+  t.match(lastRun(table), { state: 'given_up' })
+})
+
+t.test('a job keeps more than 100 runs', async (t) => {
+  const table = newTable()
+  for (let index = 0; index <= 100; index++) finish(table, `schema-${index}`)
+  t.match(table.acquire({ once: 'schema-0' }).result, { code: 'already_done' })
+})
+
+t.test('a full history evicts dated runs by completion, then other runs, then the newest dated ones', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  finish(table, '2026-12-24', { lock: 'yearly' })
+  finish(table, 'schema-1')
+  // The names descend, so an order by name would evict the wrong end.
+  for (let index = 40; index > 0; index--) finish(table, minute(index))
+  table.reload()
+  t.same([has(table, minute(40)), has(table, minute(2)), has(table, 'schema-1')], [false, true, true])
+  t.equal(table.state.jobs.evicted.premature, 0)
+  for (let index = 2; index < 40; index++) finish(table, `schema-${index}`)
+  t.same([has(table, minute(2)), has(table, 'schema-1'), has(table, 'schema-39')], [false, false, true])
+  t.same([has(table, minute(1)), has(table, '2026-12-24', 'yearly')], [true, true])
+  t.ok(table.state.jobs.evicted.premature > 0 && table.state.jobs.historyBytes <= historyBytesMax(table.state))
+})
+
+t.test('runs with keep are never evicted, and new ones are rejected before they block other work', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  for (let index = 0; table.state.jobs.keptBytes < 6 * 1024; index++) finish(table, minute(index), { keep: true })
+  t.match(table.acquire({ once, keep: true }).result, { code: 'quota_exceeded', limit: 'keptRuns' })
+  for (let index = 0; index < 20; index++) finish(table, `other-${index}`)
+  t.match(table.acquire({ once: minute(0), keep: true }).result, { code: 'already_done' })
+  t.match(table.acquire({ once: 'other-19' }).result, { code: 'already_done' })
+})
+
+t.test('a run that has a standby is not evicted, so its attempts are not reset', async (t) => {
+  const table = newTable({ historyKiB: 16 })
+  table.fail(table.hold({ once, retryMs: 1_000 }).token)
+  const standby = table.acquire(waiting)
+  resize(table, 0)
+  table.at(1_000)
+  t.match(table.lastResult(standby), { kind: 'granted', attempt: 2 })
+})
+
+t.test('the last success and the failure count of a job outlive the records that they come from', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  finish(table, minute(0), { askedAt: 5_000 })
+  for (let index = 1; index <= 30; index++) {
+    table.fail(table.hold({ once: minute(index) }).token)
+    table.at(table.state.time + 100_000)
+  }
+  t.notOk(has(table, minute(0)))
+  t.same(jobHealth(table.state), [{ job: 'x', succeededAt: 5_000, failures: 30, isFailing: true }])
+})
+
+t.test('a loaded state rejects the remaining waiters of a settled run, in order, while the lock is busy', async (t) => {
+  for (const order of ['as stored', 'reversed']) {
+    const table = newTable({ phaseWorkMax: 2 })
+    table.hold({ once, minHoldMs: 60_000 })
+    const waiters = Array.from({ length: 6 }, () => table.acquire(waiting))
+    table.release(table.holder() ?? NaN)
+    const records = [...toRecords(table.state)]
+    table.state = fromRecords(order === 'reversed' ? records.reverse() : records, table.state.limits)
+    checkState(table.state)
+    const told = table.at(0).map(({ to }) => to.number)
+    t.same(told, [waiters[2]?.commandId.number, waiters[3]?.commandId.number], order)
+  }
+})
+
+t.test('only a whole ISO date or time counts as a dated name', async (t) => {
+  const dated = ['2026-12', '2026-W52', '2026-12-24', '2026-12-24T03', '2026-12-24T03:00:00+01:00', '20261224T030000Z']
+  const others = ['2026', '20261224', '20261224030000', '2026-13-01', '2026-12-24-add-users', 'v2026-12-24']
+  t.same([...dated, ...others].filter(isDateOrTime), dated)
+})
