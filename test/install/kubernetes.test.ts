@@ -103,7 +103,9 @@ t.test('an update while one pod is down stops no other pod', async (t) => {
   t.same(tags(), [ownRelease, 'second', ownRelease])
 })
 
-t.test('a bad image takes down one pod only', async (t) => {
+t.test('a bad image takes down one pod only, even if the running release has no can-stop', async (t) => {
+  // The script asks holdfast-0. Until that pod restarts, `kubectl exec` responds as 0.2.0 does.
+  await run(`echo "echo \\"holdfast: unknown command 'can-stop'.\\" >&2; exit 112" >exec/holdfast-0`)
   kubelet.broken.add('registry.example/holdfast:bad')
   await setTag('bad')
   await rolloutStopsAt(/holdfast-2 is not ready/)
