@@ -166,6 +166,16 @@ export const ClusterView = Type.Object({
       { description: 'the pending version upgrade; null unless this node supports a newer cluster version' },
     ),
   ),
+  quarantine: Type.Optional(
+    orNull(
+      Type.Object(
+        { remainingMs: count('time until locks are granted; it passes only while the cluster has a leader') },
+        {
+          description: 'the quarantine of a recovered cluster, during which nothing is granted; null if there is none',
+        },
+      ),
+    ),
+  ),
   access: NodeAccess,
   configErrors: Type.Array(ConfigError, {
     description: 'configuration that this node could not reload, so that the previous content is still in force',
@@ -210,6 +220,19 @@ export const FinalizeBody = Type.Object(
   { additionalProperties: false },
 )
 export const FinalizeResponse = Type.Object({ version: count('the current cluster version') })
+export const ShortenQuarantineBody = Type.Object(
+  {
+    remainingMs: Type.Integer({
+      minimum: 0,
+      maximum: Number.MAX_SAFE_INTEGER,
+      description: 'end the quarantine after at most this time; 0 ends it now',
+    }),
+  },
+  closed,
+)
+export const ShortenQuarantineResponse = Type.Object({
+  remainingMs: count('time until locks are granted; 0 if the cluster is not in quarantine'),
+})
 export const ReplaceParams = Type.Object({ id: MemberId })
 export const ReplaceBody = Type.Object(
   {

@@ -17,6 +17,7 @@ import { addAcquire, addRelease, addRenew } from './commands/leases.ts'
 import { addLs, addSessions, addShow } from './commands/inspect.ts'
 import { addMembers } from './commands/members.ts'
 import { writeErr, writeOut } from './output/output.ts'
+import { addQuarantine, addRecover } from './commands/recover.ts'
 import { addRun } from './commands/run.ts'
 import { addServe } from './commands/serve.ts'
 import { addStatus } from './commands/status.ts'
@@ -33,7 +34,7 @@ const commandGroups = {
   Inspection: [addLs, addShow, addSessions, addWatch, addTop],
   'Stuck locks': [addRevoke, addBreak, addCloseSessions],
   Cluster: [addServe, addDev, addStatus, addCanStop, addMembers, addTransferLeader, addReplaceDisk, addFinalizeUpgrade],
-  Backups: [addBackup, addVerifyBackup],
+  'Backup and recovery': [addBackup, addVerifyBackup, addRecover, addQuarantine],
   Security: [addWhoami, addKey, addTls],
   Other: [addCompletion, addVersion],
 }

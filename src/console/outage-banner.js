@@ -1,13 +1,13 @@
-// The banner shown on every page when the cluster has no leader or the node is unreachable.
+// The banner shown on every page when the cluster has no leader or is in quarantine, or the node is unreachable.
 import { html } from './preact.js'
-import { pluralize, sentence } from './format.js'
+import { duration, pluralize, sentence } from './format.js'
 import { isOutage } from './live.js'
 import { linkWith } from './router.js'
 
 /** @param {import('./live.js').Live<import('./responses.d.ts').Cluster>} props */
 export function OutageBanner({ data, failure }) {
   return html`<div role="status">
-    ${failure !== null && isOutage(failure) ? unreachableNotice(data, failure) : noLeaderNotice(data)}
+    ${failure !== null && isOutage(failure) ? unreachableNotice(data, failure) : (noLeaderNotice(data) ?? quarantineNotice(data))}
   </div>`
 }
 
@@ -23,6 +23,19 @@ function noLeaderNotice(cluster) {
     <p>
       ${hasQuorum ? 'An election is in progress. ' : `${self} can reach only ${reachableCount} of ${pluralize(members.length, 'voter')}, which is not a quorum. `}
       ${`Without a leader, locks cannot be acquired, renewed or released. This page shows the last state known to ${self}.`}
+    </p>
+  </section>`
+}
+
+/** @param {import('./responses.d.ts').Cluster | null} cluster */
+function quarantineNotice(cluster) {
+  const quarantine = cluster?.quarantine ?? null
+  if (quarantine === null) return null
+  return html`<section class="notice warn">
+    <h2>The cluster is in quarantine</h2>
+    <p>
+      ${`It was recovered, and grants no lock for another ${duration(quarantine.remainingMs)}, while the leases of the lost cluster expire. If their holders have stopped, an administrator can end it with `}
+      <code>holdfast quarantine --shorten-to 0</code>.
     </p>
   </section>`
 }

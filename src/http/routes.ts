@@ -86,6 +86,7 @@ export const routes: readonly Route[] = [
     ['POST /v1/cluster/transfer', operations.transferLeadership],
     ['POST /v1/cluster/members/:id/replace', operations.replaceMember],
     ['POST /v1/cluster/finalize-upgrade', operations.finalizeUpgrade],
+    ['POST /v1/cluster/quarantine/shorten', operations.shortenQuarantine],
     ['POST /v1/cluster/members', operations.addMember],
     ['POST /v1/cluster/members/:id/remove', operations.removeMember],
     ['POST /v1/cluster/members/:id/move', operations.moveMember],

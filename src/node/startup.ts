@@ -25,6 +25,8 @@ export interface StartupDeps {
   readonly diskId: DiskId
   readonly host: Host
   readonly store: LogStore
+  /** The content of `store`. */
+  readonly stored: StoredLog
   readonly state: StateStore
   readonly disk: DiskWriter
   readonly limits: Limits
@@ -52,8 +54,7 @@ export function loadFromDisk(
   deps: StartupDeps,
   done: (error: Error | null, loaded: LoadedReplica | null) => void,
 ): void {
-  const { self, store, state, disk } = deps
-  const { stored } = store
+  const { self, stored, state, disk } = deps
   const checked = attempt(() => checkStateAgainstLog(self, stored, state.stored))
   if (checked instanceof Error) return done(checked, null)
   switch (checked.kind) {
@@ -76,8 +77,7 @@ export function loadFromDisk(
  * unchanged and the node can continue with the log alone.
  */
 function finishInstall(deps: StartupDeps, done: (error: Error | null, loaded: LoadedReplica | null) => void): void {
-  const { store, state, disk, host } = deps
-  const { stored } = store
+  const { stored, state, disk, host } = deps
   const [start, { checkpoint }] = [stored.installing, state.stored]
   assert(start !== null && checkpoint !== null, 'an install that can be finished has a mark and a state')
   const keepsTail = containsEntry(stored, start)

@@ -7,6 +7,7 @@ import { formatAddress, isWildcard, readAddress } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
+import type { RestorePolicy } from '../node/membership/restore.ts'
 import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
 import { hiddenOptions, logFormats, logLevels, options } from './flags.ts'
@@ -53,6 +54,7 @@ export interface Config {
   readonly finalizeAfterMs: number
   /** The path of the backup to bootstrap the cluster from. */
   readonly restore: string | null
+  readonly restorePolicy: RestorePolicy
   readonly noBootstrap: boolean
   readonly compaction: CompactionSizes
   readonly logLevel: LogLevel
@@ -141,6 +143,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
         : parseCount('memory-bytes', text('memory-bytes'), 4 * 1024 ** 2, 1024 ** 5),
     finalizeAfterMs: parseCount('finalize-after-ms', text('finalize-after-ms', '600000'), 0, 2 ** 31 - 1),
     restore: flags['restore'] ?? variable('HOLDFAST_RESTORE') ?? null,
+    restorePolicy: readRestorePolicy(text),
     compaction: readCompaction(text),
     noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
@@ -157,6 +160,15 @@ function readCompaction(text: (flag: string, defaultValue: string) => string): C
     logBytes: count('checkpoint-log-bytes', 8 * 1024 ** 2),
     tailBytes: count('log-tail-bytes', 4 * 1024 ** 2),
     heldBytesMax: count('log-held-bytes', 1024 ** 3),
+  }
+}
+
+function readRestorePolicy(text: (flag: string, defaultValue: string) => string): RestorePolicy {
+  const quarantine = text('restore-quarantine-ms', '0')
+  return {
+    keepsRuns: !parseSwitch('restore-drop-runs', text('restore-drop-runs', 'false')),
+    quarantine:
+      quarantine === 'auto' ? quarantine : parseCount('restore-quarantine-ms', quarantine, 0, 365 * 86_400_000),
   }
 }
 

@@ -54,6 +54,21 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       byDefault: 'none',
     },
     {
+      flag: 'restore-quarantine-ms',
+      variable: 'HOLDFAST_RESTORE_QUARANTINE_MS',
+      value: 'ms',
+      meaning:
+        'with `--restore`: how long the new cluster grants nothing, so that old leases expire; `auto` for the largest TTL plus lock delay in the backup, and at least 30 s',
+      byDefault: '0',
+    },
+    {
+      flag: 'restore-drop-runs',
+      variable: 'HOLDFAST_RESTORE_DROP_RUNS',
+      value: null,
+      meaning: 'with `--restore`: do not keep completed job runs, so that they can run again',
+      byDefault: 'false',
+    },
+    {
       flag: 'finalize-after-ms',
       variable: 'HOLDFAST_FINALIZE_AFTER_MS',
       value: 'ms',

@@ -1,7 +1,7 @@
 // The metrics that are a single number in the state of the replica.
 import { historyBytesMax } from '../lockfsm/rules/run-history.ts'
 import { countOwnerless } from '../lockfsm/state/usage.ts'
-import { counts } from '../lockfsm/views/queries.ts'
+import { counts, viewQuarantine } from '../lockfsm/views/queries.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
 
 export interface ReplicaMetric {
@@ -30,6 +30,11 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
     name: 'cluster_version',
     help: 'Cluster version, which determines the available features.',
     read: ({ lock }) => lock.version,
+  },
+  {
+    name: 'quarantine_remaining_seconds',
+    help: 'Time until a recovered cluster grants locks; 0 if it is not in quarantine.',
+    read: ({ lock }) => (viewQuarantine(lock)?.remainingMs ?? 0) / 1000,
   },
   { name: 'term', help: 'Raft term.', read: ({ core }) => core.raft.currentTerm },
   { name: 'last_index', help: 'Index of the last log entry.', read: ({ core }) => core.raft.log.lastIndex },

@@ -12,7 +12,7 @@ import { holdfast, start, temporaryDirectory } from './command-line.ts'
 
 const verbs = createProgram().commands.map((command) => command.name())
 const toCluster = verbs.filter(
-  (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'completion', 'version'].includes(verb),
+  (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'recover', 'completion', 'version'].includes(verb),
 )
 
 t.test('--help lists every command', async (t) => {

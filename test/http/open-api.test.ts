@@ -63,6 +63,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'POST /v1/cluster/members/{id}/move',
     'POST /v1/cluster/members/{id}/remove',
     'POST /v1/cluster/members/{id}/replace',
+    'POST /v1/cluster/quarantine/shorten',
     'POST /v1/cluster/transfer',
     'POST /v1/locks/acquire',
     'POST /v1/locks/release',

@@ -116,7 +116,7 @@ class Harness {
     const { host } = this
     const initialMembers = bootstrappedWith(members)
     const diskId = firstDiskOf(self)
-    const disks = { store, state, disk }
+    const disks = { store, stored: store.stored, state, disk }
     loadFromDisk(
       { self, diskId, host, ...disks, limits: defaultLimits, newLock, initialMembers, isStopped },
       (error, loaded) => {

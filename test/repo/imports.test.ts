@@ -43,7 +43,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['service', 'api/limits.ts', 'access/access.ts'],
     types: ['api', 'node/node-interface.ts', 'codec/status-frame.ts', 'tls'],
   },
-  server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'lockfsm', 'node'] },
+  server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'codec', 'raft', 'lockfsm', 'node'] },
   'main.ts': {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
     types: ['redis/server.ts'],
@@ -52,7 +52,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
     values: ['client/internal.ts', 'access', 'storage/backup-checksum.ts'],
-    types: ['api', 'tls/generate-certificates.ts'],
+    types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts'],
   },
   testing: {
     values: ['client', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'access'],

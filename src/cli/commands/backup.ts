@@ -13,11 +13,13 @@ import { Failure, failureOf } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
+import { codeOf, failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
 import { Output } from '../output/output.ts'
 import { bytesText, printable } from '../output/table.ts'
 
 interface BackupFlags extends ConnectionFlags {
   readonly stale: boolean
+  readonly data?: string
 }
 
 export function addBackup(program: Command): void {
@@ -25,6 +27,7 @@ export function addBackup(program: Command): void {
     program.command('backup'),
     'holdfast backup today.backup',
     'holdfast backup /var/backups  # create a timestamped file in this directory',
+    'holdfast backup --data /var/lib/holdfast rescue.backup  # from a stopped node',
   )
     .summary('save a backup of the cluster to a file')
     .description(
@@ -32,6 +35,7 @@ export function addBackup(program: Command): void {
     )
     .argument('<file>', 'destination file or directory')
     .option('--stale', 'back up one node without requiring quorum; recent changes may be missing', false)
+    .option('--data <dir>', 'back up the data directory of a stopped node instead; recent changes may be missing')
   withConnection(command).action(async (target: string, flags: BackupFlags) => {
     const saved = await save(target, flags).catch(rethrowAsFileFailure)
     new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
@@ -56,10 +60,8 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   await using handle = await open(unfinished, 'wx+', 0o600)
   removeOnSignal(unfinished)
   try {
-    await requireOneCluster(flags)
-    await using store = openConnection(flags)
-    const stream = await store.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
-    const bytes = await copy(stream, handle, flags.timeout)
+    await (flags.data === undefined ? download(handle, flags) : readDataDirectory(handle, flags.data))
+    const { size: bytes } = await handle.stat()
     const sha256 = await verifiedChecksum(handle)
     if (sha256 === null)
       throw new Failure(
@@ -72,6 +74,19 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   } finally {
     await rm(unfinished, { force: true })
   }
+}
+
+async function download(file: FileHandle, flags: BackupFlags): Promise<void> {
+  await requireOneCluster(flags)
+  await using store = openConnection(flags)
+  const stream = await store.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
+  await copy(stream, file, flags.timeout)
+}
+
+async function readDataDirectory(file: FileHandle, directory: string): Promise<void> {
+  const { StoppedNode } = (await ifInstalled(import('../../server/stopped-node.ts'))) ?? failWithoutServer()
+  await using node = await StoppedNode.open(directory)
+  for await (const chunk of node.backup()) await file.writeFile(chunk)
 }
 
 function suggestStaleFlag(cause: unknown): never {
@@ -103,23 +118,19 @@ async function fileFor(target: string): Promise<string> {
   return target
 }
 
-/** Copies the stream to the file until it ends or stays idle for `idleMaxMs`. Returns the number of bytes copied. */
-async function copy(stream: ByteStream, file: FileHandle, idleMaxMs: number): Promise<number> {
-  for (let bytes = 0; ;) {
+/** Copies the stream to the file until it ends or stays idle for `idleMaxMs`. */
+async function copy(stream: ByteStream, file: FileHandle, idleMaxMs: number): Promise<void> {
+  for (;;) {
     const idleTimer = setTimeout(() => stream.close(), idleMaxMs)
     const chunk = await stream.read()
     clearTimeout(idleTimer)
-    if (chunk === null) return bytes
+    if (chunk === null) return
     await file.writeFile(chunk)
-    bytes += chunk.length
   }
 }
 
 async function verify(file: string, output: Output): Promise<void> {
-  const server = await import('../../server/verify-backup.ts').catch((error: unknown) => {
-    if (codeOf(error) === 'ERR_MODULE_NOT_FOUND') return null
-    throw error
-  })
+  const server = await ifInstalled(import('../../server/restore-file.ts'))
   if (server === null) return verifyChecksum(file, output)
   const found = await server.verifyBackup(file)
   output.result({ file, ...found }, () => [
@@ -133,13 +144,4 @@ async function verifyChecksum(file: string, output: Output): Promise<void> {
   if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is not a backup, or is truncated or corrupt`)
   output.result({ file, sha256 }, () => [`${printable(file)} is complete and unchanged`])
   output.remark('only the checksum was verified. To verify the contents, install the full holdfast package')
-}
-
-function rethrowAsFileFailure(error: unknown): never {
-  const isFileError = error instanceof Error && ('syscall' in error || codeOf(error) === 'backup_damaged')
-  throw isFileError ? new Failure('bad_file', printable(error.message), { cause: error }) : error
-}
-
-function codeOf(error: unknown): unknown {
-  return error instanceof Error && 'code' in error ? error.code : null
 }

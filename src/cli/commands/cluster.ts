@@ -89,7 +89,7 @@ export async function sendAdminRequest(
  * Waits until the cluster has a leader. Otherwise the request would be retried until its timeout, and the last,
  * interrupted attempt would leave the outcome unknown.
  */
-async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<void> {
+export async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<void> {
   const environment = processEnvironment({ endpoints })
   try {
     for (const until = performance.now() + timeout; performance.now() < until; await pause(pollMs))
@@ -100,7 +100,7 @@ async function requireLeader({ endpoints, timeout }: ConnectionFlags): Promise<v
   }
   throw new Failure(
     'unreachable',
-    'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, restore from a backup',
+    'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, see `holdfast recover --help`',
   )
 }
 

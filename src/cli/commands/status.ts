@@ -39,6 +39,7 @@ export function addStatus(program: Command): void {
     const output = new Output(flags)
     output.result({ leader, nodes }, () => statusLines(nodes))
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
+    for (const remark of quarantineRemarks(nodes, leader)) output.remark(remark)
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
@@ -126,6 +127,16 @@ function shortageRemarks(node: NodeStatus): readonly string[] {
   if (shortOf === null) return []
   const where = self === leader ? 'by all nodes' : 'by this node'
   return [printable(`${self} is low on ${shortOf}: acquires and new sessions are rejected ${where}`)]
+}
+
+/** Only the leader is sure to know whether a quarantine has ended. Without one, the other nodes report theirs. */
+function quarantineRemarks(nodes: readonly NodeStatus[], leader: string | null): readonly string[] {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const quarantine = (views.find(({ self }) => self === leader) ?? views.find((view) => view.quarantine))?.quarantine
+  if (!quarantine) return []
+  return [
+    `the cluster is in quarantine after a recovery, and grants no lock for another ${durationText(quarantine.remainingMs)}. See \`holdfast quarantine --help\``,
+  ]
 }
 
 /**

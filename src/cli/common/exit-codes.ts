@@ -29,7 +29,7 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
     meaning:
       'the cluster rejected the request: access denied, limit reached, job attempts exhausted, or object not found',
   },
-  bad_file: { code: 118, meaning: 'a backup file cannot be written or read, or is corrupt' },
+  bad_file: { code: 118, meaning: 'a backup file or data directory cannot be written or read, or is corrupt' },
   bug: { code: 119, meaning: 'internal error (a bug in Holdfast); please report it' },
   misconfigured: { code: 120, meaning: 'the cluster has a quorum, but the configuration of a node is not in force' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },

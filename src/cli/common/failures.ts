@@ -100,6 +100,8 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
 export const waitsForItself =
   'This command already runs under that lock and would wait for itself. Locks are not reentrant; acquire the lock only once'
 
+const waitOutQuarantine = 'Use --wait to wait for its end, or see `holdfast quarantine --help`'
+
 /** Used for error codes added by a later server version. Such a code always means that the request was rejected. */
 const unknownCode: ErrorHandling = {
   ending: 'refused',
@@ -117,7 +119,8 @@ export function failureOf(error: unknown): Failure {
   const { ending, advice } = handlingOf(error.code)
   const what = printable(describeError(error))
   const lock = 'lock' in error.details ? error.details.lock : undefined
-  const next = isHeldByEnclosingRun(error) ? waitsForItself : withLockName(advice, lock)
+  const specific = 'quarantineMs' in error.details ? waitOutQuarantine : withLockName(advice, lock)
+  const next = isHeldByEnclosingRun(error) ? waitsForItself : specific
   return new Failure(ending, `${what}. ${next}`, { cause: error })
 }
 

@@ -29,6 +29,7 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   renewSessions: { default: { sessions: ['s-1'] } },
   transferLeadership: { default: { to: 'n1' } },
   finalizeUpgrade: { default: {} },
+  shortenQuarantine: { default: { remainingMs: 60_000 } },
   addMember: { default: { id: 'n4', ...member } },
   moveMember: { default: member },
   removeMember: { default: {} },

@@ -18,10 +18,14 @@ export function createProcessHost(reporter: { report(report: Report): void; fata
       setImmediate(run)
     },
     random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
-    newDiskId: () => Date.now().toString(16).padStart(12, '0') + randomBytes(10).toString('hex'),
+    newDiskId,
     report: (report) => reporter.report(report),
     fatal: (failure) => reporter.fatal(failure),
   }
+}
+
+export function newDiskId(): string {
+  return Date.now().toString(16).padStart(12, '0') + randomBytes(10).toString('hex')
 }
 
 /** Reports the free space on the file system of `directory`, which must exist before the first poll. */

@@ -10,7 +10,7 @@ import type { RejectReason } from '../../codec/frame.ts'
 import type { BootstrapView, Handshake } from '../../codec/handshake.ts'
 import { asClusterId } from '../../base/ids.ts'
 import type { DiskId, NodeId } from '../../base/ids.ts'
-import type { BootstrapRecord, RestoreOrigin } from '../../storage/bootstrap-store.ts'
+import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../../storage/bootstrap-store.ts'
 import { withInitialCounters } from './restore.ts'
 import type { Restorable } from './restore.ts'
 
@@ -218,18 +218,27 @@ export class Bootstrap {
     // The configured limits may differ; those of the first member apply to all.
     const [first] = members
     const firstLimits = first === undefined || first === self ? limits : (this.#peers.get(first)?.view.limits ?? limits)
-    const sorted = Object.fromEntries(Object.entries(firstLimits).sort(([a], [b]) => (a < b ? -1 : 1)))
-    // Members on different releases must compute the same cluster id, so the hashed format must never change.
-    const hashed = identified.map(({ id, diskId }) => ({ id, incarnation: diskId }))
-    const digest = createHash('sha256')
-      .update(JSON.stringify([hashed, sorted, restored?.sha256 ?? null]))
-      .digest('hex')
-    return {
-      clusterId: asClusterId(digest.slice(0, 32)),
-      members: identified,
-      limits: sorted,
-      restored: restored === null ? null : withInitialCounters(restored, identified),
-    }
+    return composeRecord(identified, firstLimits, restored)
+  }
+}
+
+/** Builds the bootstrap record of a new cluster. `members` must be in ascending order. */
+export function composeRecord(
+  members: readonly InitialMember[],
+  limits: BootstrapRecord['limits'],
+  restored: Restorable | null,
+): BootstrapRecord {
+  const sorted = Object.fromEntries(Object.entries(limits).sort(([a], [b]) => (a < b ? -1 : 1)))
+  // Members on different releases must compute the same cluster id, so the hashed format must never change.
+  const hashed = members.map(({ id, diskId }) => ({ id, incarnation: diskId }))
+  const digest = createHash('sha256')
+    .update(JSON.stringify([hashed, sorted, restored?.sha256 ?? null]))
+    .digest('hex')
+  return {
+    clusterId: asClusterId(digest.slice(0, 32)),
+    members,
+    limits: sorted,
+    restored: restored === null ? null : withInitialCounters(restored, members),
   }
 }
 

@@ -1,4 +1,5 @@
-// The operations that administer a cluster: leadership transfer, membership changes, version upgrades and backups.
+// The operations that administer a cluster: leadership transfer, membership changes, version upgrades, backups and
+// the quarantine.
 import { Readable } from 'node:stream'
 import * as api from '../../api/index.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
@@ -6,6 +7,7 @@ import { isWildcard, readAddress } from '../../base/address.ts'
 import { unreachable } from '../../base/assert.ts'
 import { asDiskId, asNodeId } from '../../base/ids.ts'
 import type { NodeId } from '../../base/ids.ts'
+import { since } from '../../lockfsm/state/version.ts'
 import type { Backup } from '../../node/checkpoints/backup.ts'
 import type { FinalizeResult } from '../../node/operators/finalizations.ts'
 import type { MemberRequest, MemberResult } from '../../node/operators/member-requests.ts'
@@ -77,6 +79,17 @@ export const finalizeUpgrade = operation({
           ),
       })
     }),
+})
+
+export const shortenQuarantine = operation({
+  name: 'shortenQuarantine',
+  metric: 'shorten_quarantine',
+  requires: administer,
+  summary: 'Shorten or end the quarantine of a recovered cluster; it is never extended',
+  body: api.ShortenQuarantineBody,
+  responses: { ok: api.ShortenQuarantineResponse },
+  versions: [{ feature: 'quarantine', since: since.quarantine }],
+  command: ({ body: { remainingMs } }) => ({ kind: 'shortenQuarantine', remainingMs }),
 })
 
 const memberErrors = ['member_change_refused', 'upgrade_incomplete', 'no_leader', 'outcome_unknown'] as const
@@ -268,7 +281,7 @@ function memberProblem(
         detail:
           `without ${member} the voters are ${voters.join(', ')}, and these are down, unreachable or lagging: ` +
           `${unreachableVoters}. The rest are not a quorum: no lock would be granted or renewed and no member ` +
-          'changed until more voters return. If they never return, you must restore a backup. Remove lost members ' +
+          'changed until more voters return. If they never return, you must run `holdfast recover`. Remove lost members ' +
           'first',
       }
     case 'oldVersion':

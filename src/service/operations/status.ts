@@ -6,7 +6,7 @@ import type { ConfigSourceError } from '../../base/config-source.ts'
 import { firstClusterVersion } from '../../base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
-import { counts } from '../../lockfsm/views/queries.ts'
+import { counts, viewQuarantine } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
 import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
@@ -129,6 +129,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
     clusterTimeMs: replica?.clusterTime ?? 0,
     version,
     upgrade: upgradeView(backend, version),
+    quarantine: replica?.hasState === true ? viewQuarantine(replica.lock) : null,
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
     configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
     totals: totalsView(replica),

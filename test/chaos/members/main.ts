@@ -1,4 +1,5 @@
 // `npm test -- members` adds, loses and removes members of a cluster in network namespaces, under load (scenario.ts).
+// It then recovers a cluster from the permanent loss of its quorum (quorum-loss.ts). `--only NAME` runs one of the two.
 // `--logs DIRECTORY` keeps the logs and data of the nodes there.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -8,19 +9,21 @@ import { whenInterrupted } from '../../support/commands/interrupted.ts'
 import { compiled } from '../../support/compiled.ts'
 import { runInSandbox, whyNoNamespaces } from '../sandbox.ts'
 
-const { values } = readFlags(import.meta.url, { options: { logs: { type: 'string' } } })
+const { values } = readFlags(import.meta.url, { options: { logs: { type: 'string' }, only: { type: 'string' } } })
 const obstacle = whyNoNamespaces()
 if (obstacle === null) {
   const stop = new AbortController()
   whenInterrupted(() => stop.abort())
-  const directory = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
-  try {
-    process.exitCode = await runInSandbox([compiled('test/chaos/members/scenario.js'), directory], {
-      hasNamespaces: true,
-      signal: stop.signal,
-    })
-  } finally {
-    if (values.logs === undefined) rmSync(directory, { recursive: true, force: true })
+  for (const scenario of values.only === undefined ? ['scenario', 'quorum-loss'] : [values.only]) {
+    if (stop.signal.aborted) break
+    const directory = mkdtempSync(join(values.logs ?? tmpdir(), 'holdfast-members-'))
+    try {
+      const program = compiled(`test/chaos/members/${scenario}.js`)
+      const code = await runInSandbox([program, directory], { hasNamespaces: true, signal: stop.signal })
+      process.exitCode ||= code
+    } finally {
+      if (values.logs === undefined) rmSync(directory, { recursive: true, force: true })
+    }
   }
 } else {
   console.log(`not tested: there are no namespaces here (${obstacle})`)

@@ -137,6 +137,7 @@ async function recordCluster(api: Recorder, cluster: TestCluster): Promise<void>
   await api.record('GET /v1/cluster')
   await cluster.until(api.record(`GET ${members}/n2/can-stop`))
   await api.record('POST /v1/cluster/finalize-upgrade', { body: {} })
+  await api.record('POST /v1/cluster/quarantine/shorten', { body: { remainingMs: 0 } })
   const n3 = { id: 'n3', address: 'n3.test:7200' }
   await api.record(`POST ${members}`, { body: n3, caption: 'A retry, after n3 was added' })
   cluster.partition(['n3'])

@@ -2,9 +2,11 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
+import { onlyCounters } from '../membership/restorable.ts'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import {
+  defaultRestorePolicy,
   withInitialCounters,
   firstCounters,
   isRestoredFrom,
@@ -26,7 +28,13 @@ const path = join(temporaryDirectory(t), 'some.backup')
 /** Restores a backup from these bytes, as a new cluster would. */
 async function restored(bytes: Buffer): Promise<Restorable> {
   writeFileSync(path, bytes)
-  return restore({ path, sha256: await hashBackup(path), parts: readBackup(path), limits: defaultLimits })
+  return restore({
+    path,
+    sha256: await hashBackup(path),
+    parts: readBackup(path),
+    limits: defaultLimits,
+    policy: defaultRestorePolicy,
+  })
 }
 
 /** A node with `count` entries, each with one command. */
@@ -283,7 +291,7 @@ t.test('S2 restoring the same backup again gives higher numbers than the first t
     firstToken: asToken(7),
     firstSequence: asSequence(9),
   }
-  const foundedAt = (ms: number) => withInitialCounters({ ...once, ahead: null }, disksOf(ms))
+  const foundedAt = (ms: number) => withInitialCounters({ ...once, ...onlyCounters }, disksOf(ms))
   const now = Date.UTC(2026, 11, 18)
   t.match(foundedAt(now), { firstToken: now * 1000, firstSequence: now * 1000 })
   t.match(foundedAt(now + 1), { firstToken: now * 1000 + 1000 })

@@ -10,6 +10,7 @@ import {
 } from '../../../src/base/ids.ts'
 import { fc } from '../../support/fast-check.ts'
 import t from 'tap'
+import { onlyCounters } from './restorable.ts'
 import type { RejectReason } from '../../../src/codec/frame.ts'
 import { firstRelease } from '../../../src/codec/handshake.ts'
 import type { Handshake } from '../../../src/codec/handshake.ts'
@@ -345,7 +346,7 @@ t.test('H32 at most one cluster is bootstrapped, with messages in any order and 
 })
 
 const restored: Restorable = {
-  ahead: null,
+  ...onlyCounters,
   from: asClusterId('of old'),
   sha256: 'a'.repeat(64),
   firstToken: asToken(1000),
@@ -355,7 +356,7 @@ const byBackup = (id: NodeId, from: Restorable | null, disk: Partial<Disk> = {})
 
 t.test('a restored cluster names the backup in its record, and has an id of its own', async (t) => {
   const [first, ...others] = bootstrapAll(restored)
-  t.same({ ...first.record?.restored, ahead: null }, restored)
+  t.same({ ...first.record?.restored, ...onlyCounters }, restored)
   for (const { record } of others) t.same(record, first.record)
   const [plain] = bootstrapAll()
   t.equal(plain.record?.restored, null)

@@ -1,7 +1,8 @@
 // Simulates disaster recovery at the end of a run. New clusters are bootstrapped from backups of the lost cluster and
 // of each other, and each is lost in turn. Each must start above every token and sequence number issued before (S2).
 // Some bootstraps are partitioned and finish only after another cluster was restored elsewhere and lost. Such a cluster
-// can only log a warning, and the operator has to start over.
+// can only log a warning, and the operator has to start over. Others are recovered from the survivor of a cluster that
+// lost its quorum under load (disasters.ts).
 import { assert } from '../../../src/base/assert.ts'
 import type { FirstCounters } from '../../../src/lockfsm/state/state.ts'
 import { toRestorable } from '../../../src/node/membership/restore.ts'
@@ -10,6 +11,7 @@ import type { Random } from '../engine/random.ts'
 import { FaultScheduler } from '../faults/scheduler.ts'
 import { bootstrap } from '../faults/bootstrap.ts'
 import { World } from '../world/world.ts'
+import { checkCarriedState, loseQuorum, passQuarantine, readCommitted } from './disasters.ts'
 import { checkRecovery } from './recovery.ts'
 
 /** State shared by all clusters: the wall clock, the backups, and the highest counters that any of them has issued. */
@@ -24,14 +26,44 @@ export function restoreRepeatedly(lost: World): void {
   const { restores } = lost.scenario
   if (restores === 0 || lost.leader === null) return
   const globals: GlobalState = { now: Date.UTC(2026, 11), backups: [], issued: countersOf(lost) }
-  backUp(lost, globals)
   const random = lost.random.fork('restores')
+  backUp(lost, globals, random)
   for (let number = 1; number <= restores; number++) restore(lost, globals, random.fork(`${number}`), `${number}`)
+  recover(lost, random.fork('recovery'))
+}
+
+/** Recovers a cluster like `lost`, as one member that two join or as three at once, and serves clients. */
+function recover(lost: World, random: Random): void {
+  const scenario = { ...lost.scenario, faults: [], bootstrapWipes: 0, restores: 0 }
+  const old = new World(`${random.next()}`, scenario, (line) => lost.note(`doomed site: ${line}`))
+  const backup = loseQuorum(old, random, 'f'.repeat(64))
+  const site: World = new World(
+    `${random.next()}`,
+    { ...scenario, clients: 2, members: 3, ...(random.chance(0.5) && { spares: 2, faults: ['changeMembers'] }) },
+    (line) => lost.note(`recovered site: ${line}`),
+    { events: null, noise: 0, restored: { backup, wallClock: () => Date.UTC(2026, 11) + site.timeline.now } },
+  )
+  checkCarriedState(site, backup)
+  assert(bootstrap(site), 'L3: no cluster was bootstrapped from the survivor')
+  assert(countersOf(site).token > countersOf(old).token, 'S2: a recovered cluster repeats tokens')
+  for (const client of site.clients) client.start()
+  settle(lost, site, random)
+}
+
+/** Heals a restored cluster, lets its quarantine pass, and checks that it works. */
+function settle(lost: World, site: World, random: Random): void {
+  // Heal the bootstrap faults, and start the machines that are down.
+  new FaultScheduler(site).stop()
+  if (site.scenario.faults.includes('changeMembers')) site.memberChanges.addAllMachines()
+  passQuarantine(site, random)
+  checkRecovery(site, site.machines)
+  for (const kind of site.lockChecks.responses.commandKinds) lost.lockChecks.responses.commandKinds.add(kind)
 }
 
 function restore(lost: World, globals: GlobalState, random: Random, name: string): void {
   globals.now += random.between(10_000, 3_600_000)
   let beganAt = globals.now
+  const backup = random.pick(globals.backups)
   const site: World = new World(
     `${lost.random.fork(name).next()}`,
     { ...lost.scenario, clients: 0, faults: [], bootstrapWipes: 0, restores: 0 },
@@ -39,9 +71,10 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
     {
       events: null,
       noise: 0,
-      restored: { backup: random.pick(globals.backups), wallClock: () => beganAt + site.timeline.now },
+      restored: { backup, wallClock: () => beganAt + site.timeline.now },
     },
   )
+  checkCarriedState(site, backup)
   let isWarned = false
   site.onReport = ({ message }) => {
     isWarned ||= message.startsWith('bootstrapping this cluster took a long time')
@@ -72,13 +105,11 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
     return
   }
   assert(isAbove, () => `S2: a restored cluster begins at token ${first?.firstToken}, after ${globals.issued.token}`)
-  backUp(site, globals)
+  backUp(site, globals, random)
   // A restarted node must recover the first counters from the bootstrap record or its log.
   random.pick(site.machines).crash(false)
-  // Heal the bootstrap faults, and start the machines that are down.
-  new FaultScheduler(site).stop()
-  checkRecovery(site, site.machines)
-  backUp(site, globals)
+  settle(lost, site, random)
+  backUp(site, globals, random)
   globals.issued = countersOf(site)
   globals.now = beganAt + site.timeline.now
 }
@@ -89,12 +120,11 @@ function cut({ network }: World, a: World['machines'][number]['id'], b: World['m
   network.cut(b, a)
 }
 
-/** Records a backup. No file is written, because only the backup's counters matter here. */
-function backUp(world: World, { backups }: GlobalState): void {
-  const founding = world.leader?.node?.bootstrapRecord ?? null
-  assert(founding !== null, 'a cluster with a leader was founded')
-  const sha256 = backups.length.toString(16).padStart(64, '0')
-  backups.push(toRestorable({ path: 'a backup', sha256 }, founding, world.lockChecks.state))
+/** Records a backup, and the flags with which it is restored. No file is written. */
+function backUp(world: World, { backups }: GlobalState, random: Random): void {
+  const sha256 = backups.length.toString(16).padStart(32, '0').repeat(2)
+  const policy = { keepsRuns: random.chance(0.8), quarantine: random.pick([0, 0, 5000, 'auto'] as const) }
+  backups.push(toRestorable({ path: 'a backup', sha256, policy }, readCommitted(world)))
 }
 
 function countersOf({ lockChecks: { state } }: World): FirstCounters {

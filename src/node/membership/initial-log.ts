@@ -1,0 +1,72 @@
+// The log with which a restored cluster starts, if it takes over more than counters. Every initial member computes
+// the same entries from the backup, and stores them in the write that completes its bootstrap. The first leader
+// therefore has them, whichever member it is, and commits them before any client's command. Members that join later
+// receive them like all other entries, and need no backup.
+//
+// The entries have term 1, in which no leader is ever elected, because every voter starts in that term (§5.3).
+import { createHash } from 'node:crypto'
+import { asClusterTime, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../base/ids.ts'
+import type { NodeId } from '../../base/ids.ts'
+import { encodeCommand } from '../../codec/command.ts'
+import type { Command } from '../../lockfsm/state/command.ts'
+import type { RunRecord } from '../../lockfsm/state/run-record.ts'
+import { newestClusterVersion } from '../../lockfsm/state/version.ts'
+import type { Entry, HardState } from '../../raft/entry.ts'
+import type { StoredLog } from '../../storage/log-store.ts'
+
+/** What a restored cluster takes over besides the counters. */
+export interface CarriedState {
+  /** 0 for no quarantine. */
+  readonly quarantineMs: number
+  /** The runs of each job, oldest first. */
+  readonly runs: readonly RunRecord[]
+  /** The old cluster's memory limit. It applies until the members announce theirs, or runs would be evicted at once. */
+  readonly memoryLimit: number | null
+  /** The old cluster enforced permissions, so the new one does not serve anonymous callers by accident either. */
+  readonly requiresAccess: boolean
+}
+
+export interface InitialLog {
+  readonly hardState: HardState
+  readonly entries: readonly Entry[]
+}
+
+/** Keeps an entry within the usual size, even if all names have their maximum length. */
+const runsPerEntry = 32
+const term = asTerm(1)
+const time = asClusterTime(0)
+const upgrade = { kind: 'versionRaised', version: newestClusterVersion } as const
+
+export function isEmpty({ quarantineMs, runs, requiresAccess }: CarriedState): boolean {
+  return quarantineMs === 0 && runs.length === 0 && !requiresAccess
+}
+
+/** The commands are attributed to epoch 0 of the member `sender`, which precedes all of its processes. */
+export function initialLog(carried: CarriedState, sender: NodeId): InitialLog {
+  const { quarantineMs, runs, memoryLimit, requiresAccess } = carried
+  const commands: Command[] = [{ kind: 'startQuarantine', durationMs: quarantineMs }]
+  if (requiresAccess) commands.push({ kind: 'requireAccess' })
+  if (runs.length > 0) commands.push({ kind: 'nodeCapacity', memoryBytes: memoryLimit, shortage: null })
+  for (let first = 0; first < runs.length; first += runsPerEntry)
+    commands.push({ kind: 'restoreRuns', runs: runs.slice(first, first + runsPerEntry) })
+  const entries = commands.map((command, position): Entry => {
+    const number = position + 1
+    const payload = encodeCommand({ commandId: { node: sender, epoch: asProcessEpoch(0), number }, command })
+    return { index: asIndex(number), term, time, payload, ...(position === 0 && { note: upgrade }) }
+  })
+  return { hardState: { currentTerm: term, votedFor: null }, entries }
+}
+
+/** A SHA-256 that differs whenever two nodes would write different entries, because of their flags or their releases. */
+export function hashInitialLog(carried: CarriedState): string {
+  const hash = createHash('sha256').update(`version ${upgrade.version}\n`)
+  for (const { payload } of initialLog(carried, asNodeId('any')).entries) hash.update(payload)
+  return hash.digest('hex')
+}
+
+/** The content of a store that was opened empty, after the initial log was written to it. */
+export function withInitialLog(stored: StoredLog, { hardState, entries }: InitialLog): StoredLog {
+  const index = asIndex(1)
+  const spans = [{ term, firstIndex: index }]
+  return { ...stored, hardState, lastIndex: asIndex(entries.length), spans, notes: [{ index, note: upgrade }] }
+}

@@ -1,0 +1,87 @@
+// Reads a backup file for `--restore`, `holdfast recover` and `holdfast verify-backup`: checks the file, loads its
+// records and applies its entries.
+import { existsSync } from 'node:fs'
+import { defaultLimits } from '../lockfsm/state/state.ts'
+import { keysWithoutTtlWarning } from '../node/membership/old-leases.ts'
+import type { LeaseSummary } from '../node/membership/old-leases.ts'
+import { defaultRestorePolicy, isRestoredFrom, restore, restoreJump } from '../node/membership/restore.ts'
+import type { Restorable, RestorePolicy } from '../node/membership/restore.ts'
+import { hashBackup, readBackup } from '../storage/backup-reader.ts'
+import type { BackupPart } from '../storage/backup-format.ts'
+import type { BootstrapRecord } from '../storage/bootstrap-store.ts'
+import type { LogMeta } from '../storage/log-store.ts'
+import { ConfigError } from './config.ts'
+import type { Config } from './config.ts'
+
+export interface VerifiedBackup {
+  readonly sha256: string
+  readonly clusterId: string
+  /** The index of the last log entry in the backup. */
+  readonly index: number
+  /** All tokens issued before the backup are lower than this. */
+  readonly nextToken: number
+}
+
+/** What the operator needs to know about a restore. */
+export interface RestoreSummary {
+  readonly keptRuns: number
+  readonly quarantineMs: number
+  readonly leases: LeaseSummary
+  /** Risks that the quarantine does not remove. */
+  readonly warnings: readonly string[]
+}
+
+/** Throws BackupError. */
+export async function readRestorable(path: string, policy: RestorePolicy): Promise<Restorable> {
+  return restore({ path, sha256: await hashBackup(path), parts: readBackup(path), limits: defaultLimits, policy })
+}
+
+export function summaryOf({ runs, quarantineMs, leases }: Restorable): RestoreSummary {
+  const coverage =
+    quarantineMs < leases.quarantineMs
+      ? `holders of the old cluster may rely on their leases for ${Math.ceil(leases.quarantineMs / 1000)} s after it stopped, ` +
+        `and the new cluster grants the same locks ${quarantineMs === 0 ? 'at once' : 'earlier'}`
+      : 'the quarantine cannot cover a longer lease that is missing from this data. If your applications may hold one, stop them'
+  const warnings = [coverage, keysWithoutTtlWarning(leases)].filter((warning) => warning !== null)
+  return { keptRuns: runs.length, quarantineMs, leases, warnings }
+}
+
+/**
+ * Checks `--restore` on a node that has stored its bootstrap record. Returns the backup if the node still needs it to
+ * complete the bootstrap. Afterwards the flag may stay, even if the file is gone. Throws ConfigError.
+ */
+export async function resumeRestore(
+  { restore: path, restorePolicy }: Pick<Config, 'restore' | 'restorePolicy'>,
+  { clusterId, restored, members }: BootstrapRecord,
+  meta: LogMeta | null,
+): Promise<Restorable | null> {
+  const isUnfinished = meta?.bootstrapped === false && members.some(({ diskId }) => diskId === meta.diskId)
+  if (restored !== null && isUnfinished) {
+    const backup = path === null ? null : await readRestorable(path, restorePolicy)
+    if (backup?.sha256 === restored.sha256) return backup
+    throw new ConfigError(
+      '--restore: this node was stopped in the middle of a restore. Start it with the same backup and --restore flags, or empty the data directories of all nodes and start again',
+    )
+  }
+  if (path === null || (restored !== null && (!existsSync(path) || isRestoredFrom(restored, await hashBackup(path)))))
+    return null
+  throw new ConfigError(
+    `--restore: this node already belongs to cluster ${clusterId}, which was not restored from ${path}`,
+  )
+}
+
+/** Does everything that `--restore` does except the bootstrap. Throws BackupError. */
+export async function verifyBackup(path: string): Promise<VerifiedBackup> {
+  const sha256 = await hashBackup(path)
+  let index = 0
+  async function* parts(): AsyncGenerator<BackupPart> {
+    for await (const part of readBackup(path)) {
+      if (part.kind === 'header') index = part.checkpoint?.index ?? 0
+      if (part.kind === 'entries') index += part.entries.length
+      yield part
+    }
+  }
+  const source = { path, sha256, parts: parts() }
+  const { from, firstToken } = await restore({ ...source, limits: defaultLimits, policy: defaultRestorePolicy })
+  return { sha256, clusterId: from, index, nextToken: firstToken - restoreJump }
+}

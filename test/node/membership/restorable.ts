@@ -1,0 +1,9 @@
+// The fields of a `Restorable` from a backup that has no leases and no runs, of a cluster that was never restored.
+export const onlyCounters = {
+  ahead: null,
+  quarantineMs: 0,
+  runs: [],
+  memoryLimit: null,
+  requiresAccess: false,
+  leases: { quarantineMs: 30_000, ttlMs: 0, ttlOf: null, lockDelayMs: 0, keysWithoutTtl: { count: 0, names: [] } },
+}

@@ -1,0 +1,160 @@
+// Tests what a restore takes over from a backup besides the counters, which checkpoints/backup.test.ts covers.
+import t from 'tap'
+import { limits } from '../../../src/api/limits.ts'
+import { asClusterTime, asIndex, asLockName, asNodeId, asTerm, asToken } from '../../../src/base/ids.ts'
+import { encodeCommand } from '../../../src/codec/command.ts'
+import { encodeRecord } from '../../../src/codec/record.ts'
+import { apply } from '../../../src/lockfsm/apply.ts'
+import { findRun } from '../../../src/lockfsm/state/jobs.ts'
+import type { Command } from '../../../src/lockfsm/state/command.ts'
+import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import { tableEntry } from '../../../src/node/core/table-entry.ts'
+import { initialLog } from '../../../src/node/membership/initial-log.ts'
+import { keysWithoutTtlWarning } from '../../../src/node/membership/old-leases.ts'
+import { isRestoredFrom, StateRebuilder, toRestorable } from '../../../src/node/membership/restore.ts'
+import type { RestorePolicy } from '../../../src/node/membership/restore.ts'
+import type { Checkpoint } from '../../../src/storage/state-store.ts'
+import { Table } from '../../lockfsm/table.ts'
+import { someBootstrapRecord } from '../../storage/builders.ts'
+
+const sha256 = 'a'.repeat(64)
+const lock = asLockName('x')
+const hour = 3_600_000
+
+function newTable(): Table {
+  const table = new Table()
+  table.state.version = newestClusterVersion
+  return table
+}
+
+/** Restores a backup that has `table` as its checkpoint, and `tail` as its log, `afterMs` later. */
+function restored(
+  table: Table,
+  tail: readonly Command[] = [],
+  options: Partial<RestorePolicy> & { afterMs?: number } = {},
+) {
+  const { afterMs = 0, keepsRuns = true, quarantine = 'auto' } = options
+  const rebuilder = new StateRebuilder(defaultLimits)
+  const checkpoint = { time: table.state.time } as Checkpoint
+  rebuilder.take({ kind: 'header', ...someBootstrapRecord, checkpoint, version: newestClusterVersion })
+  rebuilder.take({ kind: 'records', records: [...toRecords(table.state)].map(encodeRecord) })
+  const payload = Buffer.concat(tail.map((command) => encodeCommand(table.numbered(command))))
+  const time = asClusterTime(table.state.time + afterMs)
+  rebuilder.take({ kind: 'entries', entries: [{ index: asIndex(1), term: asTerm(1), time, payload }] })
+  return toRestorable({ path: 'a backup', sha256, policy: { keepsRuns, quarantine } }, rebuilder)
+}
+
+function setKey(table: Table, name: string, ttlMs: number | null): Command {
+  const change = { kind: 'create', value: 'v', ttlMs } as const
+  const keys = [{ lock: asLockName(name), expected: 'free', change }] as const
+  return { kind: 'changeLocks', keys, owner: null, submittedAt: table.state.time }
+}
+
+t.test('the quarantine is at least the default TTL', async (t) => {
+  t.equal(restored(newTable()).quarantineMs, limits.ttlDefaultMs)
+})
+
+t.test('the quarantine is the largest TTL plus the lock delay, with or without a session', async (t) => {
+  const table = newTable()
+  table.hold({ ttlMs: hour, lockDelayMs: 600_000 })
+  t.match(restored(table), { quarantineMs: hour + 600_000, leases: { ttlOf: 'lock x' } })
+  const session = table.open(2 * hour)
+  table.hold({ lock: 'y', session })
+  t.match(restored(table), { quarantineMs: 2 * hour + 600_000, leases: { ttlOf: `session ${session}` } })
+})
+
+t.test('the quarantine covers a deadline that lies further ahead than the current TTL', async (t) => {
+  const [withSession, without] = [newTable(), newTable()]
+  withSession.renew({ session: withSession.open(hour), ttlMs: 1000 })
+  without.renewGrant(without.hold({ ttlMs: hour }).token, { ttlMs: 1000 })
+  for (const table of [withSession, without]) {
+    table.at(1000)
+    t.equal(restored(table).quarantineMs, hour - 1000)
+  }
+})
+
+t.test('the quarantine covers a lease that ended in entries that may never have been committed', async (t) => {
+  const table = newTable()
+  table.hold({ ttlMs: hour })
+  t.equal(restored(table, [{ kind: 'breakLock', lock, token: null, reason: null }]).quarantineMs, hour, 'broken')
+  t.equal(restored(table, [], { afterMs: hour }).quarantineMs, hour, 'expired')
+})
+
+t.test('the quarantine covers the leases that were requested in the log', async (t) => {
+  const table = newTable()
+  const { token } = table.hold()
+  const tails: Readonly<Record<string, Command>> = {
+    'a rejected acquire': table.acquireCommand({ ttlMs: hour }),
+    'a minimum hold time': table.acquireCommand({ lock: 'y', minHoldMs: hour }),
+    'a renewal': { kind: 'renewGrant', lock, token, ttlMs: hour },
+  }
+  for (const [name, command] of Object.entries(tails)) t.equal(restored(table, [command]).quarantineMs, hour, name)
+  t.ok(restored(table, [setKey(table, 'key', hour)]).quarantineMs > hour, 'a key, with the allowance for clock drift')
+})
+
+t.test('the quarantine covers the rest of the quarantine of a cluster that is lost again', async (t) => {
+  const table = newTable()
+  table.send({ kind: 'startQuarantine', durationMs: hour })
+  t.equal(restored(table, [], { afterMs: 1000 }).quarantineMs, hour - 1000)
+})
+
+t.test('the operator is told of Redis keys without a TTL', async (t) => {
+  const table = newTable()
+  table.send(setKey(table, 'expiring', 1000))
+  t.equal(keysWithoutTtlWarning(restored(table).leases), null)
+  for (let number = 10; number < 31; number++) table.send(setKey(table, `key-${number}`, null))
+  const { leases } = restored(table, [setKey(table, 'in\nthe log', null)])
+  t.match(keysWithoutTtlWarning(leases), /no TTL: "in\\nthe log", "key-10", .* "key-28" and 2 more\. Stop/)
+})
+
+t.test('H51 settled runs are kept, also if only the log completes them, unless the operator drops them', async (t) => {
+  const table = newTable()
+  const fail = (once: string, maxAttempts: number) =>
+    table.send({
+      kind: 'releaseFailed',
+      lock,
+      token: table.hold({ once, maxAttempts }).token,
+      session: null,
+      cause: null,
+      isInterrupted: false,
+    })
+  table.release(table.hold({ once: 'done' }).token)
+  fail('given up', 1)
+  fail('to be retried', 2)
+  table.hold({ lock: 'y', once: 'running' })
+  const token = asToken(table.hold({ once: 'done in the log' }).token)
+  const { runs } = restored(table, [{ kind: 'release', lock, token, session: null }])
+  t.same(
+    runs.map(({ name }) => name),
+    ['done', 'given up', 'done in the log'],
+  )
+  t.same(restored(table, [], { keepsRuns: false }).runs, [])
+})
+
+t.test(
+  'the initial log keeps a history that is larger than the default, and the need for access control',
+  async (t) => {
+    const table = newTable()
+    table.send({ kind: 'requireAccess' })
+    table.send({ kind: 'nodeCapacity', memoryBytes: 2 ** 30, shortage: null })
+    table.release(table.hold({ once: 'done' }).token)
+    const state = createState(defaultLimits)
+    for (const entry of initialLog(restored(table), asNodeId('n1')).entries) apply(state, tableEntry(state, entry))
+    t.has(state, { requiresAccess: true, memoryLimit: 2 ** 30, quarantineUntil: limits.ttlDefaultMs })
+    t.match(findRun(state, lock, 'done'), { isDone: true })
+  },
+)
+
+t.test('members that would start with different logs have different backup ids', async (t) => {
+  const table = newTable()
+  table.release(table.hold({ once: 'done' }).token)
+  const policies = [0, 1000, 2000].flatMap((quarantine) =>
+    [false, true].map((keepsRuns) => ({ quarantine, keepsRuns })),
+  )
+  const all = policies.map((policy) => restored(table, [], policy))
+  t.equal(new Set(all.map((each) => each.sha256)).size, policies.length)
+  t.equal(all[0]?.sha256, sha256, 'without an initial log, the id is that of earlier releases')
+  t.ok(all.every((each) => isRestoredFrom(each, sha256) && !isRestoredFrom(each, 'b'.repeat(64))))
+})
