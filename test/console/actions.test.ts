@@ -70,6 +70,16 @@ t.test(
   },
 )
 
+t.test('the overview shows the quotas of other identities only to a key that reads all locks', async (t) => {
+  const page = await openAs(t, 'billing', '')
+  await page.getByRole('cell', { name: 'memory' }).waitFor()
+  t.ok((await column(page, 'Quotas', 1)).includes('admin'))
+  t.same(await findings(page), [])
+  const ofReader = await openAs(t, 'reader', '')
+  await ofReader.getByRole('heading', { name: 'Quotas' }).waitFor()
+  t.same([...new Set(await column(ofReader, 'Quotas', 1))], ['reader'])
+})
+
 t.test('action buttons appear only where the key has the operate permission', async (t) => {
   const places = [
     { place: 'lock?name=billing/a', heading: 'billing/a' },

@@ -205,7 +205,8 @@ export class World {
     const hasIdentity = this.random.fork('identities').chance(0.4) && random.fork('identity').chance(0.8)
     return new Client({
       name,
-      actor: hasIdentity ? { identity: name, mayOperate: false, limit: null } : undefined,
+      // No client reaches this limit. It enables the client's share of the memory, which faults make scarce.
+      actor: hasIdentity ? { identity: name, mayOperate: false, limit: 100_000 } : undefined,
       leaderTable: () => this.leader?.node?.replica?.lock ?? null,
       timeline: this.timeline,
       schedule: this.schedule,

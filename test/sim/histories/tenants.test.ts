@@ -1,0 +1,49 @@
+// Tests quotas and scoped request ids in a cluster: across a snapshot, a change of leader and a version upgrade.
+import t from 'tap'
+import { newestRelease, previousRelease } from '../machines/releases.ts'
+import { grantOf, Script } from '../world/script.ts'
+import { countLogLines, eagerCompaction, fixture } from './fixture.ts'
+
+const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 1000 }, waitMs: 0 })
+
+t.test('H25 a member that installs a snapshot rejects the same tenant, until its tombstones expire', async (t) => {
+  const { script, a, b, c } = fixture({ compaction: eagerCompaction })
+  b.memory = { ...b.memory, tableBytes: 30_000 }
+  script.advance(15_000)
+  c.crash(true)
+  const tryAs = (identity: string, node = a): string => {
+    const call = script.acquire(node, { requestId: script.requestId(), ...as(identity) })
+    script.until(() => call.reply !== null, 'it is answered')
+    const result = call.reply?.kind === 'outcome' ? call.reply.result : null
+    if (result?.kind === 'granted') script.release(node, result)
+    return result?.kind === 'refused' && 'identity' in result ? `${result.identity} is at its quota` : `${result?.kind}`
+  }
+  while (tryAs('ann') === 'granted');
+  c.start()
+  script.until(() => script.isSettled, 'it has caught up')
+  t.equal(countLogLines(script, /installed a snapshot/), 1)
+  t.same([tryAs('ann', c), tryAs('bob', c)], ['ann is at its quota', 'granted'])
+  script.advance(72_000)
+  t.equal(tryAs('ann', c), 'granted')
+})
+
+t.test('S4 a retry across the upgrade gets its first grant', async (t) => {
+  const script = new Script()
+  const { machines } = script.world
+  const startAll = (releaseInfo: typeof newestRelease): void => {
+    for (const machine of machines) {
+      machine.flags = { ...machine.flags, releaseInfo, finalizeAfterMs: 1000 }
+      machine.start()
+    }
+    const isUpgraded = () => script.world.lockChecks.state.version === releaseInfo.maxVersion
+    script.until(() => script.isSettled && isUpgraded(), 'the cluster has the version of its release')
+  }
+  startAll(previousRelease)
+  const request = { requestId: script.requestId(), ttlMs: 600_000, ...as('ann') }
+  const { token } = script.hold(script.leader, request)
+  for (const machine of machines) machine.crash(true)
+  startAll(newestRelease)
+  const retry = script.acquire(script.follower, request)
+  script.until(() => retry.reply !== null, 'it is answered')
+  t.equal(grantOf(retry).token, token)
+})
