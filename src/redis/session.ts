@@ -8,7 +8,7 @@ import { commands, find, syntaxError, unknownCommand, unknownSubcommand, wrongAr
 import type { Command } from './commands/command.ts'
 import type { Connection, Done, Handler, Plan } from './connection.ts'
 import { ErrorReply, map, ok, quote, Status } from './protocol/reply.ts'
-import type { Aggregate, ProtocolVersion, Reply } from './protocol/reply.ts'
+import type { ProtocolVersion, Reply } from './protocol/reply.ts'
 import type { Words } from './protocol/request-reader.ts'
 import { Subscriptions } from './subscriptions.ts'
 import type { Subscribers } from './subscriptions.ts'
@@ -65,22 +65,11 @@ export class Session implements Handler {
     echo: { arity: [1, 1], run: (_, args, done) => done(args) },
     info: { arity: [0, any], run: (session, _, done) => done([info(session.#port.mode)]) },
     client: { arity: [1, any], run: (session, args, done) => done([session.#client(args)]) },
-    subscribe: Session.#subscription(1, (subscriptions, names) => subscriptions.add('subscribe', names)),
-    psubscribe: Session.#subscription(1, (subscriptions, names) => subscriptions.add('psubscribe', names)),
-    unsubscribe: Session.#subscription(0, (subscriptions, names) => subscriptions.remove('subscribe', names)),
-    punsubscribe: Session.#subscription(0, (subscriptions, names) => subscriptions.remove('psubscribe', names)),
+    subscribe: subscription(1, (session, names) => session.#subscriptions.add('subscribe', names)),
+    psubscribe: subscription(1, (session, names) => session.#subscriptions.add('psubscribe', names)),
+    unsubscribe: subscription(0, (session, names) => session.#subscriptions.remove('subscribe', names)),
+    punsubscribe: subscription(0, (session, names) => session.#subscriptions.remove('psubscribe', names)),
   })
-
-  static #subscription(
-    min: number,
-    change: (subscriptions: Subscriptions, names: readonly string[]) => readonly Aggregate[],
-  ): SessionCommand {
-    return {
-      arity: [min, any],
-      isForSubscribers: true,
-      run: (session, names, done) => done(change(session.#subscriptions, names)),
-    }
-  }
 
   constructor(deps: SessionDeps) {
     this.#deps = deps
@@ -205,6 +194,13 @@ export function alone(start: (done: Done) => void): Plan {
 
 export function replyWith(reply: Reply): Plan {
   return { keys: [], start: (done) => done([reply]) }
+}
+
+function subscription(
+  min: number,
+  change: (session: Session, names: readonly string[]) => readonly Reply[],
+): SessionCommand {
+  return { arity: [min, any], isForSubscribers: true, run: (session, names, done) => done(change(session, names)) }
 }
 
 /** An empty name removes the name. */
