@@ -39,7 +39,7 @@ t.test('Redis clients and native clients exclude each other, and share one seque
   const { token } = (await acquire('native')).json()
   t.equal(await client.send('SET', 'native', 'v', 'NX'), '$-1')
   t.equal(await client.send('DEL', 'native'), ':0')
-  t.match(await client.send('SET', 'native', 'v', 'XX'), /^-ERR .*in use by a native client/)
+  t.match(await client.send('SET', 'native', 'v', 'XX'), /^-ERR .*is not a Redis key/)
   const value = (await client.send('GET', 'native')).replace(/^\$\d+ /, '')
   t.equal(await client.send('DELIFEQ', 'native', value), ':0', 'the value that GET shows releases nothing')
 
@@ -63,6 +63,21 @@ t.test('the conditional commands of newer Redis versions compare the value', asy
   t.equal(await client.send('DELEX', 'eq', 'IFEQ', 'b'), ':1')
   await client.send('SET', 'eq', 'c', 'NX')
   t.same([await client.send('DELIFEQ', 'eq', 'b'), await client.send('DELIFEQ', 'eq', 'c')], [':0', ':1'])
+})
+
+t.test('EXPIRE with GT or LT compares with the remaining TTL, which is infinite for a key without one', async (t) => {
+  const client = await open()
+  await client.send('SETNX', 'gt', 'v')
+  const replies = []
+  for (const words of [
+    [900, 'GT'],
+    [900, 'LT'],
+    [1800, 'LT'],
+    [1800, 'GT'],
+    [900, 'GT'],
+  ])
+    replies.push(await client.send('EXPIRE', 'gt', ...words))
+  t.same(replies, [':0', ':1', ':0', ':1', ':0'])
 })
 
 t.test('D4: a second SET with the same value fails, unless it is in another database', async (t) => {

@@ -1,0 +1,137 @@
+// The order of pipelined commands, and the limits of a connection. The test completes each command itself.
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
+import { mock } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import t from 'tap'
+import type { Test } from 'tap'
+import { Connection } from '../../src/redis/connection.ts'
+import type { Done } from '../../src/redis/connection.ts'
+import { redisLimits } from '../../src/redis/protocol/limits.ts'
+import { TimeSlice } from '../../src/redis/time-slice.ts'
+import { frame, openRaw } from './in-process.ts'
+
+/** A command is its label, followed by its keys. `onStart` may complete it at once. */
+async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice = new TimeSlice()) {
+  const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const accepted = once(server, 'connection')
+  const client = await openRaw(t, (server.address() as AddressInfo).port)
+  const [socket] = (await accepted) as [Socket]
+  server.close()
+  t.teardown(() => void socket.destroy())
+  const running = new Map<string, Done>()
+  void new Connection(socket, slice, () => ({
+    protocol: 2,
+    plan: ([label, ...keys]) => ({ keys, start: (done) => (running.set(label, done), onStart(done)) }),
+    closed: () => {},
+  }))
+  const finish = async (label: string, then?: 'close') => {
+    running.get(label)?.(then === undefined ? [label] : [], then)
+    running.delete(label)
+    await until(() => slice.hasTime)
+  }
+  /** Sends the commands in one packet, and waits until the connection has read them. */
+  const send = async (input: string) => {
+    const total = socket.bytesRead + input.length
+    client.write(input)
+    await until(() => socket.bytesRead === total && slice.hasTime)
+  }
+  return { client, socket, send, finish, running: () => [...running.keys()] }
+}
+
+async function until(condition: () => boolean): Promise<void> {
+  do await setImmediate()
+  while (!condition())
+}
+
+/** A slice that never runs out, so that commands start in the iteration in which they can. */
+const endless = () => Object.defineProperty(new TimeSlice(), 'hasTime', { value: true })
+
+t.test('D9: commands on different keys run together, and replies keep the order of the commands', async (t) => {
+  const { client, send, finish, running } = await connect(t, undefined, endless())
+  await send('one a\r\ntwo b\r\nthree c a\r\nalone\r\nlast d\r\n')
+  t.same(running(), ['one', 'two'])
+  await finish('two')
+  t.same(running(), ['one'], 'a command waits for the earlier one on its key')
+  await finish('one')
+  t.same(running(), ['three'])
+  await finish('three')
+  t.same(running(), ['alone'], 'a command without keys runs alone')
+  await finish('alone')
+  await finish('last')
+  for (const label of ['one', 'two', 'three', 'alone', 'last'])
+    t.equal(await client.next(), `$${label.length} ${label}`)
+})
+
+t.test('D8: after an unknown outcome, earlier replies are sent, and nothing else starts or is sent', async (t) => {
+  const { client, send, finish, running } = await connect(t, undefined, endless())
+  await send('before a\r\nunknown b\r\nbeside c\r\nbehind b\r\n')
+  await finish('unknown', 'close')
+  await finish('beside')
+  await finish('before')
+  t.same([await client.next(), await client.next(), running()], ['$6 before', 'closed', []])
+})
+
+t.test('a client that ends its side still gets the replies to its commands', async (t) => {
+  const { client, socket, finish } = await connect(t, undefined, endless())
+  client.socket.end('one a\r\n')
+  await once(socket, 'end')
+  await finish('one')
+  t.same([await client.next(), await client.next()], ['$3 one', 'closed'])
+})
+
+t.test('a protocol error follows the earlier replies, and closes the connection', async (t) => {
+  const { client } = await connect(t, (done) => done([1]))
+  client.write('one\r\nGET / HTTP/1.1\r\n\r\ntwo\r\n')
+  t.match([await client.next(), await client.next(), await client.next()], [':1', /not HTTP/, 'closed'])
+})
+
+t.test('a connection stops reading while too many commands are in progress', async (t) => {
+  const { client, socket, finish, running } = await connect(t)
+  client.write(Array.from({ length: 50_000 }, (_, n) => frame(n, n)).join(''))
+  await until(() => running().length >= redisLimits.pipelined && socket.isPaused())
+  await finish('0')
+  await until(() => running().includes(String(redisLimits.pipelined)))
+  t.equal(running().length, redisLimits.pipelined)
+  t.ok(socket.bytesRead < 300_000)
+})
+
+t.test('a client that never reads is disconnected', async (t) => {
+  let unsentMax = 0
+  const { client, socket } = await connect(t, (done) => {
+    unsentMax = Math.max(unsentMax, socket.writableLength)
+    done(['x'.repeat(100_000)])
+  })
+  client.socket.pause()
+  client.write('get\r\n'.repeat(10_000))
+  await once(socket, 'close')
+  t.ok(unsentMax <= redisLimits.outputBytes)
+})
+
+t.test('a half-sent command times out, even if its bytes keep trickling in', async (t) => {
+  const { client, send } = await connect(t, undefined, endless())
+  mock.timers.enable({ apis: ['setTimeout'] })
+  await send('*2\r\n$9\r\na')
+  mock.timers.tick(redisLimits.requestMs - 1)
+  await send('b')
+  mock.timers.tick(1)
+  mock.timers.reset()
+  t.match([await client.next(), await client.next()], [/not complete after 30 seconds/, 'closed'])
+})
+
+t.test('slow commands of all connections share one slice of each iteration of the event loop', async (t) => {
+  const slice = new TimeSlice()
+  let [inIteration, most, total] = [0, 0, 0]
+  const oneMillisecond = (done: Done) => {
+    for (const end = performance.now() + 1; performance.now() < end;);
+    most = Math.max(most, ++inIteration)
+    total++
+    done([1])
+  }
+  const connections = [await connect(t, oneMillisecond, slice), await connect(t, oneMillisecond, slice)]
+  for (const { client } of connections) client.write('slow\r\n'.repeat(20))
+  await until(() => ((inIteration = 0), total === 40))
+  t.ok(most <= 4, 'two slices can touch one iteration')
+})
