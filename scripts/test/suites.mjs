@@ -78,8 +78,8 @@ export const suites = [
   {
     name: 'newest-node',
     tier: 'long',
-    about: 'the HTTP, TLS, peer link and client tests on Node.js 26',
-    paths: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/'],
+    about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 26',
+    paths: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
     node: newestNode.path,
     needs: [newestNode],
     coverage: false,
@@ -112,6 +112,13 @@ export const suites = [
     about: 'the guards against PostgreSQL and Redis',
     paths: ['guards-real/'],
     needs: [postgresql, debian('redis-server')],
+  },
+  {
+    name: 'redis',
+    tier: 'long',
+    about: 'the Redis protocol beside a real Redis',
+    paths: ['redis/differential'],
+    needs: [debian('redis-server')],
   },
   {
     name: 'proxies',
