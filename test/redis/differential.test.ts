@@ -57,10 +57,8 @@ const malformed = fc.oneof(
   of('EVAL', 'return 1', oneOf(-1, 1, 'x')),
 )
 
-const literal = (word: Word) =>
-  typeof word === 'number'
-    ? word
-    : `"${[...word].map((c) => (/[@\w]/.test(c) ? c : `\\${String(c.charCodeAt(0)).padStart(3, '0')}`)).join('')}"`
+const escape = (byte: string) => `\\${String(byte.charCodeAt(0)).padStart(3, '0')}`
+const literal = (word: Word) => (typeof word === 'number' ? word : `"${word.replaceAll(/[^@\w]/g, escape)}"`)
 const call = (how: string) => (words: Word[]) => `redis.${how}(${words.map(literal).join(', ')})`
 const { expression } = fc.letrec<{ expression: string }>((tie) => ({
   expression: fc.oneof(
@@ -90,7 +88,7 @@ const { expression } = fc.letrec<{ expression: string }>((tie) => ({
     fc.array(tie('expression'), { maxLength: 3 }).map((items) => `{${items.join(', ')}}`),
     tie('expression').map((inner) => `type(${inner})`),
     fc
-      .tuple(tie('expression'), oneOf('==', 'and', 'or'), tie('expression'))
+      .tuple(tie('expression'), fc.constantFrom('==', 'and', 'or'), tie('expression'))
       .map(([a, op, b]) => `((${a}) ${op} (${b}))`),
   ),
 }))
