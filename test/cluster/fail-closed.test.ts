@@ -65,7 +65,8 @@ t.test('it stays closed after a restart, and with a wiped disk', async (t) => {
   await n3.kill()
   n3.start(tls)
   t.same(await servedUntilClosed(), [])
-  await n3.kill()
+  // A graceful stop hands over leadership, so that the replacement below does not wait for an election.
+  await n3.stop()
   rmSync(n3.directory, { recursive: true })
   n3.start(tls)
   await n3.exited()

@@ -1,12 +1,9 @@
 // What a caller without an identity may do while permissions are enforced: keep or end the locks and sessions that were
 // created before that. All other commands get the same denial before they reach the log, so the caller learns nothing
 // about locks that have an owner. A TTL cannot be raised, so that these leftovers end soon after their clients do.
-import type { SessionId } from '../../base/ids.ts'
-import { grantOf } from '../../lockfsm/rules/holders.ts'
-import { liveKey } from '../../lockfsm/rules/key-conditions.ts'
-import type { KeyStep, NamedGrant } from '../../lockfsm/state/command.ts'
-import { requestsOf } from '../../lockfsm/state/state.ts'
-import type { LockState, Request, Session } from '../../lockfsm/state/state.ts'
+import type { KeyStep } from '../../lockfsm/state/command.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { ownerlessGrant, ownerlessKey, ownerlessRequest, ownerlessSession } from '../../lockfsm/views/ownerless.ts'
 import type { UnstampedCommand } from '../../node/commands/submission.ts'
 
 /** Returns the command, with TTLs capped at the current ones, or null if its target is not ownerless. */
@@ -31,31 +28,16 @@ export function restrictToOwnerless(state: LockState, command: UnstampedCommand)
 function isOwnerless(state: LockState, command: UnstampedCommand): boolean {
   if (command.kind === 'releaseAll') return command.grants.every((grant) => ownerlessGrant(state, grant) !== null)
   if (command.kind === 'changeLocks') return command.keys.every((step) => isOwnerlessKey(state, step))
-  if (command.kind === 'cancelRequest') {
-    const session = command.session === null ? null : ownerlessSession(state, command.session)
-    if (session === null && command.session !== null) return false
-    return requestsOf(state, session).get(command.requestId)?.options.identity === null
-  }
+  if (command.kind === 'cancelRequest') return ownerlessRequest(state, command) !== null
   if ('token' in command && command.token !== null)
     return ownerlessGrant(state, { lock: command.lock, token: command.token }) !== null
   return 'session' in command && command.session !== null && ownerlessSession(state, command.session) !== null
 }
 
-function ownerlessGrant(state: LockState, named: NamedGrant): Request | null {
-  const lock = state.locks.get(named.lock)
-  const grant = lock === undefined ? null : grantOf(lock, named.token)
-  return grant?.options.identity === null ? grant : null
-}
-
-function ownerlessSession(state: LockState, id: SessionId): Session | null {
-  const session = state.sessions.get(id)
-  return session?.identity === null ? session : null
-}
-
 /** A Redis client relies on the TTL that it asked for, so a higher one is denied instead of capped. */
 function isOwnerlessKey(state: LockState, { lock, change }: KeyStep): boolean {
-  const key = liveKey(state, lock)
-  if (key?.options.identity !== null) return false
+  const key = ownerlessKey(state, lock)
+  if (key === null) return false
   if (change?.kind !== 'update' || change.ttlMs === 'keep') return true
   return (change.ttlMs ?? Infinity) <= (key.ttlMs ?? Infinity)
 }
