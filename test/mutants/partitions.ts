@@ -17,7 +17,10 @@ function mutantsOf(
   }))
 }
 
-const ofGroups = { breaks: 'a guarantee of partitions', tests: ['testing/partitions', 'testing/partitions-property'] }
+const ofGroups = {
+  breaks: 'a guarantee of partitions',
+  tests: ['client/partitions/membership', 'testing/partitions', 'testing/partitions-property'],
+}
 
 export const partitionMutants: readonly Mutant[] = [
   ...mutantsOf(
