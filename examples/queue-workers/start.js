@@ -29,6 +29,7 @@ try {
   await runs(last, 6)
   sleeper.kill('SIGCONT')
   await runs(last, 3)
+  await runs(sleeper, 3)
   for (const worker of workers) worker.kill('SIGTERM')
   await Promise.all(workers.map(({ ended }) => ended))
   for (let number = 0; number < partitions; number++) {

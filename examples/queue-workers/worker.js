@@ -19,12 +19,14 @@ async function consume({ partition, token, signal }) {
   const file = { path: `${directory}/partition-${partition}.json`, token }
   // Reading with this fencing token fences off all former workers: their writes are rejected from now on.
   const items = JSON.parse((await guardedRead(file)) ?? '[]')
-  const from = items.length
-  while (!signal.aborted) {
-    items.push({ item: items.length, by: name })
-    await guardedReplace(file, JSON.stringify(items))
-    if (items.length === from + 1) say({ started: partition, from })
-    await sleep(100)
+  say({ started: partition, from: items.length })
+  try {
+    while (!signal.aborted) {
+      items.push({ item: items.length, by: name })
+      await guardedReplace(file, JSON.stringify(items))
+      await sleep(100)
+    }
+  } finally {
+    say({ stopped: partition })
   }
-  if (items.length > from) say({ stopped: partition })
 }
