@@ -34,16 +34,18 @@ export async function measurePartitions(rounds: number, collector: Collector): P
     return isBalanced && counts.reduce((a, b) => a + b) === partitionCount && performance.now() - lastStartAt > 1000
   }
   const measure = async (name: string, change: () => unknown): Promise<void> => {
-    const from = performance.now()
+    const [from, cpuBefore] = [performance.now(), process.cpuUsage()]
     starts = 0
     await change()
     while (!isSettled()) {
       if (performance.now() - from > 120_000) throw new Error(`the partitions did not settle after: ${name}`)
       await seconds(0.05)
     }
+    const { user, system } = process.cpuUsage(cpuBefore)
     collector.add(`partitions, ${name}`, {
       'until settled': [lastStartAt - from, 'ms'],
       'starts of work': [starts, ''],
+      'CPU of all workers': [(user + system) / 1000, 'ms'],
     })
   }
 
