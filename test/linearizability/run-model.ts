@@ -4,9 +4,14 @@
 import type { Model } from './checker.ts'
 
 export type RunAction =
-  /** `token` and `number` are null if the acquire got no response. */
-  | { readonly kind: 'attempt'; readonly token: number | null; readonly number: number | null }
-  | { readonly kind: 'finish'; readonly token: number; readonly outcome: 'done' | 'failed' }
+  /** `token` and `number` are null if the acquire got no response. `mayNotCount`: the grant may end unconfirmed. */
+  | {
+      readonly kind: 'attempt'
+      readonly token: number | null
+      readonly number: number | null
+      readonly mayNotCount?: boolean
+    }
+  | { readonly kind: 'finish'; readonly token: number; readonly outcome: 'done' | 'failed' | 'interrupted' }
   /** `token` is the token of the last attempt, as reported in the rejection. */
   | { readonly kind: 'refused'; readonly code: 'already_done' | 'attempts_exhausted'; readonly token: number }
   | { readonly kind: 'forget' }
@@ -30,10 +35,14 @@ export function runModel(maxAttempts: number): Model<RunState, RunAction> {
       switch (action.kind) {
         case 'attempt': {
           const isNext = outcome !== 'done' && !isExhausted && (action.number ?? attempts + 1) === attempts + 1
-          return isNext ? [{ attempts: attempts + 1, token: action.token, outcome: null }] : []
+          const begun = { attempts: attempts + 1, token: action.token, outcome: null }
+          if (!isNext) return []
+          return action.mayNotCount === true ? [begun, state] : [begun]
         }
         case 'finish':
-          return token === action.token && outcome === null ? [{ attempts, token, outcome: action.outcome }] : []
+          if (token !== action.token || outcome !== null) return []
+          if (action.outcome !== 'interrupted') return [{ attempts, token, outcome: action.outcome }]
+          return [{ attempts: maxAttempts === 1 ? attempts : attempts - 1, token, outcome: 'failed' }]
         case 'refused': {
           const isSo = action.code === 'already_done' ? outcome === 'done' : isExhausted
           return isSo && (token ?? action.token) === action.token ? [state] : []

@@ -1,7 +1,7 @@
 // Mutants of the per-entry work limit: unbounded work, forgotten deferred work, and ended records that still count.
 import type { Mutant } from './mutant.ts'
 
-const tests = ['lockfsm/rules/work-budget', 'lockfsm/backlog']
+const tests = ['lockfsm/rules/work-budget', 'lockfsm/backlog', 'lockfsm/rules/run-history']
 
 function mutant(name: string, breaks: string, file: string, find: string, put: string): Mutant {
   return { name: `backlog: ${name}`, breaks, edits: [{ file: `src/${file}.ts`, find, put }], tests }

@@ -12,7 +12,13 @@ export const eventMutants: readonly Mutant[] = [
     name: 'a grant ends without an event',
     breaks: 'B115',
     tests: ['lockfsm/rules/events'],
-    edits: [{ file: 'src/lockfsm/rules/end-request.ts', find: 'emitEndEvent(state, grant, endedBy, reason)', put: '' }],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/end-request.ts',
+        find: "emitEndEvent(state, grant, endedBy, endedBy === 'released' ? null : reason)",
+        put: '',
+      },
+    ],
   },
   {
     name: 'a proclaimed value emits no event',

@@ -76,7 +76,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: '?? lock.queue.at(0);',
+        find: '?? nextInQueue(state, lock);',
         put: '?? lock.queue.at(-1);',
       },
     ],

@@ -27,8 +27,8 @@ export const multiLockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: 'lock.queue.length === 0 &&',
-        put: 'lock.queue.length === 0 && !state.multiLockWaits.byLock.has(lock) &&',
+        find: 'return isCompatible(lock, options) &&',
+        put: 'return isCompatible(lock, options) && !state.multiLockWaits.byLock.has(lock) &&',
       },
     ],
   },
@@ -45,7 +45,7 @@ export const multiLockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/queue.ts',
-        find: 'nextMultiLockWaiter(state, lock) ?? lock.queue.at(0)',
+        find: 'nextMultiLockWaiter(state, lock) ?? nextInQueue(state, lock)',
         put: 'lock.queue.at(0) ?? nextMultiLockWaiter(state, lock) ?? undefined',
       },
     ],

@@ -8,8 +8,8 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/requests.ts',
-        find: 'lock.queue.length === 0 && isCompatible(lock, options)',
-        put: 'isCompatible(lock, options)',
+        find: 'lock.queue.length > overtakenMax || nextInQueue(state, lock) !== undefined',
+        put: 'false',
       },
     ],
   },
@@ -88,7 +88,7 @@ export const sharedModeMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/expiry.ts',
-        find: 'if (hasBacklog(state))\n        return earlier(due, state.time);',
+        find: 'if (hasBacklog(state) || nextEviction(state) !== null)\n        return earlier(due, state.time);',
         put: '',
       },
     ],

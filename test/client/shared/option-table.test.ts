@@ -184,10 +184,12 @@ async function observe(call: CallName, options: object, isBusy: boolean): Promis
 
 async function verdictOf(call: CallName, name: string, sample: unknown): Promise<'effect' | 'rejected' | 'ignored'> {
   const value = call === 'elect' && name === 'onLost' ? note('onLost') : sample
+  // A multi-lock ignores `retryMs`, but would reject its companion.
+  const companion = name === 'retryMs' && rejected[call] === singleLock ? {} : companions[name]
   for (const isBusy of [false, true]) {
-    const given = await observe(call, { ...companions[name], [name]: value }, isBusy)
+    const given = await observe(call, { ...companion, [name]: value }, isBusy)
     if (given.includes('invalid_option')) return 'rejected'
-    if (given !== (await observe(call, { ...companions[name] }, isBusy))) return 'effect'
+    if (given !== (await observe(call, { ...companion }, isBusy))) return 'effect'
   }
   return 'ignored'
 }

@@ -8,6 +8,7 @@ import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { assert } from '../../../src/base/assert.ts'
 import type { CommandId, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../../../src/lockfsm/state/deadlines.ts'
+import { findRun, isInBackoff } from '../../../src/lockfsm/state/jobs.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
@@ -270,7 +271,7 @@ export class LifetimeChecks {
       if (claimed) this.#keyTokens.set(`${holder.owner} ${lock}`, token)
       const lastAt = share.maxHoldMs > 0 ? time + share.maxHoldMs : Infinity
       begun.set(token, { ...common, claimed, lock, session, requestId, token, deadline, lastAt, share, ended: null })
-      const [next] = viewLock(state, lock).queue
+      const next = viewLock(state, lock).queue.find((wait) => !mayBeOvertaken(state, lock, wait.sequence))
       assert(
         next === undefined || next.sequence > sequence || isCooldown(holder) || isExtraPart(holder),
         () => `L2: sequence ${sequence} was served before ${next?.sequence}`,
@@ -413,6 +414,12 @@ export function isPartOf(grant: RequestName, { session, requestId }: RequestName
   return grant.session === session && grant.requestId.split('+')[0] === requestId
 }
 
+/** A waiter for a job run with a backoff blocks no other request. run-attempts.ts checks the backoff itself. */
+function mayBeOvertaken(state: LockState, lock: LockName, sequence: number): boolean {
+  const { once = null } = state.locks.get(lock)?.queue.findLast((wait) => wait.sequence === sequence)?.options ?? {}
+  return once !== null && isInBackoff(state, findRun(state, lock, once.run))
+}
+
 /**
  * Checks that a multi-lock request gets all its locks in one entry, and overtakes no earlier waiter (L2). `grants` must
  * include all grants of this entry, even those without an outcome.
@@ -428,7 +435,8 @@ export function checkAllOrNone({ state, index }: AppliedEntry, grants: ReadonlyM
         parts.some(({ lock }) => lock === name),
         () => `H56: request ${holder.id} got ${first.lock} without ${name}`,
       )
-      const next = state.locks.get(name)?.queue.at(0)?.sequence ?? Infinity
+      const next =
+        viewLock(state, name).queue.find((wait) => !mayBeOvertaken(state, name, wait.sequence))?.sequence ?? Infinity
       assert(next > holder.sequence, () => `L2: sequence ${holder.sequence} was served before ${next}`)
     }
   }

@@ -91,6 +91,7 @@ export class Job {
     const grant = yield* this.#acquire(random.pick(locks), session)
     // Sometimes acquire a second lock, so that sessions end while holding more than one.
     const second = grant !== null && random.chance(0.3) ? yield* this.#acquire(random.pick(locks), session) : null
+    for (const each of [grant, second]) if (each?.run) yield* each.run.confirm(this.#caller, each.granted.token)
     if (grant !== null) yield* this.#hold(grant, second)
     if (session !== null && random.chance(leaves)) {
       if (random.chance(0.5)) yield* shared.close()
@@ -126,7 +127,11 @@ export class Job {
       run?.recordResult(reply.kind === 'outcome' ? reply.result : null, asked.liveAttempts)
       if (reply.kind !== 'outcome') continue
       const { result } = reply
-      recordResponse(called, result, asked.liveAttempts)
+      // A run's backoff rejects a request although the lock is free, so the rejection says nothing about the lock.
+      const mayBeBackoff =
+        run !== null && result.kind === 'refused' && 'holders' in result && result.holders.length === 0
+      if (!mayBeBackoff) recordResponse(called, result, asked.liveAttempts)
+      else if (asked.liveAttempts === 0) called.answered({ kind: 'noRun' })
       if (result.kind === 'granted')
         return this.#granted(result, { lock, session, run, share, mayCoolDown, until, maxHoldUntil })
       if (result.kind === 'refused' && result.code === 'session_ended' && session !== null)

@@ -1,6 +1,7 @@
 // Extends a simulated acquire (job.ts) with a job run: it picks the run, decides how the attempt ends, and records the
 // responses in the run's history. All clients use the same run name within one period, as cron jobs do.
 import { defaultRunPolicy } from '../../../src/lockfsm/state/lock-options.ts'
+import { asLockName } from '../../../src/base/ids.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Release, ReleaseFailed } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
@@ -26,11 +27,28 @@ export class RunRequest {
     this.#deps = deps
     this.#named = currentRun(deps, lock)
     this.#requestedAt = deps.timeline.now
+    const isDone = deps.random.chance(0.5)
+    // The other requests behave like clients of an earlier release.
+    const random = deps.random.fork('run policy')
+    const isCurrent = random.chance(0.6)
+    const policy = isCurrent
+      ? { retryMs: random.pick([0, 300, 1_500]), mustConfirm: true, keep: random.chance(0.1) }
+      : defaultRunPolicy
+    this.once = { run: this.#named.run, maxAttempts: this.#named.maxAttempts, attempt: 0, at: 1, ...policy }
+    const failure = { cause: isCurrent ? 'it failed' : null, isInterrupted: isCurrent && random.chance(0.3) }
+    this.release = isDone ? { kind: 'release' } : { kind: 'releaseFailed', ...failure }
     this.#attempt = this.#mayAttempt()
-    this.once = { run: this.#named.run, maxAttempts: this.#named.maxAttempts, attempt: 0, at: 1, ...defaultRunPolicy }
-    this.release = deps.random.chance(0.5)
-      ? { kind: 'release' }
-      : { kind: 'releaseFailed', cause: null, isInterrupted: false }
+  }
+
+  /** Confirms the grant if the request promised to, except that some clients never get that far. */
+  *confirm(caller: Caller, token: Token): Task {
+    const { random, style } = this.#deps
+    if (!this.once.mustConfirm || random.chance(0.2)) return
+    yield* caller.call({
+      build: () => ({ kind: 'confirmRun', lock: asLockName(this.#named.lock), token }),
+      waitMs: 0,
+      timeoutMs: random.pick(style.timeoutMs),
+    })
   }
 
   /**
@@ -41,7 +59,12 @@ export class RunRequest {
     const { timeline, history } = this.#deps
     if (timeline.now - this.#requestedAt > tombstoneMs) this.#mayAttempt()
     if (result?.kind === 'granted')
-      this.#attempt.answered({ kind: 'attempt', token: result.token, number: result.attempt ?? 0 })
+      this.#attempt.answered({
+        kind: 'attempt',
+        token: result.token,
+        number: result.attempt ?? 0,
+        mayNotCount: this.once.mustConfirm,
+      })
     if (result?.kind !== 'refused') return
     if (liveAttempts === 0) this.#attempt.hadNoEffect()
     if (!('run' in result)) return
@@ -51,7 +74,7 @@ export class RunRequest {
 
   /** Records the end of the attempt. All releases of its token count as one operation. */
   finish(token: Token): PendingCall {
-    const outcome = this.release.kind === 'release' ? 'done' : 'failed'
+    const outcome = this.release.kind === 'release' ? 'done' : this.release.isInterrupted ? 'interrupted' : 'failed'
     this.#finish ??= this.#deps.history.runs.call(this.#named, { kind: 'finish', token, outcome })
     return this.#finish
   }

@@ -240,6 +240,7 @@ function adaptToVersion(command: Command, version = firstClusterVersion): Comman
  */
 function versionFor(command: Command): ClusterVersion {
   if (command.kind === 'revokeLock' || command.kind === 'revokeRenewals') return firstWith.revoke
+  if (usesRunPolicy(command)) return firstWith.runPolicy
   if (command.by !== undefined) return firstWith.owners
   if (command.kind === 'downgrade') return firstWith.modes
   if (command.kind === 'breakLock') return firstWith.holdingRules
@@ -252,4 +253,10 @@ function versionFor(command: Command): ClusterVersion {
   if (command.maxHoldMs > 0 || command.lockDelayMs > 0) return firstWith.holdingRules
   if (command.mode !== 'exclusive') return firstWith.modes
   return command.minHoldMs > 0 ? firstWith.minHold : firstClusterVersion
+}
+
+function usesRunPolicy(command: Command): boolean {
+  if (command.kind === 'releaseFailed') return command.isInterrupted || command.cause !== null
+  if (command.kind !== 'acquire' || command.once === null) return command.kind === 'confirmRun'
+  return command.once.retryMs > 0 || command.once.mustConfirm || command.once.keep
 }
