@@ -9,6 +9,7 @@
 import type { limits } from '../../api/limits.ts'
 import type { JobStatus } from '../calls/responses.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import type { ErrorCode } from '../shared/errors.ts'
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { isPermanent } from '../locks/election.ts'
 import type { ClientContext } from '../locks/context.ts'
@@ -41,6 +42,8 @@ const runAttemptsDefault: typeof limits.runAttemptsDefault = 3
 const retryDoublingsMax = 6
 /** The most runs that are read at once, and the most whose outcome is tracked. */
 const runsMax = 100
+
+const outageCodes: ReadonlySet<string> = new Set<ErrorCode>(['unreachable', 'no_leader', 'outcome_unknown'])
 
 type History = Pick<JobStatus, 'runs' | 'reopened'>
 
@@ -264,14 +267,14 @@ export class RunningSchedule implements Schedule {
     this.#report(new HoldfastError('run_missed', `job ${this.name} ${what} ${which}: ${why}`, { details }))
   }
 
-  /** Returns null if the cluster did not respond. After a permanent error, the request for the run reports it. */
+  /** Returns null if the cluster did not respond. Any other error must not keep the run from being requested. */
   async #read(limit: number, withinMs = Infinity): Promise<History | null> {
     const { scope, operations, options } = this.#context
     const timeoutMs = Math.max(1, Math.min(withinMs, this.#job.options.timeoutMs ?? options.timeoutMs))
     try {
       return await scope.run(this.#stopping.signal, (signal) => operations.job(this.name, { limit, signal, timeoutMs }))
     } catch (error) {
-      return isPermanent(error) && !this.#isStopped() ? { runs: [] } : null
+      return this.#isStopped() || (isHoldfastError(error) && outageCodes.has(error.code)) ? null : { runs: [] }
     }
   }
 
