@@ -1,12 +1,13 @@
 // Tests `holdfast key` and `holdfast tls`, which need no cluster, and the access control warnings of `status`.
 import t from 'tap'
+import { spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { accessRemarks } from '../../src/cli/commands/status.ts'
 import type { NodeStatus } from '../../src/cli/output/node-status.ts'
 import { openCredentials } from '../support/tls/test-certificates.ts'
-import { holdfast, temporaryDirectory } from './command-line.ts'
+import { holdfast, program, temporaryDirectory } from './command-line.ts'
 
 t.test(
   'a key is printed only once, permissions accumulate, and an error leaves the access file unchanged',
@@ -71,4 +72,14 @@ t.test('status names the nodes whose access files differ', async (t) => {
     'the access files differ (n1, n3: aa; n2: none)',
     'the --access modes differ (n1, n3: require; n2: open)',
   ])
+})
+
+t.test('key add warns if its output goes to a file that every user can read', async (t) => {
+  const cwd = temporaryDirectory(t)
+  const add = (umask: string): string => {
+    const script = `umask ${umask}; "$0" "$1" key add ann --hold a/ > ${umask}.key`
+    return spawnSync('sh', ['-c', script, process.execPath, program], { cwd, encoding: 'utf8' }).stderr
+  }
+  t.match(add('022'), 'chmod 600')
+  t.notMatch(add('077'), 'chmod 600')
 })

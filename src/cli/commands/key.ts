@@ -1,5 +1,6 @@
 // `holdfast key`: creates, lists, revokes and removes access keys. It edits the access file and contacts no node, so a
 // cluster needs no way to hand out a first key, and operators cannot lock themselves out.
+import { fstatSync } from 'node:fs'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import {
@@ -122,6 +123,10 @@ function add(name: string, { file, json, expires, note, ...given }: AddFlags): v
     `created key ${id} for ${name}; it will not be shown again. Copy ${file}, which has its hash, to every node`,
   )
   for (const warning of scopeWarnings(written)) output.remark(warning)
+  // The mode is left alone, because an application that runs as another user may read this file.
+  const stdout = fstatSync(1)
+  if (stdout.isFile() && (stdout.mode & 0o004) !== 0)
+    output.remark('the key was written to a file that every user can read. Restrict it with `chmod 600`')
 }
 
 function changeKeys(
