@@ -10,6 +10,7 @@ import { createTcpWire, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkClosed } from '../../../src/node/links/wire.ts'
 import type { CertificateWithKey } from '../../../src/tls/generate-certificates.ts'
 import type { TlsPort } from '../../../src/tls/tls-port.ts'
+import { until } from '../../support/processes/process-cluster.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 
 const n2 = asNodeId('n2')
@@ -94,6 +95,8 @@ t.test('a node without a valid member certificate gets no link, and the log says
     const second = await open(t, 'n2', member)
     t.match(await greet(await open(t, 'n1', n1, second.wire.port)), { why: 'unreachable', detail: rejection })
     t.same(second.accepted, [])
+    await until('the dialed node logs the failure', async () => second.reports.length > 0)
+    t.notMatch(JSON.stringify(second.reports), 'undefined')
   }
   // In these cases the dialed node rejects the link and logs why.
   const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca: ours.certificate })
