@@ -14,7 +14,7 @@ const Usage = Type.Object({
   identity: Type.String(),
   resource: Type.String({
     description:
-      'in the cluster: `records`, `memory` (in bytes), `tombstones`, `jobs`, `sessions`, `sessionless` or ' +
+      'in the cluster: `records`, `memory` and `kept_runs` (in bytes), `tombstones`, `jobs`, `sessions`, `sessionless` or ' +
       '`multi_lock_waits`; on this node: `connections`, `listeners`, `calls`, `waiting_calls` or `audit_lines`',
   }),
   used: count('how much of the resource the identity uses'),

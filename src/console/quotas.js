@@ -38,5 +38,5 @@ function fractionOf({ used, quota }) {
  * @param {number} value
  */
 function amount({ resource }, value) {
-  return resource === 'memory' ? size(value) : number(value)
+  return resource === 'memory' || resource === 'kept_runs' ? size(value) : number(value)
 }

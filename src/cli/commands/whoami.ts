@@ -59,6 +59,6 @@ function linesOf({ mode, identity, rights, limit, used, usage = [] }: Checked<ty
 }
 
 function usageLine({ resource, used, quota }: { resource: string; used: number; quota: number | null }): string {
-  const amount = resource === 'memory' ? bytesText : String
+  const amount = resource === 'memory' || resource === 'kept_runs' ? bytesText : String
   return `${resource}: ${amount(used)}${quota === null ? '' : ` of ${amount(quota)}`}`
 }

@@ -14,6 +14,7 @@ import { since } from '../state/version.ts'
 import { headroomBytes } from './memory-limit.ts'
 import { multiLockLimits } from './multi-lock.ts'
 import { rejected } from './results.ts'
+import { keptBytesMax } from './run-history.ts'
 
 interface Pool {
   /** The name of the limit in a rejection. */
@@ -40,6 +41,10 @@ export const pools = {
     }),
   },
   jobs: { limit: 'jobs', usage: (state, { jobs }) => ({ own: jobs, total: state.jobs.byName.size, max: jobsMax }) },
+  kept_runs: {
+    limit: 'keptRuns',
+    usage: (state, { keptBytes }) => ({ own: keptBytes, total: state.jobs.keptBytes, max: keptBytesMax(state) }),
+  },
   sessions: {
     limit: 'sessions',
     usage: (state, { sessions }) => ({ own: sessions, total: state.sessions.size, max: state.limits.sessionsMax }),

@@ -42,6 +42,7 @@ export const noUsage: Readonly<Usage> = Object.freeze({
   multiLockWaits: 0,
   jobs: 0,
   tombstones: 0,
+  keptBytes: 0,
   bytes: 0,
 })
 
@@ -85,7 +86,10 @@ export function countRun(state: LockState, run: RunRecord, sign: 1 | -1): void {
   state.jobs.historyBytes += bytes
   if (!run.keep) return
   state.jobs.keptBytes += bytes
-  if (run.identity !== null) addBytes(state, run.identity, ensureAccount(state, run.identity), bytes)
+  if (run.identity === null) return
+  const account = ensureAccount(state, run.identity)
+  account.keptBytes += bytes
+  addBytes(state, run.identity, account, bytes)
 }
 
 export function countJob(state: LockState, identity: string, sign: 1 | -1): void {

@@ -225,6 +225,7 @@ function staleToken(
 const quotaUnits: Readonly<Record<string, string>> = {
   identity: 'sessions, locks and waiting requests',
   memory: 'bytes of memory',
+  keptRuns: 'bytes of job runs with `keep`',
   remembered: 'requests that are live or ended in the last 70 s',
   sessionless: 'requests without a session',
   severalAwaited: 'locks in waiting multi-lock requests',

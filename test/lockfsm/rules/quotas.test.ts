@@ -63,10 +63,6 @@ const memoryUses: Record<string, (table: Table, count: number) => Result> = {
     const { result } = table.acquire({ lock })
     return result.kind === 'granted' ? table.release(result.token, { lock }) : result
   },
-  'job runs': (table, count) => {
-    const { result } = table.acquire({ lock: `job${count % 3}`, once: `${count}`, owner: 'o'.repeat(500) })
-    return result.kind === 'granted' ? table.release(result.token, { lock: result.lock }) : result
-  },
   'the values of keys': (table, count) =>
     setKey(table, `a${count}`, { kind: 'create', value: 'v'.repeat(2000), ttlMs: null }),
 }
@@ -174,6 +170,20 @@ t.test('one identity cannot take all jobs, even if it never ends an attempt', as
   )
   t.match(table.acquire({ lock: 'a0', once: 'next', waitMs: 1000 }).result, { kind: 'queued' }, 'its jobs still run')
   t.match(table.as('bob', { limit }).acquire({ lock: 'b', once: 'run' }).result, { kind: 'granted' })
+})
+
+t.test('one identity cannot take all the room for runs with `keep`', async (t) => {
+  const table = createTable({}, 200_000)
+  const migrate = (lock: string, count: number): Result => {
+    const { result } = table.acquire({ lock, once: `migration-${count}`, keep: true })
+    return result.kind === 'granted' ? table.release(result.token, { lock }) : result
+  }
+  t.match(exhaust((count) => migrate('a', count)).rejection, atQuota('keptRuns'))
+  table.reload()
+  t.equal(table.state.accounts.get('ann')?.bytes, usedBytes(table.state), 'every byte is attributed')
+  t.match(table.acquire({ lock: 'a', once: 'evictable' }).result, { kind: 'granted' })
+  table.as('bob', { limit })
+  t.match(migrate('b', 0), { kind: 'released' })
 })
 
 t.test('no share is enforced before cluster version 5, or for a node that only reports', async (t) => {
