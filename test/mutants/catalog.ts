@@ -17,6 +17,7 @@ import { nodeMutants } from './node.ts'
 import { partitionMutants } from './partitions.ts'
 import { quotaMutants } from './quotas.ts'
 import { replicationMutants } from './replication.ts'
+import { recoveryMutants } from './recovery.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
 import { multiLockMutants } from './multi-lock.ts'
@@ -47,6 +48,7 @@ export const mutants: readonly Mutant[] = [
   ...muxMutants,
   ...capacityMutants,
   ...storageMutants,
+  ...recoveryMutants,
 ]
 
 const sampled = new Set([
