@@ -15,6 +15,22 @@ t.setTimeout(600_000)
 const browser = await launch()
 t.teardown(() => browser.close())
 
+t.test('every page reports a quarantine until it ends', async (t) => {
+  const cluster = await TestCluster.start()
+  t.teardown(() => cluster.stop())
+  const [url = ''] = cluster.endpoints
+  const page = await open(t, browser, `${url}/#/locks`)
+  // An in-process cluster cannot be restored. cluster/recovery.test.ts checks this field on one that was.
+  const view = { ...(await call(`${url}/v1/cluster`, { method: 'GET' })).body, quarantine: { remainingMs: 300_000 } }
+  await page.route('**/v1/cluster?*', (route) => route.fulfill({ json: view }))
+  const banner = page.getByRole('heading', { name: 'The cluster is in quarantine' })
+  await banner.waitFor()
+  await page.getByText(/grants no lock for another 5/).waitFor()
+  t.same(await findings(page), [])
+  await page.unrouteAll()
+  await banner.waitFor({ state: 'detached' })
+})
+
 t.test('without a leader or a reachable node, a page reports the outage and shows the last known data', async (t) => {
   const cluster = await TestCluster.start()
   t.teardown(() => cluster.stop())

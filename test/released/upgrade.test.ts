@@ -1,7 +1,7 @@
 // Runs one cluster per release through an upgrade: it starts on the release, is killed and restarted on the current
 // build, rolled back, upgraded again and finalized. Starting nodes is the main cost, so all checks share this cluster,
 // in order.
-import { writeFileSync } from 'node:fs'
+import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -32,7 +32,12 @@ for (const release of releases) {
     const records = await storeRecords(cluster, release, 'released')
     await checkpoint(first)
     const tombstones = await storeTombstones(cluster, release, 'tombstones')
+    if (isAtLeast(release, '0.2.0')) await completeRun(first)
     const releasedBackup = await backUp(cluster)
+    await Promise.all(cluster.members.map(({ node }) => node.kill()))
+    await t.test('is recovered by the current build from one of its data directories', (t) =>
+      expectRecovery(t, cluster, { release, backup: releasedBackup }),
+    )
 
     await t.test('opens with the current build after a crash, with its checkpoints, log and members', async (t) => {
       await cluster.restartAll(current)
@@ -186,4 +191,37 @@ async function expectRestore(
   t.has(await member.post(`/v1/sessions/${session}/renew`), { status: 410 })
   t.has(await member.post(`${lock}/release`, { token }), { status: 412 })
   t.ok(tokenIn(await member.post(`${lock}/acquire`)) > token, 'fencing tokens keep growing')
+  if (build === current && isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
+}
+
+/** Recovers a copy of the first member's data directory, in which the backup's session has the largest TTL. */
+async function expectRecovery(
+  t: Test,
+  old: MixedCluster,
+  { release, backup }: { readonly release: Build; readonly backup: Awaited<ReturnType<typeof backUp>> },
+): Promise<void> {
+  const { id, node } = old.member(0)
+  const cluster = await MixedCluster.prepare(t, release, 1)
+  const member = cluster.member(0)
+  const data = member.node.directory
+  cpSync(node.directory, data, { recursive: true })
+  const others = old.members.slice(1).map((other) => other.id)
+  const recovery = await cluster.startCli(current, ['recover', '--data', data, '--confirm-lost', others.join()]).exit
+  t.has(recovery, { code: 0 })
+  member.start(current, { id, members: `${id}=${member.peerAddress}` })
+  await member.ready()
+  const { body } = await member.post(`${backup.lock}/acquire`)
+  t.ok(Number(body['quarantineMs']) > 3_000_000, 'the quarantine covers the old session')
+  if (isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
+  await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
+  t.ok(tokenIn(await member.post(`${backup.lock}/acquire`)) > backup.token, 'fencing tokens keep growing')
+}
+
+async function completeRun(member: Member): Promise<void> {
+  const token = tokenIn(await member.post('/v1/locks/migration/acquire', { once: 'schema-1' }))
+  await member.post('/v1/locks/migration/release', { token })
+}
+
+async function expectRunDone(t: Test, member: Member): Promise<void> {
+  t.has(await member.post('/v1/locks/migration/acquire', { once: 'schema-1' }), { body: { code: 'already_done' } })
 }
