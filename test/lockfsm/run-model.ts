@@ -1,5 +1,5 @@
-// The part of the reference model (model.ts) for job runs: one list of all attempts ever made. No test history is long
-// enough for a run to be evicted.
+// The part of the reference model (model.ts) for job runs: one list of all attempts ever made. Runs are evicted
+// only while a node announces that it has no memory.
 import type { ForgetRuns } from '../../src/lockfsm/state/command.ts'
 import type { LockOptions } from '../../src/lockfsm/state/lock-options.ts'
 import type { ModelRequest, ExpectedResult } from './model-records.ts'
@@ -50,6 +50,13 @@ export class RunModel {
     const gone = this.made.filter(({ grant }) => grant.lock === lock && (run === null || nameOf(grant) === run))
     this.made = this.made.filter((made) => !gone.includes(made))
     return { kind: 'runsForgotten', forgotten: new Set(gone.map(({ grant }) => nameOf(grant))).size }
+  }
+
+  /** Evicts every run that has no holder or waiter. */
+  evict(requests: readonly ModelRequest[]): void {
+    this.made = this.made.filter(({ grant }) =>
+      requests.some((each) => each.lock === grant.lock && nameOf(each) === nameOf(grant)),
+    )
   }
 
   private last(asked: { lock: string; options: LockOptions }): RunAttempt | undefined {
