@@ -3,7 +3,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
-import type { Frontend, Reply } from '../machines/frontend.ts'
+import type { Frontend, Reply, TransactionReply } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
@@ -110,14 +110,21 @@ export class Caller {
 
   /** Runs a key transaction. Without a response, its outcome is unknown. */
   *transact<T>(call: { owner: string; body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
-    this.#shared.operations++
-    return yield* wait<TransactionResult<T>>((settle) => {
+    const shared = this.#shared
+    shared.operations++
+    const after = shared.ackedIndex
+    const { result, index } = yield* wait<TransactionReply<T>>((settle) => {
       const exchange = this.#frontend.transact(this.pickNode(), { ...call, reply: settle })
       this.#timeline.after(call.timeoutMs, () => {
         exchange.hangUp()
-        settle({ kind: 'unknown' })
+        settle({ result: { kind: 'unknown' }, index: 0 })
       })
     })
+    if (result.kind !== 'done') return result
+    // A transaction that only reads adds no entry, so it may have the index of the last response.
+    assert(index >= after, () => `S6: a transaction ran at entry ${index}, although ${after} was answered before it`)
+    shared.ackedIndex = Math.max(shared.ackedIndex, index)
+    return result
   }
 
   *call({ build, waitMs, timeoutMs, node = this.pickNode() }: CallOptions): Task<Reply> {

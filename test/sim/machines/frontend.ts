@@ -22,6 +22,12 @@ import type { Timeline } from '../engine/timeline.ts'
  */
 export type Reply = { readonly kind: 'broken' } | (CommandResult & { readonly atStop?: boolean })
 
+/** `index` is the last entry that the node had applied when it responded, or 0 without a response. */
+export interface TransactionReply<T> {
+  readonly result: TransactionResult<T>
+  readonly index: number
+}
+
 /** Whether a reply guarantees that the command had no effect and never will. */
 export function isDefinitelyNotDone(reply: Reply): reply is Extract<Reply, { kind: 'notDone' }> {
   return reply.kind === 'notDone'
@@ -117,12 +123,14 @@ export class Frontend {
   /** Runs a key transaction in the node's real service, as the Redis front end does. */
   transact<T>(
     id: NodeId,
-    request: { owner: string; body: (keys: Keys) => T; reply(result: TransactionResult<T>): void },
+    request: { owner: string; body: (keys: Keys) => T; reply(reply: TransactionReply<T>): void },
   ): Exchange {
     let result: TransactionResult<T> = { kind: 'unknown' }
-    const reply = ({ kind }: Reply): void => {
+    const reply = (response: Reply): void => {
       if (result.kind === 'failed' && !(result.error instanceof Rejection)) throw result.error
-      request.reply(kind === 'broken' ? { kind: 'unknown' } : result)
+      request.reply(
+        response.kind === 'outcome' ? { result, index: response.index } : { result: { kind: 'unknown' }, index: 0 },
+      )
     }
     return this.#exchange(id, reply, (replica, connection) => {
       const { machine, process } = connection
