@@ -1,6 +1,6 @@
 // A job of a Redis client. It sets one or two keys if they are free, extends them and reads their TTL, and then deletes
-// or shortens them, or dies. Every call goes through the real key transactions of a random node, and the keys contend
-// with the native grants of the other jobs, which may also break or revoke them.
+// or shortens them, removes their TTL for a while, or dies. Every call goes through the real key transactions of a
+// random node, and the keys contend with the native grants of the other jobs, which may also break or revoke them.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Keys } from '../../../src/service/key-transaction.ts'
@@ -36,7 +36,8 @@ export class KeyJob {
       yield* random.chance(0.5) ? this.#extend(held) : this.#readTtl(random.pick(held))
     }
     for (const key of held) {
-      if (random.chance(0.7)) yield* this.#release(key)
+      if (random.chance(0.2)) yield* this.#holdWithoutTtl(key)
+      else if (random.chance(0.7)) yield* this.#release(key)
       else if (random.chance(0.6)) yield* this.#shorten(key)
     }
   }
@@ -92,17 +93,29 @@ export class KeyJob {
     if (result.value !== undefined) this.#rely(key, sentAt, result.value)
   }
 
-  *#release(key: HeldKey): Task {
+  /** Nothing else would end a key without a TTL, so the client retries its release until it gets a response. */
+  *#holdWithoutTtl(key: HeldKey): Task {
+    const { random, timeline, style } = this.#deps
+    const [sentAt, holdMs] = [timeline.now, random.exponential(style.holdMs) + Math.min(this.#ttlMs, 2000)]
+    const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.expire(key.lock, Infinity))
+    if (result.kind === 'done' && result.value) this.#rely(key, sentAt, holdMs)
+    yield* sleep(timeline, holdMs)
+    while (!(yield* this.#release(key))) yield* sleep(timeline, 1000)
+  }
+
+  /** Returns whether the key is known to be gone. */
+  *#release(key: HeldKey): Task<boolean> {
     const { history, checks, name: client } = this.#deps
     const { lock, token } = key
     const [released, read] = [history.release(lock, token), history.beginRead(lock)]
     checks.exclusion.end({ client, lock, token })
     const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.delete(lock))
-    if (result.kind !== 'done') return
+    if (result.kind !== 'done') return false
     // A break is recorded as the same release, so a release that did nothing counts only as a read.
-    if (!result.value) return read.answered({ kind: 'check', token, result: false })
-    released.answered({ kind: 'release', token, result: 'released' })
+    if (result.value) released.answered({ kind: 'release', token, result: 'released' })
+    else read.answered({ kind: 'check', token, result: false })
     checks.guarantees.released(token)
+    return true
   }
 
   *#shorten(key: HeldKey): Task {

@@ -87,6 +87,8 @@ function checkAgainstCommitted(world: World, recovered: Restorable, data: { tail
   assert(state !== null, 'a header was read')
   for (const grant of [...state.locks.values()].flatMap(holdersIn)) {
     const neededMs = expiryOf(grant) - state.time + grant.options.lockDelayMs
+    // No quarantine can wait out a Redis key without a TTL. The recovery warns the operator instead.
+    if (neededMs === Infinity) continue
     assert(recovered.quarantineMs >= neededMs, () => `S1: the quarantine is shorter than a lease of ${neededMs} ms`)
   }
   const commands = tail.filter(({ index }) => index > last).flatMap(({ payload }) => decodePayload(payload))
