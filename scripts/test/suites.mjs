@@ -57,7 +57,7 @@ export const suites = [
         'run',
       ].map((file) => `cli/${file}`),
     ],
-    needs: [debian('tini'), debian('jq'), debian('python3')],
+    needs: [debian('tini'), debian('jq'), debian('python3'), debian('redis-tools', 'redis-cli')],
   },
   {
     name: 'sim',
@@ -150,6 +150,7 @@ export const suites = [
       root,
       conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
       ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
+      debian('redis-tools', 'redis-cli'),
     ],
   },
   {
