@@ -238,5 +238,8 @@ t.test('H14 the waiter of an identity is withdrawn when its client disconnects',
   const [waiter] = [...(node.replica?.lock.sessionless.values() ?? [])].filter(({ token }) => token === null)
   t.equal(waiter?.attempts.length, 1)
   disconnectAll()
-  await eventually(() => waiter?.attempts.length === 0 || null)
+  // The node applies its commands in order, so the withdrawal precedes the second of these.
+  await run('hog', ...acquire('hog/y'))
+  await run('hog', ...acquire('hog/z'))
+  t.equal(waiter?.attempts.length, 0)
 })
