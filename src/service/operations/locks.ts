@@ -96,7 +96,7 @@ export const renewLock = operation({
   params: api.LockParams,
   body: api.RenewGrantBody,
   responses: { ok: api.RenewGrantResponse },
-  errors: ['token_stale', 'held_by_session'],
+  errors: ['token_stale', 'held_by_session', 'redis_key'],
   command: ({ params, body }) => ({
     kind: 'renewGrant',
     lock: asLockName(params.lock),
@@ -160,7 +160,7 @@ export const downgradeLock = operation({
   params: api.LockParams,
   body: api.DowngradeBody,
   responses: { ok: api.DowngradeResponse },
-  errors: ['token_stale', 'not_exclusive'],
+  errors: ['token_stale', 'not_exclusive', 'redis_key'],
   versions: [{ feature: 'downgrade', since: since.modes }],
   command: ({ params, body }) => ({ kind: 'downgrade', lock: asLockName(params.lock), token: asToken(body.token) }),
 })
@@ -173,7 +173,7 @@ export const proclaim = operation({
   params: api.LockParams,
   body: api.ProclaimBody,
   responses: { ok: api.ProclaimResponse },
-  errors: ['token_stale', 'revision_stale', 'quota_exceeded'],
+  errors: ['token_stale', 'revision_stale', 'quota_exceeded', 'redis_key'],
   versions: [{ feature: 'proclaim', since: since.proclaim }],
   command: ({ params, body }) => ({
     kind: 'proclaim',
@@ -192,7 +192,7 @@ export const revokeLock = operation({
   params: api.LockParams,
   body: api.RevokeBody,
   responses: { ok: api.RevokeResponse },
-  errors: ['token_stale'],
+  errors: ['token_stale', 'redis_key'],
   versions: [{ feature: 'revoke', since: since.revoke }],
   command: ({ params, body: { token, reason }, auth }) => ({
     kind: 'revokeLock',
