@@ -1,6 +1,6 @@
 // The metrics that are a single number in the state of the replica.
-import { historyBytesMax } from '../lockfsm/rules/run-history.ts'
 import { countOwnerless } from '../lockfsm/state/usage.ts'
+import { historyBytesMax } from '../lockfsm/views/jobs.ts'
 import { counts, viewQuarantine } from '../lockfsm/views/queries.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
 

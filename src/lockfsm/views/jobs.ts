@@ -9,6 +9,8 @@ import type { RunView } from '../state/outcome.ts'
 import type { Job, LockState } from '../state/state.ts'
 import { isBeforePage } from './queries.ts'
 
+export { historyBytesMax } from '../rules/run-history.ts'
+
 export interface JobView {
   readonly job: LockName
   /** The number of requests that wait for one of the job's runs. */
