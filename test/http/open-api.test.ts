@@ -70,6 +70,7 @@ t.test('the OpenAPI document has exactly the routes of the API', (t) => {
     'POST /v1/locks/{lock}/acquire',
     'POST /v1/locks/{lock}/break',
     'POST /v1/locks/{lock}/check',
+    'POST /v1/locks/{lock}/confirm',
     'POST /v1/locks/{lock}/downgrade',
     'POST /v1/locks/{lock}/proclaim',
     'POST /v1/locks/{lock}/release',

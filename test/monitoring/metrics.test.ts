@@ -2,11 +2,14 @@
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { scrapeProcess } from '../docs/reference/metrics.ts'
 import { acquire, eventually, get, lockPath, post } from '../http/calling.ts'
 import { startOneMember } from '../http/one-member.ts'
 import { root } from '../support/compiled.ts'
 
 const directory = join(root, 'docs/monitoring')
+
+const withTls = await scrapeProcess(t)
 
 /** Returns the names of all series that a node exports after serving a queued acquire. */
 async function seriesOfNode(): Promise<ReadonlySet<string>> {
@@ -17,7 +20,7 @@ async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await eventually(() => (node.replica?.calls.queued === 1 ? true : null))
   await post(app, lockPath('a', 'release'), { token })
   await waiting
-  const { text } = await get(app, '/metrics')
+  const text = (await get(app, '/metrics')).text + withTls
   const shown = [...text.matchAll(/^(holdfast_\w+)/gm)].map(([name]) => name)
   // Peer metrics have samples only on a leader with followers, and others only with files to reload or identities.
   const declared = [...text.matchAll(/^# TYPE (holdfast_(?:peer|config|identity)_\w+)/gm)].map(([, name = '']) => name)

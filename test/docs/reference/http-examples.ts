@@ -101,8 +101,9 @@ async function recordSessions(api: Recorder, cluster: TestCluster): Promise<void
 }
 
 async function recordJobs(api: Recorder): Promise<void> {
-  const body = { once: '2030-01-01', owner: 'host-a', requestId: 'c41a7d09-63be-4e25' }
+  const body = { once: '2030-01-01', confirm: true, owner: 'host-a', requestId: 'c41a7d09-63be-4e25' }
   const token = tokenIn(await api.send('POST /v1/locks/backup/acquire', { body }))
+  await api.record('POST /v1/locks/backup/confirm', { body: { token } })
   await api.send('POST /v1/locks/backup/release', { body: { token } })
   await api.record('GET /v1/jobs')
   await api.record('GET /v1/jobs/backup')
