@@ -14,6 +14,7 @@
 // `npm run bench -- bounds [--cluster-version N]`: worst-case times of one entry and one read of the lock table.
 // `npm run bench -- peers`: a comparison with etcd, ZooKeeper and Redis; --only 'C = 64', 'one lock' or a system's
 // name.
+// `npm run bench -- redis`: node-redlock on the Redis port, compared with `LockClient` and with Redis.
 import { measureAccess } from './access.ts'
 import { measureBare } from './http-baseline.ts'
 import { measureBounds } from './bounds.ts'
@@ -26,7 +27,7 @@ import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePairs } from './acquire-release.ts'
 import { measurePartitions } from './partitions.ts'
-import { measurePeers } from './peers/peers.ts'
+import { measurePeers, measureRedisPort } from './peers/peers.ts'
 import { tableOf } from './peers/table.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import { measureSessions } from './sessions.ts'
@@ -66,6 +67,7 @@ else if (positionals[0] === 'listeners') await runListeners()
 else if (positionals[0] === 'partitions') await measurePartitions(Number(options.rounds), collector)
 else if (positionals[0] === 'bounds') await runBounds()
 else if (positionals[0] === 'peers') await runPeers()
+else if (positionals[0] === 'redis') await runRedis()
 else for (let round = 0; round < Number(options.rounds); round++) await runRound(Number(options.seconds))
 
 const report = collector.report(new Date())
@@ -151,6 +153,10 @@ async function runBounds(): Promise<void> {
 
 async function runPeers(): Promise<void> {
   await measurePeers({ rounds: Number(options.rounds), turnSeconds: Number(options.seconds), isWanted }, collector)
+}
+
+async function runRedis(): Promise<void> {
+  await measureRedisPort({ rounds: Number(options.rounds), turnSeconds: Number(options.seconds), isWanted }, collector)
 }
 
 async function runFailover(trials: number): Promise<void> {

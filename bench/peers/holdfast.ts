@@ -1,10 +1,11 @@
-// The Holdfast driver. It acquires and releases sessionless locks over plain HTTP or with `LockClient`. Each pair takes
-// two commands.
+// The Holdfast driver. It acquires and releases sessionless locks over plain HTTP, with `LockClient`, or with
+// node-redlock through the Redis port. Each pair takes two commands.
 import { randomUUID } from 'node:crypto'
 import { LockClient } from '../../src/client/index.ts'
 import { BenchCluster } from '../cluster.ts'
-import type { Node } from '../cluster.ts'
+import type { ClusterOptions, Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
+import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
 import { atLeader, locksOfClient, serverOf, spread } from './system.ts'
 import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 
@@ -17,7 +18,14 @@ export const holdfast: Contender = {
   queueModes: [atLeader, spread, oneProgram],
   needs: null,
   needsWarmUp: true,
-  start: () => HoldfastCluster.start(),
+  start: () => HoldfastCluster.start({}),
+}
+
+export const holdfastWithRedisPort: Contender = {
+  ...holdfast,
+  modes: [oneProgram, byNodeRedlock],
+  queueModes: [],
+  start: () => HoldfastCluster.start({ servesRedis: true }),
 }
 
 class HoldfastCluster implements System {
@@ -27,8 +35,8 @@ class HoldfastCluster implements System {
     this.#cluster = cluster
   }
 
-  static async start(): Promise<HoldfastCluster> {
-    return new HoldfastCluster(await BenchCluster.start(3))
+  static async start(options: Partial<ClusterOptions>): Promise<HoldfastCluster> {
+    return new HoldfastCluster(await BenchCluster.start(3, options))
   }
 
   get pids(): readonly number[] {
@@ -38,6 +46,7 @@ class HoldfastCluster implements System {
   async connect(clients: number, mode: string): Promise<ClientGroup> {
     const at = { servers: this.#cluster.nodes, leader: await this.#cluster.leader() }
     if (mode === oneProgram) return connectProgram(clients, at.leader)
+    if (mode === byNodeRedlock) return connectNodeRedlock(clients, [at.leader.redisPort ?? 0])
     const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, mode, at).http))
     return {
       clients: connections.map((connection, number) => new HoldfastClient(connection, number)),
@@ -66,7 +75,7 @@ function connectProgram(clients: number, { http: { host, port } }: Node): Client
   return {
     clients: Array.from({ length: clients }, (_, number) => ({
       pair: (pair) => turn(`bench/client-${number}/job-${pair % locksOfClient}`),
-      takeTurn: () => turn('bench/one'),
+      contendedPair: () => turn('bench/one'),
     })),
     async [Symbol.asyncDispose]() {
       await client.close()

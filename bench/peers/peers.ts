@@ -6,9 +6,9 @@ import { seconds } from '../acquire-release.ts'
 import type { Collector } from '../report.ts'
 import { percentile } from '../statistics.ts'
 import { etcd } from './etcd.ts'
-import { holdfast } from './holdfast.ts'
+import { holdfast, holdfastWithRedisPort } from './holdfast.ts'
 import { installMissing } from './packages.ts'
-import { redlocks } from './redlock.ts'
+import { nodeRedlocks, redlocks } from './redlock.ts'
 import type { Contender, System } from './system.ts'
 import { zooKeeper } from './zookeeper.ts'
 
@@ -32,13 +32,25 @@ const warmUpSeconds = 40
 
 export async function measurePeers(load: PeersLoad, collector: Collector): Promise<void> {
   const contenders = installMissing([holdfast, etcd, zooKeeper, ...redlocks])
-  const ownLocks = [1, 16, 64, 256].flatMap((clients) =>
-    contenders.flatMap((contender) => contender.modes.map((mode) => ({ clients, isQueue: false, contender, mode }))),
-  )
+  const ownLocks = [1, 16, 64, 256].flatMap((clients) => onOwnLocks(clients, contenders))
   const oneLock = contenders.flatMap((contender) =>
     contender.queueModes.map((mode) => ({ clients: 64, isQueue: true, contender, mode })),
   )
-  const turns = [...ownLocks, ...oneLock].filter((turn) => load.isWanted(nameOf(turn)))
+  await interleave([...ownLocks, ...oneLock], load, collector)
+}
+
+export async function measureRedisPort(load: PeersLoad, collector: Collector): Promise<void> {
+  await interleave(onOwnLocks(64, installMissing([holdfastWithRedisPort, ...nodeRedlocks])), load, collector)
+}
+
+function onOwnLocks(clients: number, contenders: readonly Contender[]): readonly Trial[] {
+  return contenders.flatMap((contender) =>
+    contender.modes.map((mode) => ({ clients, isQueue: false, contender, mode })),
+  )
+}
+
+async function interleave(trials: readonly Trial[], load: PeersLoad, collector: Collector): Promise<void> {
+  const turns = trials.filter((turn) => load.isWanted(nameOf(turn)))
   const running = new Map<Contender, System>()
   try {
     for (const contender of new Set(turns.map((turn) => turn.contender)))

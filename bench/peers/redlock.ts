@@ -7,12 +7,15 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { freePorts } from '../cluster.ts'
+import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
 import { Servers } from './servers.ts'
 import { host, locksOfClient } from './system.ts'
 import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
 
 const serverCount = 5
 const quorum = 3
+
+const needs = { package: 'redis-server', file: '/usr/bin/redis-server' }
 
 const deleteIfOurs = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 const scriptHash = createHash('sha1').update(deleteIfOurs).digest('hex')
@@ -22,9 +25,19 @@ export const redlocks: readonly Contender[] = (['always', 'everysec'] as const).
   name: `Redlock with appendfsync ${appendfsync}`,
   modes: ['by shared connections'],
   queueModes: [],
-  needs: { package: 'redis-server', file: '/usr/bin/redis-server' },
+  needs,
   needsWarmUp: false,
-  start: () => RedlockServers.start(appendfsync),
+  start: () => RedlockServers.start(appendfsync, serverCount),
+}))
+
+/** The unmodified library, on one server as most deployments have it, and on the five that the algorithm suggests. */
+export const nodeRedlocks: readonly Contender[] = [1, serverCount].map((count) => ({
+  name: `${count} x Redis with appendfsync always`,
+  modes: [byNodeRedlock],
+  queueModes: [],
+  needs,
+  needsWarmUp: false,
+  start: () => RedlockServers.start('always', count),
 }))
 
 class RedlockServers implements System {
@@ -36,8 +49,8 @@ class RedlockServers implements System {
     this.#ports = ports
   }
 
-  static async start(appendfsync: 'always' | 'everysec'): Promise<RedlockServers> {
-    const ports = await freePorts(serverCount)
+  static async start(appendfsync: 'always' | 'everysec', count: number): Promise<RedlockServers> {
+    const ports = await freePorts(count)
     const servers = new Servers()
     for (const port of ports) {
       const directory = join(servers.directory, String(port))
@@ -54,7 +67,8 @@ class RedlockServers implements System {
   }
 
   /** All clients share one connection per server, as with `ioredis`. Separate connections are several times slower. */
-  async connect(clients: number): Promise<ClientGroup> {
+  async connect(clients: number, mode: string): Promise<ClientGroup> {
+    if (mode === byNodeRedlock) return connectNodeRedlock(clients, this.#ports)
     const connections = this.#ports.map((port) => new RedisConnection(port))
     return {
       clients: Array.from({ length: clients }, (_, number) => new RedlockClient(number, connections)),
