@@ -13,6 +13,7 @@ Manage a local development cluster.
 Cluster:
   up [1|3|5]          build if needed, start all nodes, and wait until ready
                       --secure: create the cluster with TLS and access keys
+                      --redis: also serve the Redis and Sentinel protocols
   down                stop all nodes
   restart             rolling restart that keeps all locks; rebuilds if needed
   status              show the status of every node
@@ -34,9 +35,11 @@ Backups:
   restore FILE [3|5]  bootstrap a new cluster from a backup (wipe first)
 
 Environment:
-  HOLDFAST_HTTP_BASE  node N serves clients on this port + N (default: 7100)
-  HOLDFAST_PEER_BASE  node N serves peers on this port + N (default: 7200)
-  HOLDFAST_FOLDER     data directory (default: .holdfast next to this script)
+  HOLDFAST_HTTP_BASE      node N serves clients on this port + N (default: 7100)
+  HOLDFAST_PEER_BASE      the same for peers (default: 7200)
+  HOLDFAST_REDIS_BASE     the same for Redis clients, with --redis (default: 7300)
+  HOLDFAST_SENTINEL_BASE  the same for Sentinel, with --redis (default: 7400)
+  HOLDFAST_FOLDER         data directory (default: .holdfast beside this script)
 
 Other variables are passed on to the nodes; see `holdfast serve --help`.
 TEXT
@@ -68,6 +71,10 @@ if [[ -f $dir/cluster ]]; then
     fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE"
 fi
 
+# The base ports for Redis and Sentinel, which `up --redis` saves. They are empty while these ports are off.
+redis_base= sentinel_base=
+[[ ! -f $dir/redis ]] || read -r redis_base sentinel_base <"$dir/redis"
+
 # Reads the node numbers. After a membership change, they come from the file `members`.
 read_nodes() {
   local n
@@ -86,6 +93,11 @@ members() {
 }
 
 url() { say "$scheme://127.0.0.1:$((http_base + $1))"; }
+
+# Prints the addresses at which node N serves clients.
+addresses() {
+  say "$(url "$1")${redis_base:+  Redis port $((redis_base + $1))  Sentinel port $((sentinel_base + $1))}"
+}
 
 endpoints() {
   local n list=()
@@ -201,9 +213,10 @@ start_node() {
   if [[ -f $dir/members ]] || ! is_member "$n"; then
     membership=(--join "$(members)" --peer-address "127.0.0.1:$((peer_base + n))")
   fi
+  local listen=(--http "127.0.0.1:$port" --peer-listen "127.0.0.1:$((peer_base + n))")
+  [[ -z $redis_base ]] || listen+=(--redis "127.0.0.1:$((redis_base + n))" --sentinel "127.0.0.1:$((sentinel_base + n))")
   # Detach the node from the terminal, and close the lock file descriptor in it.
-  detached node "$main" --id "n$n" "${membership[@]}" --http "127.0.0.1:$port" \
-    --http-url "$(url "$n")" --peer-listen "127.0.0.1:$((peer_base + n))" --data "$dir/n$n" \
+  detached node "$main" --id "n$n" "${membership[@]}" "${listen[@]}" --http-url "$(url "$n")" --data "$dir/n$n" \
     </dev/null >>"$log" 2>&1 9>&- &
   pid=$!
   say "$pid" >"$dir/n$n.pid"
@@ -289,14 +302,16 @@ up() {
   size=$wanted
   read_nodes
   [[ -z $wants_secure || $scheme == https ]] || make_secure
+  [[ -z $wants_redis ]] || enable_redis
   say "$size $http_base $peer_base" >"$dir/cluster"
   for_all start_node
   for n in $nodes; do wait_ready "$n"; done
   local serve="$size nodes are ready; any node accepts any request"
   ((size > 1)) || serve='1 node is ready'
   say "$serve (API docs: $(url "${nodes:0:1}")/docs):"
-  for n in $nodes; do say "  n$n  $(url "$n")"; done
+  for n in $nodes; do say "  n$n  $(addresses "$n")"; done
   say "Web console: $(url "${nodes:0:1}")/"
+  [[ -z $redis_base ]] || suggest_redis_cli
   if [[ $scheme == https ]]; then
     say "Files in $dir: demo.key (access to locks under demo/), admin.key (full access), audit.log"
     say 'Acquire a lock:'
@@ -307,6 +322,25 @@ up() {
   say "  curl -H 'content-type: application/json' -d '{\"ttlMs\": 30000}' $(url "${nodes:0:1}")/v1/locks/hello/acquire"
   # With other ports than the usual ones, the command line must be told where the cluster is.
   ((http_base == 7100)) || suggest_cli "HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") holdfast run hello -- echo hello"
+}
+
+# Saves the Redis and Sentinel ports. Unlike the other ports, they can change whenever all nodes are down.
+enable_redis() {
+  local bases="${HOLDFAST_REDIS_BASE:-${redis_base:-7300}} ${HOLDFAST_SENTINEL_BASE:-${sentinel_base:-7400}}"
+  [[ $bases == "$redis_base $sentinel_base" ]] || ! any_running ||
+    fail 'the nodes are running without these Redis ports. Run ./cluster.sh down first, which keeps their data'
+  say "$bases" >"$dir/redis"
+  read -r redis_base sentinel_base <<<"$bases"
+}
+
+suggest_redis_cli() {
+  local cli="redis-cli -p $((redis_base + ${nodes:0:1}))" key=hello-redis
+  if [[ $scheme == https ]]; then
+    cli="REDISCLI_AUTH=\$(cat $(printf %q "$dir/demo.key")) $cli --tls --cacert $(printf %q "$dir/tls/ca.pem")"
+    key=demo/$key
+  fi
+  say 'Acquire a lock as a Redis client:'
+  say "  $cli SET $key my-value NX PX 30000"
 }
 
 # Prints a command line that uses the CLI, and how to install the CLI if it is not on the PATH.
@@ -413,7 +447,7 @@ wipe() {
     [[ -z $(http_status "$((http_base + n))" /healthz) ]] || fail "a process is still listening on $(url "$n"), so nothing was deleted"
   done
   for n in $nodes; do rm -rf "$dir/n$n" "$dir/n$n".{log,pid,lock}; done
-  rm -f "$dir/cluster" "$dir/members" "$dir/restart.lock"
+  rm -f "$dir"/{cluster,members,redis,restart.lock}
   [[ $scheme == http ]] || rm -rf "$dir"/{env,tls,access.json,admin.key,demo.key,audit.log}
   rmdir "$dir" 2>/dev/null || true
   say "deleted all cluster data in $dir"
@@ -446,7 +480,7 @@ add() {
   fi
   members_changed
   wait_ready "$n"
-  say "n$n is listening on $(url "$n")"
+  say "n$n is listening on $(addresses "$n")"
 }
 
 remove() {
@@ -493,7 +527,7 @@ replace() {
   holdfast replace-disk "n$n" "${BASH_REMATCH[1]}" >/dev/null || fail "the disk of n$n was not replaced; it is safe to retry"
   with_node "$n" start_node
   wait_ready "$n"
-  say "n$n is listening on $(url "$n")"
+  say "n$n is listening on $(addresses "$n")"
 }
 
 backup() {
@@ -526,13 +560,18 @@ node_number() {
   say "${BASH_REMATCH[1]}"
 }
 
-wants_secure=
+wants_secure= wants_redis=
 for word; do
   shift
-  if [[ $word == --secure ]]; then wants_secure=yes; else set -- "$@" "$word"; fi
+  case $word in
+    --secure) wants_secure=yes ;;
+    --redis) wants_redis=yes ;;
+    *) set -- "$@" "$word" ;;
+  esac
 done
 verb=${1:-}
-[[ -z $wants_secure || $verb == up || $verb == restore ]] || fail '--secure can be used only with up or restore'
+[[ -z $wants_secure$wants_redis || $verb == up || $verb == restore ]] ||
+  fail '--secure and --redis can be used only with up or restore'
 case $verb in
   up) up "${2:-}" ;;
   down) down ;;
@@ -543,7 +582,7 @@ case $verb in
     with_node "$n" start_node
     # A healthy node may still exit if its peers reject it or its disk is damaged, so also wait for readiness.
     becomes_ready "$n" 3 || say "n$n is not ready yet: the cluster may have no quorum, or the node may be catching up"
-    say "n$n is listening on $(url "$n")"
+    say "n$n is listening on $(addresses "$n")"
     ;;
   stop | kill)
     n=$(node_number "${2:-}")

@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Redis } from 'ioredis'
 import t from 'tap'
 import { LockClient } from '../../src/client/lock-client.ts'
 import { holdfast, RunningProcess } from '../cli/command-line.ts'
@@ -15,11 +16,15 @@ const script = join(root, 'cluster.sh')
 const elsewhere = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
 const httpBase = await freePortRange(3)
 const peerBase = await freePortRange(3)
+const redisBase = await freePortRange(3)
+const sentinelBase = await freePortRange(3)
 const folder = join(elsewhere, 'data')
 const environment = {
   ...process.env,
   HOLDFAST_HTTP_BASE: String(httpBase),
   HOLDFAST_PEER_BASE: String(peerBase),
+  HOLDFAST_REDIS_BASE: String(redisBase),
+  HOLDFAST_SENTINEL_BASE: String(sentinelBase),
   HOLDFAST_FOLDER: 'data',
 }
 const url = (n: number): string => `http://127.0.0.1:${httpBase + n}`
@@ -38,6 +43,12 @@ function run(...verb: string[]): Promise<Run> {
     child.stderr.on('data', (text: Buffer) => (err += text.toString()))
     child.on('close', (code) => resolve({ code, out, err }))
   })
+}
+
+/** Sends one command to a Redis or Sentinel port. */
+async function askRedis(port: number, command: string, ...words: string[]): Promise<unknown> {
+  const redis = new Redis({ host: '127.0.0.1', port, retryStrategy: null, enableReadyCheck: false })
+  return redis.call(command, ...words).finally(() => redis.disconnect())
 }
 
 /** The process ids of the nodes; null for one that is down. */
@@ -85,6 +96,16 @@ t.test('up starts three nodes, and prints how to take a lock', async (t) => {
   const five = await run('up', '5')
   t.equal(five.code, 1)
   t.match(five.err, /wipe to delete it/)
+  t.notMatch(out, /redis/i)
+})
+
+t.test('up --redis adds the Redis and Sentinel ports once the nodes are down', async (t) => {
+  t.match(await run('up', '--redis'), { code: 1, err: /Run \.\/cluster\.sh down first/ })
+  t.match(await run('start', '1', '--redis'), { code: 1, err: /only with up or restore/ })
+  await run('down')
+  t.match(await run('up', '--redis'), { code: 0, out: `redis-cli -p ${redisBase + 1} SET ` })
+  t.equal(await askRedis(redisBase + 2, 'SET', 'key', 'value', 'NX'), 'OK')
+  t.equal((await run('up', '--redis')).code, 0)
 })
 
 t.test('status shows every node, also those that are down; kill, stop and start are idempotent', async (t) => {
@@ -182,6 +203,14 @@ t.test('remove and add change the membership, and both are idempotent', async (t
   t.same([...(await status()).keys()], ['n2', 'n3'])
   t.match(await run('add', '1'), { code: 0, out: 'n1 is now a voter. Voters: n1, n2, n3' })
   t.match(await run('add', '1'), { code: 0, out: 'n1 is already a member' })
+})
+
+t.test('nodes keep their Redis and Sentinel ports after restart, start and add', async (t) => {
+  for (const n of [1, 2, 3]) {
+    t.equal(await askRedis(redisBase + n, 'GET', 'key'), 'value')
+    const master = await askRedis(sentinelBase + n, 'SENTINEL', 'get-master-addr-by-name', 'holdfast')
+    t.match(String(master), new RegExp(`^127.0.0.1,(${[1, 2, 3].map((each) => redisBase + each).join('|')})$`))
+  }
 })
 
 t.test('add does not report a node as a member if it was removed by other means', async (t) => {

@@ -15,6 +15,8 @@ t.test('./cluster.sh up --secure serves three commands of the README, and denies
   const ports = {
     HOLDFAST_HTTP_BASE: String(await freePortRange(3)),
     HOLDFAST_PEER_BASE: String(await freePortRange(3)),
+    HOLDFAST_REDIS_BASE: String(await freePortRange(3)),
+    HOLDFAST_SENTINEL_BASE: String(await freePortRange(3)),
   }
   const PATH = pathWithCli(temporaryDirectory(t))
   const where = { cwd: root, env: { ...process.env, ...ports, PATH, HOLDFAST_FOLDER: directory } }
@@ -22,11 +24,14 @@ t.test('./cluster.sh up --secure serves three commands of the README, and denies
   const wipe = whenTestIsGone('./cluster.sh wipe', where)
   const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''
   const script = lines.replaceAll(/^\$ (.*)$/gm, '$1\necho "ended with $?"').replace('.holdfast', '"$HOLDFAST_FOLDER"')
-  const { stdout, stderr } = run(script)
+  const { stdout, stderr } = run(script.replace('--secure', '--secure --redis'))
   t.same(stdout.match(/(?<=ended with )\d+/g), ['0', '0', '0', '0', '117'], stderr)
   t.match(stdout, /may hold demo\/\n.*holding the lock/s)
   t.match(stderr, /demo.*"payroll".*"demo\/"/, 'the denial names the identity, the lock and the permitted prefix')
   t.match(run('cat "$HOLDFAST_FOLDER/audit.log"').stdout, /"identity":"demo".*"payroll".*"forbidden"/)
+  const [redisLine = ''] = /REDISCLI_AUTH=.*/.exec(stdout) ?? []
+  t.equal(run(redisLine).stdout, 'OK\n', 'the printed redis-cli command works')
+  t.match(run(redisLine.replace(/^.*?(?=redis-cli)/, '')).stdout, /^NOAUTH/)
   t.match(run('./cluster.sh status').stdout, /n\d +leader/)
   t.equal(
     run('./cluster.sh remove 1 >/dev/null && . "$HOLDFAST_FOLDER/env" && echo "$HOLDFAST_ENDPOINTS"').stdout,
