@@ -16,23 +16,29 @@ import { printable } from '../output/table.ts'
 interface DevFlags {
   readonly port: number
   readonly data: string
+  readonly redis?: number
 }
 
 const host = '127.0.0.1'
 /** The port that the other commands connect to by default. */
 const defaultPort = 7101
+/** The Redis port of the first node of `./cluster.sh up --redis`. */
+const defaultRedisPort = 7301
 const baseDirectory = '.holdfast'
 const defaultDataDirectory = `${baseDirectory}/dev`
 const pollMs = 250
 
 export function addDev(program: Command): void {
-  withExamples(program.command('dev'), 'holdfast dev', 'holdfast dev --port 7111 --data /tmp/holdfast')
+  const parsePort = count({ min: 1, max: 65_535 })
+  const examples = ['holdfast dev', 'holdfast dev --redis', 'holdfast dev --port 7111 --data /tmp/holdfast']
+  withExamples(program.command('dev'), ...examples)
     .summary('run a single-node cluster for development')
     .description(about)
+    .addOption(new Option('--port <port>', `port on ${host} to listen on`).default(defaultPort).argParser(parsePort))
     .addOption(
-      new Option('--port <port>', `port on ${host} to listen on`)
-        .default(defaultPort)
-        .argParser(count({ min: 1, max: 65_535 })),
+      new Option('--redis [port]', 'also serve Redis lock libraries on this port')
+        .preset(String(defaultRedisPort))
+        .argParser(parsePort),
     )
     .option('--data <dir>', 'data directory', defaultDataDirectory)
     .action(dev)
@@ -42,7 +48,7 @@ const about =
   'Run a single-node cluster in the foreground. There is no replication, so locks cannot be acquired or renewed ' +
   'while it is down. The node exits when its parent process exits.'
 
-async function dev({ port, data }: DevFlags): Promise<never> {
+async function dev({ port, data, redis }: DevFlags): Promise<never> {
   exitWithParent()
   const url = `http://${host}:${port}`
   if ((await portIfFree(port)) === null)
@@ -50,19 +56,26 @@ async function dev({ port, data }: DevFlags): Promise<never> {
       'usage',
       `port ${port} is in use, possibly by a running cluster. To start a separate node, use --port and --data`,
     )
+  if (redis !== undefined && (redis === port || (await portIfFree(redis)) === null))
+    throw new Failure('usage', `port ${redis} is in use. To serve Redis clients on another port, use --redis PORT`)
   // A single node has no peers, so any free port will do as its peer port.
   const peers = `${host}:${await portIfFree(0)}`
   if (data === defaultDataDirectory) hideFromGit()
   const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data]
+  if (redis !== undefined) node.push('--redis', `${host}:${redis}`)
   const level = process.env['HOLDFAST_LOG_LEVEL'] || 'warn'
   await startNode([...node, '--http', `${host}:${port}`, '--http-url', url, '--log-level', level])
   while (!(await isReady(url))) await setTimeout(pollMs)
-  writeOut(welcome(url, data))
+  writeOut(welcome({ url, data, redis }))
   // Never resolves: the node exits the process when it shuts down.
   return new Promise(() => {})
 }
 
-function welcome(url: string, data: string): string {
+function welcome({ url, data, redis }: { url: string; data: string; redis: number | undefined }): string {
+  const redisExample =
+    redis === undefined
+      ? ''
+      : `Or as a Redis client:\n\n  redis-cli -p ${redis} SET hello-redis my-value NX PX 30000\n\n`
   const endpoints = url.endsWith(`:${defaultPort}`) ? '' : `HOLDFAST_ENDPOINTS=${url} `
   return `Development node listening on ${url} (data directory: ${printable(data)}). Acquire a lock:
 
@@ -75,7 +88,7 @@ Or from Node.js:
   await client.withLock('hello', async () => console.log('the lock is mine'))
   await client.close()
 
-Press Control-C to stop the node.
+${redisExample}Press Control-C to stop the node.
 `
 }
 
