@@ -24,7 +24,7 @@ t.test('variables of the node, the client and other programs get no warning', as
 
 t.test('variables that Kubernetes injects for a service get no warning, unless there is no such service', async (t) => {
   const suffixes = ['SERVICE_HOST', 'SERVICE_PORT', 'SERVICE_PORT_HTTPS', 'PORT', 'PORT_7100_TCP', 'PORT_7100_TCP_PORT']
-  for (const service of ['HOLDFAST', 'HOLDFAST_PEERS'])
+  for (const service of ['HOLDFAST', 'HOLDFAST_PEERS', 'HOLDFAST_REDIS'])
     t.same(warningsFor(...suffixes.map((suffix) => `${service}_${suffix}`)), [])
   t.equal(warningsFor('HOLDFAST_PORT').length, 1)
 })
