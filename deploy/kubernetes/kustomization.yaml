@@ -6,6 +6,8 @@ resources:
   - services.yaml
   - stateful-set.yaml
   - disruption-budget.yaml
+# Uncomment this to serve Redis lock libraries.
+# components: [redis]
 images:
   # The registry to which you pushed the image.
   - name: holdfast

@@ -1,4 +1,4 @@
-// Parses compose.yaml with Docker Compose, and runs its services in simulated containers.
+// Parses compose.yaml and its Redis override with Docker Compose, and runs its services in simulated containers.
 import t from 'tap'
 import { until } from '../support/processes/process-cluster.ts'
 import { ContainerNetwork } from './containers.ts'
@@ -16,7 +16,9 @@ t.setTimeout(300_000)
 const network = await ContainerNetwork.create(t)
 const names = ['n1', 'n2', 'n3'] as const
 type Name = (typeof names)[number]
-const services: Record<Name, Service> = JSON.parse(await network.shell('docker-compose config --format json')).services
+const resolve = async (files: string): Promise<Record<Name, Service>> =>
+  JSON.parse(await network.shell(`COMPOSE_FILE=${files} docker-compose config --format json`)).services
+const services = await resolve('compose.yaml:deploy/compose/redis.yaml')
 
 function start(host: Name): Promise<Container> {
   return network.start({ host, variables: services[host].environment, mounts: services[host].volumes })
@@ -26,6 +28,10 @@ function checkHealth(container: Container): Promise<string> {
   const [, ...words] = services.n1.healthcheck.test
   return container.shell(words.map((word) => JSON.stringify(word)).join(' '))
 }
+
+t.test('the Redis ports are off without the override', async (t) => {
+  t.notMatch(JSON.stringify(await resolve('compose.yaml')), /HOLDFAST_(REDIS|SENTINEL)/)
+})
 
 t.test('the services become healthy, grant locks inside and outside, and survive the loss of one', async (t) => {
   t.same(Object.keys(services), names)
@@ -48,6 +54,10 @@ t.test('the services become healthy, grant locks inside and outside, and survive
       network.shell(`curl -fsX POST -H 'origin: ${origin}' ${origin}/v1/sessions`),
       'the console may act',
     )
+
+  const master = await network.shell('redis-cli -p 7402 SENTINEL get-master-addr-by-name holdfast')
+  t.match(master, /^127\.0\.0\.1\n730[123]$/)
+  t.equal(await network.shell(`redis-cli -p ${master.slice(-4)} SET hello-redis my-value NX PX 30000`), 'OK')
 
   await n2.stop('SIGKILL')
   await network.shell('holdfast acquire kept --ttl 1h --owner the-laptop')

@@ -88,6 +88,7 @@ t.test('an update while one pod is down stops no other pod', async (t) => {
   kubelet.unreported.add('holdfast-1')
   await kubelet.crash('holdfast-1')
   await run(`sed -i '/HOLDFAST_JOIN/,+1s/# //' deploy/kubernetes/stateful-set.yaml`)
+  await run(`sed -i 's/^# components/components/' deploy/kubernetes/kustomization.yaml`)
   await setTag('second')
   await rolloutStopsAt(/holdfast-2 cannot be stopped: .* only 1 of 3 voters/)
   t.same(kubelet.terminations, [], 'the nodes know of the failure before Kubernetes does')
@@ -130,6 +131,14 @@ t.test('a second update during the first waits for the pod that is starting', as
   await Promise.all([first, follow('Update the cluster')])
   t.same(kubelet.terminations.splice(0), [stoppedSafely('holdfast-2'), stoppedSafely('holdfast-0')])
   t.same(tags(), ['fourth', 'fourth', 'fourth'])
+})
+
+t.test('with the Redis component, Sentinel reports the name of a pod, and the services have both ports', async (t) => {
+  t.match(await follow('Serve Redis clients'), /^holdfast-\d\.nodes\.holdfast\.svc\n7300\nOK$/)
+  const portsOf = async (service: string) =>
+    (await stored(`service/${service}`)).spec.ports.map(({ port }: { port: number }) => port).sort()
+  t.same(await portsOf('nodes'), [7100, 7200, 7300, 7400])
+  t.same(await portsOf('holdfast'), [7100, 7300, 7400])
 })
 
 t.test('the cluster comes back with its locks when all pods restart, even without the first', async (t) => {
