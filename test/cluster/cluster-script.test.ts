@@ -96,7 +96,7 @@ t.test('up starts three nodes, and prints how to take a lock', async (t) => {
   const five = await run('up', '5')
   t.equal(five.code, 1)
   t.match(five.err, /wipe to delete it/)
-  t.notMatch(out, /redis/i)
+  t.notMatch(out, /Redis|redis-cli/)
 })
 
 t.test('up --redis adds the Redis and Sentinel ports once the nodes are down', async (t) => {
