@@ -31,7 +31,7 @@ export type ServedReplica = Pick<
 
 export interface ServedNode extends Pick<
   HoldfastNode,
-  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members' | 'configSources'
+  'setup' | 'bootstrapRecord' | 'space' | 'peerVersions' | 'members' | 'configSources' | 'isLeaving'
 > {
   /** Null until the cluster is bootstrapped. */
   readonly replica: ServedReplica | null

@@ -186,8 +186,10 @@ export class LockCommands implements PortCommands {
       this.#deps.service.log.error({ err: error }, 'a Redis command failed')
       return done([new ErrorReply("ERR internal error: see the node's log")])
     }
-    // A client asks Sentinel for another node, or authenticates again, only when it has to reconnect.
     const { code } = error.problem
+    // Clients pass an error to the application, but send an unanswered command again, so a restart goes unnoticed.
+    if (code === 'no_leader' && this.#deps.service.node.isLeaving) return done([], 'close')
+    // A client asks Sentinel for another node, or authenticates again, only when it has to reconnect.
     done([errorOf(error.problem)], code === 'no_leader' || code === 'unauthenticated' ? 'close' : undefined)
   }
 

@@ -105,6 +105,7 @@ t.test(
       bootstrapRecord,
       space,
       configSources: node.configSources,
+      isLeaving: false,
       peers,
       peerVersions,
       members: node.members,

@@ -42,6 +42,10 @@ class NodeSlot implements ServedNode {
     return this.#node.peerVersions
   }
 
+  get isLeaving(): boolean {
+    return this.#node.isLeaving
+  }
+
   get peers(): ServedNode['peers'] {
     return this.#node.peers
   }
