@@ -3,8 +3,9 @@
 import { formatAddress } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import type { NodeId } from '../base/ids.ts'
-import type { RedisAddresses } from '../codec/status-frame.ts'
+import type { MemberStatus, RedisAddresses } from '../codec/status-frame.ts'
 import type { ServedNode } from '../node/node-interface.ts'
+import type { Enforcement } from '../service/auth/enforcement.ts'
 import { unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Plan } from './connection.ts'
 import { ErrorReply, map, nullArray, toBytes } from './protocol/reply.ts'
@@ -17,12 +18,13 @@ import type { Subscribers } from './subscriptions.ts'
 /** Any name is accepted, but some clients search a list for theirs. The second is the name in Redis's own examples. */
 const masterNames = ['holdfast', 'mymaster']
 const checkEveryMs = 100
-/** A member's addresses change only when it restarts. */
+/** A member's addresses rarely change without a restart. */
 const refreshEveryMs = 2000
 
 export class Sentinel implements PortCommands {
   readonly mode = 'sentinel'
   readonly #node: ServedNode
+  readonly #enforcement: Enforcement
   readonly #subscribers: Subscribers
   readonly #timer = setInterval(() => this.#check(), checkEveryMs).unref()
   /** The addresses that the other members last reported. */
@@ -31,8 +33,9 @@ export class Sentinel implements PortCommands {
   #refreshed = { view: '', at: -Infinity }
   #announced: Address | null = null
 
-  constructor(node: ServedNode, subscribers: Subscribers) {
+  constructor(node: ServedNode, enforcement: Enforcement, subscribers: Subscribers) {
     this.#node = node
+    this.#enforcement = enforcement
     this.#subscribers = subscribers
   }
 
@@ -75,13 +78,15 @@ export class Sentinel implements PortCommands {
     }
   }
 
-  /** This node stands in for a leader whose Redis port is off or not known yet. */
+  /** This node stands in for a leader that serves no Redis clients, or whose address is not known yet. */
   #master(): Address | null {
     const leader = this.#node.replica?.leader ?? null
-    return leader === null ? null : (this.#peers.get(leader)?.redis ?? this.#node.setup.redisAddresses?.redis ?? null)
+    if (leader === null || this.#enforcement.isClosed) return null
+    return this.#peers.get(leader)?.redis ?? this.#node.setup.redisAddresses?.redis ?? null
   }
 
   #otherSentinels(): readonly Reply[] {
+    if (this.#enforcement.isClosed) return []
     return [...this.#peers].flatMap(([member, { sentinel }]) => {
       const flags = this.#node.peers.isConnected(member) ? 'sentinel' : 's_down,sentinel,disconnected'
       return sentinel === null ? [] : [instance(member, sentinel, { flags })]
@@ -98,11 +103,11 @@ export class Sentinel implements PortCommands {
       this.#refreshed = { view, at: now }
       for (const member of this.#peers.keys()) if (!members.includes(member)) this.#peers.delete(member)
       replica.statuses.collect((statuses) => {
-        for (const [member, status] of statuses)
-          if (member !== setup.self) this.#peers.set(member, status.redisAddresses)
+        for (const [member, status] of statuses) if (member !== setup.self) this.#peers.set(member, addressesOf(status))
       })
     }
-    this.#announce()
+    // Clients drop their connections on an announcement, so none is made until the leader has reported its address.
+    if (replica.leader === setup.self || (replica.leader !== null && this.#peers.has(replica.leader))) this.#announce()
   }
 
   #announce(): void {
@@ -115,6 +120,13 @@ export class Sentinel implements PortCommands {
       for (const subscriber of this.#subscribers) subscriber.announce(message)
     }
   }
+}
+
+/** A member whose access file is not in force may reject every command, so clients are not sent to it. */
+function addressesOf({ redisAddresses, configErrors }: MemberStatus): RedisAddresses {
+  return configErrors.some(({ source }) => source === 'access_file')
+    ? { ...redisAddresses, redis: null }
+    : redisAddresses
 }
 
 function instance(name: string, { host, port }: Address, fields: Readonly<Record<string, string>>): Reply {

@@ -53,7 +53,7 @@ export class RedisServer {
 
   /** Opens the Sentinel port, and returns its number. */
   serveSentinel(address: Address): Promise<number> {
-    const sentinel = new Sentinel(this.#service.node, this.#subscribers)
+    const sentinel = new Sentinel(this.#service.node, this.#service.authorizer.enforcement, this.#subscribers)
     this.#sentinel = sentinel
     return this.#listen(address, () => sentinel)
   }
