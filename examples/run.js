@@ -17,7 +17,7 @@ if (name === '' || start === undefined) {
 const environment = { ...process.env }
 /** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []
-environment.HOLDFAST_ENDPOINTS ??= await startCluster()
+if (name !== 'redis-failover') environment.HOLDFAST_ENDPOINTS ??= await startCluster()
 if (name === 'guarded-row') environment.DATABASE_URL ??= await startDatabase()
 const program = start.endsWith('.js') ? process.execPath : 'bash'
 const child = spawn(program, [start], { stdio: 'inherit', env: environment })
