@@ -1,4 +1,5 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
+import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, renameSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import {
@@ -30,6 +31,21 @@ export function debian(name, program = name, isInstalled = () => isInPath(progra
   return {
     obstacle: () => (isInstalled() || canUseApt ? null : `${program} is missing (on Debian: apt-get install ${name})`),
     install: async () => (isInstalled() ? undefined : installDebianPackages([name])),
+  }
+}
+
+/**
+ * Debian packages that have no program to detect them by.
+ * @param {string[]} names
+ * @returns {Need}
+ */
+export function debianLibraries(names) {
+  const isInstalled = (/** @type {string} */ name) =>
+    String(spawnSync('dpkg-query', ['--show', '--showformat=${db:Status-Status}', name]).stdout) === 'installed'
+  const areInstalled = () => names.every(isInstalled)
+  return {
+    obstacle: () => (canUseApt || areInstalled() ? null : `it needs Debian's packages ${names.join(' ')}`),
+    install: async () => (areInstalled() ? undefined : installDebianPackages(names)),
   }
 }
 

@@ -2,7 +2,7 @@
 // for CI, and run only when they are named. Suites start in the order of the table.
 import { mkdirSync, rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
-import { cleanDebian, conda, debian, nodejs, optional, postgresql, releases, root } from './needs.mjs'
+import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgresql, releases, root } from './needs.mjs'
 
 /**
  * @typedef {object} Suite
@@ -116,9 +116,19 @@ export const suites = [
   {
     name: 'redis',
     tier: 'long',
-    about: 'the Redis protocol beside a real Redis',
-    paths: ['redis/differential'],
-    needs: [debian('redis-server')],
+    about: 'the Redis protocol with real client libraries, and beside a real Redis',
+    paths: ['redis/differential', 'redis/example', 'redis/libraries', 'redis/secure'],
+    needs: [
+      debian('redis-server'),
+      debianLibraries([
+        'python3-redis',
+        'python3-django-redis',
+        'php-cli',
+        'php-redis',
+        'php-illuminate-cache',
+        'php-illuminate-redis',
+      ]),
+    ],
   },
   {
     name: 'proxies',

@@ -25,16 +25,18 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** Returns the runnable blocks of all pages for developers. They are written for the cluster of `./cluster.sh up`. */
+/** test/redis runs the programs of this page, which need Redis libraries. */
+export const redisGuide = 'docs/guides/redis.md'
+
+/** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
   const pagesIn = (directory: string): string[] =>
     readdirSync(join(root, directory))
       .filter((file) => file.endsWith('.md'))
       .toSorted()
       .map((file) => `${directory}/${file}`)
-  return ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')].flatMap(
-    blocksOf,
-  )
+  const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
+  return pages.filter((page) => page !== redisGuide).flatMap(blocksOf)
 }
 
 /** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.test.ts runs such blocks. */

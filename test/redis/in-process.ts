@@ -1,6 +1,7 @@
 // A one-member cluster in this process with its Redis port on loopback, and a client that speaks raw RESP.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import { RedisServer } from '../../src/redis/server.ts'
 import { Service } from '../../src/service/service.ts'
@@ -30,12 +31,16 @@ export function frame(...words: readonly Word[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${String(word).length}\r\n${word}\r\n`).join('')}`
 }
 
-export type RawClient = Awaited<ReturnType<typeof openRaw>>
+export type RawClient = ReturnType<typeof rawClient>
 
 /** Connects to a port on loopback, or to the path of a Unix socket. */
 export async function openRaw(t: Test, to: number | string) {
   const socket = typeof to === 'string' ? connect(to) : connect({ host, port: to, noDelay: true })
   await once(socket, 'connect')
+  return rawClient(t, socket)
+}
+
+export function rawClient(t: Test, socket: Socket) {
   t.teardown(() => void socket.destroy())
   let [input, isClosed, wake] = ['', false, () => {}]
   socket.on('error', () => {})

@@ -1,0 +1,187 @@
+// Runs the programs of docs/guides/redis.md, with unmodified libraries, against one cluster of three real nodes.
+import { Redis } from 'ioredis'
+import t from 'tap'
+import type { Test } from 'tap'
+import { LockClient } from '../../src/client/index.ts'
+import { call } from '../support/processes/http-client.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
+import { openRaw } from './in-process.ts'
+import { prepareRedisCluster, programsBelow } from './real-cluster.ts'
+
+t.setTimeout(300_000)
+
+const { cluster, redisPort, sentinelPort, start, run } = await prepareRedisCluster(t)
+for (const node of cluster.nodes) start(node)
+const native = new LockClient({ endpoints: cluster.nodes.map(({ url }) => url), onTrouble: () => {} })
+t.teardown(() => native.close())
+
+const withSentinel = ['ioredis', 'node-redis', 'redis-semaphore', 'redis-py', 'django-redis', 'node-redlock']
+const readLine = {
+  sh: 'read -r _',
+  js: 'await new Promise((resolve) => process.stdin.on("end", resolve).resume())',
+  python: 'input()',
+  php: 'fgets(STDIN);',
+}
+
+/** Starts a program that stays in its critical section until `finish`. */
+function startHolder(t: Test, heading: string, name = 'invoices', edit = (text: string) => text) {
+  const [{ language, text }] = programsBelow(heading)
+  const paused = text.replace(/^( *).*holding the lock.*$/m, `$&\n$1${readLine[language]}`)
+  const { child, lines, ended } = run(t, { language, text: edit(paused.replaceAll('invoices', name)) })
+  const holds = () => lines.some((line) => line.startsWith('holding the lock'))
+  return {
+    lines,
+    ended,
+    holds,
+    async acquired() {
+      await until(`${heading} holds the lock`, async () => holds() || child.exitCode !== null)
+      if (!holds()) throw new Error(`${heading} has ended: ${JSON.stringify(await ended)}`)
+    },
+    async finish() {
+      child.stdin.end('\n')
+      const { code, output, errors } = await ended
+      t.equal(code, 0, `${heading} ends normally\n${output}\n${errors}`)
+    },
+  }
+}
+
+const tokenOf = async (lock: string) => (await native.inspect(lock)).holders[0]?.token
+const addressOf = (node: ClusterNode) => new RegExp(`^\\*2 \\$9 127.0.0.1 \\$\\d ${redisPort(node)}$`)
+
+/** Waits until the nodes have answered several more commands on keys, so that a polling client has been rejected. */
+async function polled(count = 3): Promise<void> {
+  const total = async () => {
+    const pages = await Promise.all(cluster.nodes.map(({ url }) => call(`${url}/metrics`, { method: 'GET' })))
+    const counts = pages.flatMap(({ text }) => [...text.matchAll(/^\w+_total\{.*"key_transaction".*\} (\d+)$/gm)])
+    return counts.reduce((sum, [, value]) => sum + Number(value), 0)
+  }
+  const before = await total()
+  await until('a client has polled', async () => (await total()) >= before + count, 100)
+}
+
+/** Waits until every node is ready and its sentinel names the leader, and returns the leader. */
+async function settled(t: Test): Promise<ClusterNode> {
+  await Promise.all(cluster.nodes.map((node) => node.ready()))
+  const sentinels = await Promise.all(cluster.nodes.map((node) => openRaw(t, sentinelPort(node))))
+  return until('all sentinels name the leader', async () => {
+    const leader = await cluster.leader()
+    const replies = await Promise.all(sentinels.map(({ send }) => send('SENTINEL', 'get-master-addr-by-name', 'any')))
+    return replies.every((reply) => addressOf(leader).test(reply)) && leader
+  })
+}
+
+t.test('each library waits for the one before it, and excludes the native client', async (t) => {
+  await settled(t)
+  const lock = 'mutex:invoices'
+  const first = await native.acquire(lock)
+  let previous = { token: first.token, finish: async (): Promise<unknown> => first.release() }
+  for (const library of ['redis-cli', 'Laravel', ...withSentinel]) {
+    const holder = startHolder(t, library)
+    await Promise.race([polled(), holder.ended])
+    t.notOk(holder.holds(), `${library} waits`)
+    t.equal(await tokenOf(lock), previous.token)
+    await previous.finish()
+    await holder.acquired()
+    t.equal(await native.tryAcquire(lock), null)
+    const token = (await tokenOf(lock)) ?? 0
+    t.ok(token > previous.token, 'the fencing token increases')
+    if (library === 'ioredis') t.same(holder.lines, [`holding the lock ${token}`])
+    previous = { token, finish: holder.finish }
+  }
+  const last = native.acquire(lock, { waitMs: 60_000 })
+  await until('the native client is queued', async () => (await native.inspect(lock)).queueLength === 1)
+  await previous.finish()
+  await (await last).release()
+})
+
+t.test('D4: Redlock with three addresses needs a database for each', async (t) => {
+  const heading = 'Redlock with three addresses'
+  const oneDatabase = (text: string) => text.replace('index + 1', '0').replace('retryCount: 300', 'retryCount: 0')
+  t.match(await startHolder(t, heading, 'same', oneDatabase).ended, { code: 1, output: /^$/, errors: /quorum/ })
+
+  const first = startHolder(t, heading, 'three')
+  await first.acquired()
+  await until('it has three keys', async () =>
+    (await Promise.all([1, 2, 3].map((database) => tokenOf(`db${database}/mutex:three`)))).every(Boolean),
+  )
+  const second = startHolder(t, heading, 'three')
+  await polled(12)
+  t.notOk(second.holds())
+  await first.finish()
+  await second.acquired()
+  await second.finish()
+})
+
+for (const [signal, fault] of [
+  ['SIGKILL', 'is killed'],
+  ['SIGSTOP', 'stops responding'],
+] as const)
+  t.test(`when the leader ${fault}, locks stay held and clients follow Sentinel to release them`, async (t) => {
+    const leader = await settled(t)
+    const followers = cluster.nodes.filter((node) => node !== leader)
+    const subscribers = await Promise.all(followers.map((node) => openRaw(t, sentinelPort(node))))
+    for (const { send } of subscribers) await send('SUBSCRIBE', '+switch-master')
+    const holders = withSentinel.map((library) => startHolder(t, library, library))
+    await Promise.all(holders.map(({ acquired }) => acquired()))
+    const kept = await openRaw(t, redisPort(leader))
+    t.equal(await kept.send('SET', signal, 'first', 'NX'), '+OK')
+
+    leader.signal(signal)
+    await Promise.all(holders.map(({ finish }) => finish()))
+    const next = await cluster.leader()
+    const { send } = await openRaw(t, redisPort(next))
+    t.equal(await send('EXISTS', ...withSentinel.map((library) => `mutex:${library}`)), ':0')
+    t.equal(await send('SET', signal, 'second', 'NX', 'GET'), '$5 first')
+    for (const subscriber of subscribers) {
+      const change = `holdfast 127.0.0.1 ${redisPort(leader)} 127.0.0.1 ${redisPort(next)}`
+      t.equal(await subscriber.next(), `*3 $7 message $14 +switch-master $${change.length} ${change}`)
+    }
+    if (signal === 'SIGSTOP') return leader.signal('SIGCONT')
+    start(leader)
+  })
+
+t.test('a leader that shuts down exits with 0, and its clients continue at the next one', async (t) => {
+  const leader = await settled(t)
+  const [idle, halfSent, subscriber] = [
+    await openRaw(t, redisPort(leader)),
+    await openRaw(t, redisPort(leader)),
+    await openRaw(t, sentinelPort(leader)),
+  ]
+  halfSent.write('*2\r\n$3\r\nGET')
+  await subscriber.send('SUBSCRIBE', 'any')
+  const sentinels = cluster.nodes.map((node) => ({ host: '127.0.0.1', port: sentinelPort(node) }))
+  const redis = new Redis({ name: 'holdfast', sentinels }).on('error', () => {})
+  t.teardown(() => redis.disconnect())
+  await redis.set('busy', 'mine', 'PX', 600_000, 'NX')
+  let isStopped = false
+  const results = new Set<unknown>()
+  const extending = (async () => {
+    while (!isStopped) results.add(await redis.pexpire('busy', 600_000).catch(String))
+  })()
+
+  t.equal(await leader.stop(), 0)
+  isStopped = true
+  await extending
+  t.same([...results], [1])
+  t.equal(await redis.get('busy'), 'mine')
+  for (const { read } of [idle, halfSent, subscriber]) t.equal(await read(), 'closed')
+})
+
+t.test('a node without a leader names no master, and sends its clients away', async (t) => {
+  // The test above has stopped one node.
+  const leader = await cluster.leader()
+  await leader.kill()
+  const last = await until('one node is left', async () => {
+    const views = await Promise.all(cluster.nodes.map((node) => node.view()))
+    return cluster.nodes.find((_, index) => views[index]?.leader === null) ?? null
+  })
+  const sentinel = await openRaw(t, sentinelPort(last))
+  t.equal(await sentinel.send('SENTINEL', 'get-master-addr-by-name', 'holdfast'), '*-1')
+  t.equal(await sentinel.send('SENTINEL', 'masters'), '*0')
+  t.match(await sentinel.send('SENTINEL', 'master', 'holdfast'), /^-TRYAGAIN/)
+  t.match(await sentinel.send('SENTINEL', 'sentinels', 'holdfast'), /^\*2 .*s_down.*s_down/)
+  const client = await openRaw(t, redisPort(last))
+  t.match(await client.send('SET', 'alone', 'x', 'NX'), /^-TRYAGAIN .*no_leader/)
+  t.equal(await client.read(), 'closed')
+})
