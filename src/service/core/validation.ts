@@ -19,6 +19,10 @@ type Part = 'params' | 'querystring' | 'body'
 
 // Input is validated as it was sent: no value is converted, removed or filled in.
 const ajv = new Ajv({
+  // The schemas are constants built with typed functions. Checking them would compile the meta-schema, which delays the
+  // first request by about 40 ms.
+  meta: false,
+  validateSchema: false,
   formats: Object.fromEntries(Object.entries(formats).map(([name, { isMet }]) => [name, isMet])),
 })
 
