@@ -51,13 +51,7 @@ export function rejectOtherMethods(
       })
     const others = app.supportedMethods.filter((method) => !methods.has(method))
     // The hook rejects the request before its body is read.
-    app.route({
-      method: others,
-      url,
-      schema: { hide: true },
-      onRequest: reject,
-      handler: reject,
-    })
+    app.route({ method: others, url, onRequest: reject, handler: reject })
   }
 }
 

@@ -37,21 +37,14 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   const server = new HttpServer()
   const connections = new ConnectionLimit(service)
   const origins = new Origins([node.setup.httpUrl, ...allowedOrigins])
-  const app = createApp(service, server)
-  app.addSchema(Problem)
+  const app = addResponseConventions(createApp(service, server), service)
   readJsonBodies(app)
-  addErrorHandlers(app, service)
   respondInOrder(app)
-  app.decorateReply('logIndex', null)
-  app.addHook('onSend', (_request, reply, _payload, done) => {
-    addCommonHeaders(node, reply)
-    done()
-  })
   app.addHook('onClose', async () => service.close())
   connections.rejectSpareRequests(app)
   rejectForeignPages(app, origins)
 
-  const openApiRoute = await addOpenApi(app)
+  const openApiRoute = addOpenApi(app, () => addResponseConventions(fastify(), service))
   const registered: { url: string; method: string | string[] }[] = []
   app.addHook('onRoute', ({ url, method }) => void registered.push({ url, method }))
   for (const route of [openApiRoute, ...routes]) addRoute(app, service, connections, route)
@@ -70,6 +63,18 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   return app
 }
 
+/** Adds the error format and the headers that all responses share. */
+function addResponseConventions(app: App, service: Service): App {
+  app.addSchema(Problem)
+  addErrorHandlers(app, service)
+  app.decorateReply('logIndex', null)
+  app.addHook('onSend', (_request, reply, _payload, done) => {
+    addCommonHeaders(service.node, reply)
+    done()
+  })
+  return app
+}
+
 function addRoute(app: App, service: Service, connections: ConnectionLimit, route: Route): void {
   const { method, path, operation, tag, bodyBytesMax = limits.bodyBytesMax, noHead = false } = route
   const isLong = 'isLong' in operation
@@ -79,7 +84,6 @@ function addRoute(app: App, service: Service, connections: ConnectionLimit, rout
     method,
     url: path,
     schema: { response: responseSchemas(route) },
-    config: { route },
     bodyLimit: bodyBytesMax,
     exposeHeadRoute: !noHead,
     // Fastify creates its compiler for the first route that brings none, which is the small one without a tag.

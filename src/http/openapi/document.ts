@@ -1,19 +1,19 @@
 // Serves the OpenAPI document at /openapi.json, and as a web page at /docs. For code generators, every object schema gets a
 // name in `components` so that it becomes one type, and every integer is declared as 64 bits, because tokens exceed 32.
 import { isDeepStrictEqual } from 'node:util'
-import swagger from '@fastify/swagger'
 import type { SwaggerTransformObject } from '@fastify/swagger'
-import swaggerUi from '@fastify/swagger-ui'
 import type { FastifyInstance } from 'fastify'
 import { problemId } from '../../api/problem.ts'
 import { Type } from '../../api/schema.ts'
 import { assert } from '../../base/assert.ts'
 import { ok, RawBody } from '../../service/core/responder.ts'
 import { operation } from '../../service/operations/operation.ts'
+import { routes } from '../routes.ts'
 import type { Route } from '../routes.ts'
 import { bodyExamples, parameterExamples } from './examples.ts'
 import { describeRoute } from './routes.ts'
 
+const pagePath = '/docs'
 /** The page shares its origin with the console, and so could read the stored key. It may run only its own scripts. */
 const pagePolicy = [
   "default-src 'none'",
@@ -21,9 +21,35 @@ const pagePolicy = [
   ...["base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
 ].join('; ')
 
-/** Must be called before the routes are added. Returns the route of the document. */
-export async function addOpenApi(app: FastifyInstance): Promise<Route> {
-  await app.register(swagger, {
+/**
+ * Adds the web page, and returns the route of the document. The first request for either loads the Swagger plugins,
+ * which would add a tenth to the startup time. A running application accepts no plugins, so they get their own.
+ */
+export function addOpenApi(app: FastifyInstance, createApp: () => FastifyInstance): Route {
+  let docs: Promise<FastifyInstance> | null = null
+  const loadDocs = (): Promise<FastifyInstance> => (docs ??= buildDocs(createApp()))
+  for (const path of [pagePath, `${pagePath}/*`]) {
+    app.get(path, async (request, reply) => {
+      const loaded = await loadDocs()
+      reply.hijack()
+      loaded.routing(request.raw, reply.raw)
+    })
+  }
+  const readDocument = operation({
+    name: 'openApi',
+    summary: 'The OpenAPI document',
+    requires: null,
+    responses: { ok: Type.Object({}, { additionalProperties: true }) },
+    run: async (_call, done) => {
+      const document = (await loadDocs()).swagger()
+      done(ok(new RawBody('application/json; charset=utf-8', JSON.stringify(document))))
+    },
+  })
+  return { method: 'GET', path: '/openapi.json', operation: readDocument }
+}
+
+async function buildDocs(app: FastifyInstance): Promise<FastifyInstance> {
+  await app.register(import('@fastify/swagger'), {
     transform: ({ url, route }) => ({ schema: describeRoute(route.config?.route), url }),
     transformObject: forGenerators,
     openapi: {
@@ -45,15 +71,11 @@ export async function addOpenApi(app: FastifyInstance): Promise<Route> {
       buildLocalReference: ({ $id }, _base, _fragment, i) => (typeof $id === 'string' ? $id : `schema-${i}`),
     },
   })
-  await app.register(swaggerUi, { routePrefix: '/docs', staticCSP: pagePolicy })
-  const readDocument = operation({
-    name: 'openApi',
-    summary: 'The OpenAPI document',
-    requires: null,
-    responses: { ok: Type.Object({}, { additionalProperties: true }) },
-    run: (_call, done) => done(ok(new RawBody('application/json; charset=utf-8', JSON.stringify(app.swagger())))),
-  })
-  return { method: 'GET', path: '/openapi.json', operation: readDocument }
+  await app.register(import('@fastify/swagger-ui'), { routePrefix: pagePath, staticCSP: pagePolicy })
+  // These routes exist only to be described. No request reaches them.
+  for (const route of routes) app.route({ method: route.method, url: route.path, config: { route }, handler: () => {} })
+  await app.ready()
+  return app
 }
 
 type Content = Record<string, { schema: JsonSchema; examples?: object }>
