@@ -186,6 +186,23 @@ t.test('one identity cannot take all the room for runs with `keep`', async (t) =
   t.match(migrate('b', 0), { kind: 'released' })
 })
 
+t.test('multi-lock requests that wait only for a quarantine count toward their share', async (t) => {
+  const table = createTable()
+  table.send({ kind: 'startQuarantine', durationMs: 10_000 })
+  const by = { identity: 'ann', mayOperate: false, limit }
+  const waits = Array.from({ length: 705 }, (_, count) => {
+    const others = Array.from({ length: 63 }, (_, at) => `a${count % 10}/${at}`)
+    return table.numbered({ by, ...table.acquireCommand({ lock: `a${count % 10}`, others, waitMs: 60_000 }) })
+  })
+  t.match(
+    table
+      .entry(null, waits)
+      .slice(-2)
+      .map(({ result }) => result),
+    [{ kind: 'queued' }, atQuota('severalAwaited')],
+  )
+})
+
 t.test('no share is enforced before cluster version 5, or for a node that only reports', async (t) => {
   const old = createTable({ sessionlessMax: 20 }, null, 4)
   const reporting = createTable({ sessionlessMax: 20 }).as('ann', { limit: null, mayOperate: true })
