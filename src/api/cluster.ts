@@ -15,7 +15,8 @@ const Usage = Type.Object({
   resource: Type.String({
     description:
       'in the cluster: `records`, `memory` and `kept_runs` (in bytes), `tombstones`, `jobs`, `sessions`, `sessionless` or ' +
-      '`multi_lock_waits`; on this node: `connections`, `listeners`, `calls`, `waiting_calls` or `audit_lines`',
+      '`multi_lock_waits`; on this node: `connections`, `listeners`, `calls`, `upkeep_calls`, `waiting_calls`, ' +
+      '`reads`, `long_reads` or `audit_lines`',
   }),
   used: count('how much of the resource the identity uses'),
   quota: orNull(count('the usage at which new work is rejected, given what the others use now; null for no limit')),

@@ -1,10 +1,12 @@
 // One command of a client, from its submission to its single response.
 import type { ProblemDetails } from '../api/problem.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
-import { consumesSpace, createsRequest } from '../node/commands/submission.ts'
+import { createsRequest } from '../node/commands/submission.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
+import { callResourceOf } from './auth/quotas.ts'
+import type { CallResource } from './auth/quotas.ts'
 import type { Responder, Result } from './core/responder.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
@@ -16,6 +18,7 @@ export class CommandCall implements CallRequest {
   readonly #operation: CommandOperation
   readonly #call: Call
   readonly #responder: Responder
+  readonly #resource: CallResource
   readonly #since = performance.now()
   #queuedAt: number | null = null
   #isAnswered = false
@@ -27,6 +30,7 @@ export class CommandCall implements CallRequest {
     this.#operation = operation
     this.#call = call
     this.#responder = responder
+    this.#resource = callResourceOf(command)
   }
 
   begin(): void {
@@ -72,12 +76,14 @@ export class CommandCall implements CallRequest {
   }
 
   #checkQuotas(): ProblemDetails | null {
-    const { command } = this
     const { auth, backend } = this.#call
-    if (auth.isOperatorAction && auth.hasAuditQuota) return backend.quotas.check(auth, 'audit_lines')
-    if (!consumesSpace(command)) return null
-    backend.quotas.warnOfTableQuotas(auth.identity)
-    return backend.quotas.check(auth, 'calls') ?? (this.#mayWait ? backend.quotas.check(auth, 'waiting_calls') : null)
+    const { quotas } = backend
+    if (this.#resource === 'calls') quotas.warnOfTableQuotas(auth.identity)
+    return (
+      (auth.isOperatorAction && auth.hasAuditQuota ? quotas.check(auth, 'audit_lines') : null) ??
+      quotas.check(auth, this.#resource) ??
+      (this.#mayWait ? quotas.check(auth, 'waiting_calls') : null)
+    )
   }
 
   get #mayWait(): boolean {
@@ -90,9 +96,9 @@ export class CommandCall implements CallRequest {
    */
   #count(sign: 1 | -1): void {
     const { auth, backend } = this.#call
-    const { calls, waiting_calls: waitingCalls } = backend.quotas.pools
-    if (this.#queuedAt === null) calls.add(auth.identity, sign)
-    if (this.#mayWait) waitingCalls.add(auth.identity, sign)
+    const { pools } = backend.quotas
+    if (this.#queuedAt === null) pools[this.#resource].add(auth.identity, sign)
+    if (this.#mayWait) pools.waiting_calls.add(auth.identity, sign)
     this.#isCounted = sign === 1
   }
 

@@ -11,7 +11,7 @@ import type { Log } from '../telemetry/log.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import { Metrics } from '../telemetry/metrics.ts'
 import type { AuditSink } from './auth/audit.ts'
-import { Authorizer } from './auth/authorizer.ts'
+import { AuthContext, Authorizer } from './auth/authorizer.ts'
 import type { Caller } from './auth/authorizer.ts'
 import { Connections } from './auth/connections.ts'
 import { Enforcement } from './auth/enforcement.ts'
@@ -75,15 +75,15 @@ export class Service implements Backend {
     this.node = node
     this.log = log
     this.wallClock = wallClock
-    this.reads = new Reads(node)
+    this.reads = new Reads(node, (user, resource) => this.quotas.check(user, resource))
     const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
     const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
     this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit })
     this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
-    this.quotas = new Quotas(this.authorizer, log, clientsMax ?? Infinity)
+    this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
-    this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.open)
+    this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.pools.reads.total)
     this.metrics.counter(
       'access_refusals_total',
       'Calls denied for authentication, permission, ownership or quota; with `--access report`, calls that would be ' +
@@ -111,7 +111,11 @@ export class Service implements Backend {
     try {
       const { params, query, apiVersion, idempotencyKey, lastEventId } = input
       const body = validate(operation, input)
-      this.reads.withBarrier(responder, this.#unstarted, () => {
+      const chargeTo = () => ({
+        meter: this.#unstarted(),
+        user: new AuthContext(this.authorizer, caller, operation, input),
+      })
+      this.reads.withBarrier(responder, chargeTo, () => {
         const auth = this.authorizer.authorize(caller, operation, input)
         const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
         if ('command' in operation) this.#command(operation, call, responder)
@@ -178,6 +182,7 @@ export class Service implements Backend {
     const stale = Object(call.query).consistency === 'stale'
     this.reads.begin(responder, {
       meter: this.metrics.meter(metric),
+      user: call.auth,
       stale,
       isLong,
       view: operation.view(call, responder),

@@ -31,6 +31,7 @@ const permissions = {
   admin: { administer: true },
 }
 type Name = keyof typeof permissions
+type Sender = Name | 'anonymous'
 const keys = { hog: createKey(), revoked: createKey(), other: createKey(), admin: createKey() }
 const identities = Object.fromEntries(
   Object.entries(keys).map(([name, { id, sha256 }]) => [
@@ -68,8 +69,9 @@ async function start(
   const callers = new Map<string, Caller>()
   for (const [name, { key }] of Object.entries(keys))
     service.authorizer.identify(`Bearer ${key}`, null, (caller) => callers.set(name, caller))
+  service.authorizer.identify(undefined, null, (caller) => callers.set('anonymous', caller))
   const disconnects: (() => void)[] = []
-  const run = (name: Name, operation: Operation, parts: Parts) =>
+  const run = (name: Sender, operation: Operation, parts: Parts) =>
     new Promise<Problem>((resolve, fail) => {
       const input = { params: {}, query: {}, body: {}, apiVersion: 5, ...parts }
       service.run(operation, callers.get(name) as Caller, input, {
@@ -114,7 +116,12 @@ async function start(
   }
   const { port } = app.server.address() as AddressInfo
   const disconnectAll = () => disconnects.splice(0).forEach((gone) => gone())
-  return { node, service, port, audited, warnings, run, http, otherWorks, exhaust, disconnectAll }
+  /** Charges all but `free` of a pool to a third identity, so that a flood can be small. */
+  const prefill = (resource: keyof typeof service.quotas.pools, free: number) => {
+    const pool = service.quotas.pools[resource]
+    while (pool.total < pool.max - free) pool.add('third', 1)
+  }
+  return { node, service, prefill, port, audited, warnings, run, http, otherWorks, exhaust, disconnectAll }
 }
 
 const acquire = (lock: string, body: object = {}) => [operations.acquireLock, { params: { lock }, body }] as const
@@ -166,6 +173,55 @@ t.test('jobs, listeners, calls in progress and waiting calls', async (t) => {
   disconnectAll()
   const { listeners, calls, waiting_calls } = service.quotas.pools
   t.same([listeners.total, calls.total, waiting_calls.total], [0, 0, taken], 'a disconnect gives everything back')
+})
+
+const burst = (count: number, send: () => Promise<Problem>) => Promise.all(Array.from({ length: count }, send))
+const countOverloaded = (problems: Problem[]) => problems.filter((each) => each?.code === 'overloaded').length
+const releaseUnknown = (lock: string) => [operations.releaseLock, { params: { lock }, body: { token: 999 } }] as const
+
+t.test('upkeep calls, which use no share of new requests', async (t) => {
+  const { node, service, prefill, run, http } = await start(t)
+  const { token } = (await http('other', 'POST', lockPath('other/x', 'acquire'), {})).body
+  prefill('calls', 10)
+  prefill('upkeep_calls', 20)
+  const flood = burst(30, () => run('revoked', ...releaseUnknown('revoked/x')))
+  t.equal(node.replica?.calls.upkeep, 18)
+  const renewal = run('other', operations.renewLock, { params: { lock: 'other/x' }, body: { token } })
+  t.same(await Promise.all([renewal, run('other', ...acquire('other/y'))]), [null, null])
+  t.equal(countOverloaded(await flood), 12)
+  t.match((await flood).at(-1), { detail: /revoked has reached its quota of 18 upkeep calls/ })
+  const breaks = await burst(30, () => run('hog', operations.breakLock, { params: { lock: 'hog/x' } }))
+  t.match(breaks.at(-1), overloaded('upkeep calls'), 'the actions of an operator count too')
+  t.same([node.replica?.calls.upkeep, service.quotas.pools.upkeep_calls.identities], [0, ['third']])
+})
+
+t.test('long reads', async (t) => {
+  const { service, run } = await start(t)
+  for (const query of [{}, { consistency: 'stale' }]) {
+    const flood = burst(110, () => run('hog', operations.listLocks, { query: { prefix: 'hog/', ...query } }))
+    t.equal(await run('other', operations.listLocks, { query: { prefix: 'other/', ...query } }), null)
+    t.equal(countOverloaded(await flood), 20)
+    t.match((await flood).at(-1), overloaded('long reads'))
+  }
+  const { reads, long_reads } = service.quotas.pools
+  t.same([reads.total, long_reads.total], [0, 0])
+})
+
+t.test('reads and read barriers, of which anonymous callers have one share', async (t) => {
+  const { service, prefill, run } = await start(t)
+  prefill('reads', 20)
+  const read = (name: Name) => run(name, operations.readLock, { params: { lock: `${name}/x` } })
+  const floods = [
+    [() => read('hog'), overloaded('reads')],
+    [() => run('anonymous', ...releaseUnknown('hog/x')), { detail: /anonymous callers .* quota of 18 reads/ }],
+  ] as const
+  for (const [send, rejection] of floods) {
+    const flood = burst(30, send)
+    t.equal(await read('other'), null)
+    t.equal(countOverloaded(await flood), 12)
+    t.match((await flood).at(-1), rejection)
+  }
+  t.equal(service.quotas.pools.reads.total, 9980)
 })
 
 t.test('locks in waiting multi-lock requests', async (t) => {

@@ -1,5 +1,6 @@
 // Divides the pools of this node among the identities, by the rule of base/quota.ts. The lock table does the same for
-// replicated state (lockfsm/rules/quotas.ts). A quota rejects only new work, never a renewal or a release.
+// replicated state (lockfsm/rules/quotas.ts). Renewals and releases have a pool of their own, so an identity's new work
+// never causes their rejection.
 //
 // Quotas are enforced where permissions are, once the cluster version has them. Until then the node only warns, so that
 // an operator can react before an upgrade is finalized or `--access require` is set.
@@ -9,14 +10,24 @@ import { usedBy } from '../../lockfsm/state/usage.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { sharesOf } from '../../lockfsm/views/shares.ts'
 import type { TableResource } from '../../lockfsm/views/shares.ts'
-import { callsOpenMax, callsQueuedMax } from '../../node/calls/calls.ts'
+import { callsOpenMax, callsQueuedMax, callsUpkeepMax } from '../../node/calls/calls.ts'
+import { consumesSpace } from '../../node/commands/submission.ts'
+import type { UnstampedCommand } from '../../node/commands/submission.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { clusterVersion } from '../core/node-status.ts'
 import { Pool } from '../core/pool.ts'
-import type { AuthContext, Authorizer } from './authorizer.ts'
+import type { PoolUser } from '../core/pool.ts'
+import type { ReadResource, Reads } from '../core/reads.ts'
+import type { Authorizer } from './authorizer.ts'
 
-export type NodeResource = 'connections' | 'listeners' | 'calls' | 'waiting_calls' | 'audit_lines'
+export type NodeResource = 'connections' | 'listeners' | CallResource | 'waiting_calls' | ReadResource | 'audit_lines'
+export type CallResource = 'calls' | 'upkeep_calls'
+
+/** The pool that a call with this command uses while it is in progress. */
+export function callResourceOf(command: UnstampedCommand): CallResource {
+  return consumesSpace(command) ? 'calls' : 'upkeep_calls'
+}
 
 export interface ResourceUsage {
   readonly identity: string
@@ -33,14 +44,16 @@ export class Quotas {
   /** The pairs of identity and resource that have been logged. */
   readonly #warned = new Set<string>()
 
-  constructor(authorizer: Authorizer, log: Log, connectionsMax: number) {
+  constructor(authorizer: Authorizer, reads: Reads, log: Log, connectionsMax: number) {
     this.#authorizer = authorizer
     this.#log = log
     this.pools = {
       connections: new Pool(connectionsMax),
       listeners: new Pool(listenersMax),
       calls: new Pool(callsOpenMax),
+      upkeep_calls: new Pool(callsUpkeepMax),
       waiting_calls: new Pool(callsQueuedMax),
+      ...reads.pools,
       audit_lines: authorizer.audit.pool,
     }
   }
@@ -49,18 +62,22 @@ export class Quotas {
     return this.#authorizer.isEnforced && clusterVersion(this.#authorizer.node) >= since.quotas
   }
 
-  /** Returns the rejection if the identity may take no more of the resource. Another node may have room for it. */
+  /**
+   * Returns the rejection if the identity may take no more of the resource. Another node may have room for it. All
+   * anonymous callers have one share.
+   */
   rejectionFor(identity: string | null, resource: NodeResource): ProblemDetails | null {
-    if (identity === null) return null
+    if (identity === null && !this.isEnforced) return null
     const usage = this.pools[resource].usageOf(identity)
     if (!isAtQuota(usage)) return null
-    if (!this.isEnforced) return this.#warn(identity, resource)
-    const quota = `its quota of ${quotaOf(usage)} ${resource.replace('_', ' ')} on this node`
-    return { code: 'overloaded', detail: `nothing was done: ${identity} has reached ${quota}` }
+    if (identity !== null && !this.isEnforced) return this.#warn(identity, resource)
+    const user = identity === null ? 'anonymous callers have reached their' : `${identity} has reached its`
+    const quota = `quota of ${quotaOf(usage)} ${resource.replace('_', ' ')} on this node`
+    return { code: 'overloaded', detail: `nothing was done: ${user} ${quota}` }
   }
 
   /** Like `rejectionFor`, for the caller of a call. A rejection is recorded in the audit log. */
-  check(auth: AuthContext, resource: NodeResource): ProblemDetails | null {
+  check(auth: PoolUser, resource: NodeResource): ProblemDetails | null {
     const problem = this.rejectionFor(auth.identity, resource)
     if (problem !== null) auth.recordDenial(problem)
     return problem

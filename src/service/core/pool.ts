@@ -1,5 +1,12 @@
 // A limited resource of one node, such as its listeners, with the share that each identity uses.
+import type { ProblemDetails } from '../../api/problem.ts'
 import type { PoolUsage } from '../../base/quota.ts'
+
+/** The caller to whom a call is charged. */
+export interface PoolUser {
+  readonly identity: string | null
+  recordDenial(problem: ProblemDetails): void
+}
 
 /** The identity null stands for all callers without one. */
 export class Pool {

@@ -13,6 +13,8 @@ import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
 import { clusterVersion, noLeader, whyNotReady } from './node-status.ts'
+import { Pool } from './pool.ts'
+import type { PoolUser } from './pool.ts'
 import { NotReady, Rejection } from './rejections.ts'
 import { ok } from './responder.ts'
 import type { Responder, Result } from './responder.ts'
@@ -30,28 +32,37 @@ export type View = (
 
 export interface Read {
   readonly meter: Meter
+  readonly user: PoolUser
   readonly stale: boolean
   /** The response can be so large that producing several at once would block the event loop. */
   readonly isLong: boolean
   readonly view: View
 }
 
+export type ReadResource = 'reads' | 'long_reads'
+type QuotaCheck = (user: PoolUser, resource: ReadResource) => ProblemDetails | null
+
 const openMax = 10_000
 /** With more long reads in the queue, the last ones would wait until after their clients time out. */
 const longMax = 100
 
-const tooMany = { problem: { code: 'overloaded', detail: 'too many reads are in progress' } } as const
+const tooMany: ProblemDetails = { code: 'overloaded', detail: 'too many reads are in progress' }
 const interruption = new Error('this call needs a read barrier, and was not started by Reads.withBarrier')
 
 export class Reads {
-  /** Reads that wait for a read round, or in the queue of long reads. */
-  open = 0
+  /**
+   * A read counts until its view starts. A long read also counts from its arrival to its last step, or a burst could pass
+   * the quota check together and fill the queue.
+   */
+  readonly pools: Readonly<Record<ReadResource, Pool>> = { reads: new Pool(openMax), long_reads: new Pool(longMax) }
   readonly #node: ServedNode
+  readonly #checkQuota: QuotaCheck
   /** True while a call runs for the second time. Calls start synchronously, so there is at most one. */
   #isBarrierPassed = false
 
-  constructor(node: ServedNode) {
+  constructor(node: ServedNode, checkQuota: QuotaCheck) {
     this.#node = node
+    this.#checkQuota = checkQuota
   }
 
   begin(responder: Responder, read: Read): void {
@@ -60,31 +71,36 @@ export class Reads {
     const call = new ReadCall(node, responder, read)
     if (replica?.hasState !== true) return call.finish({ problem: noLeader(node) })
     if (read.stale && !read.isLong) return void call.step()
-    if (this.open >= openMax) return call.finish(tooMany)
-    this.open++
+    const { user } = read
+    const problem = (read.isLong ? this.#checkQuota(user, 'long_reads') : null) ?? this.#admit(user)
+    if (problem !== null) return call.finish({ problem })
+    if (read.isLong) this.pools.long_reads.add(user.identity, 1)
     const ready = (): void => (read.isLong ? this.#enqueue(call, replica.longReads) : void this.#start(call))
     if (read.stale) ready()
-    else replica.read({ ready, noLeader: () => this.#reject(call, { problem: noLeader(node) }) })
+    else replica.read({ ready, noLeader: () => this.#reject(call, noLeader(node)) })
   }
 
   /** Starts a call. `start` may run twice, so it must have no effect before it calls `requireBarrier`. */
-  withBarrier(responder: Responder, meter: () => Meter, start: () => void): void {
+  withBarrier(responder: Responder, chargeTo: () => Pick<Read, 'meter' | 'user'>, start: () => void): void {
     try {
       start()
     } catch (error) {
       if (error !== interruption) throw error
-      this.begin(responder, { meter: meter(), stale: false, isLong: false, view: () => this.#restart(start) })
+      this.begin(responder, { ...chargeTo(), stale: false, isLong: false, view: () => this.#restart(start) })
     }
   }
 
   /** Calls `passed` with null once the lock table has everything that was committed before now. */
-  awaitBarrier(passed: (problem: ProblemDetails | null) => void): void {
+  awaitBarrier(
+    passed: (problem: ProblemDetails | null) => void,
+    user: PoolUser = { identity: null, recordDenial() {} },
+  ): void {
     const { replica } = this.#node
     if (replica === null) return passed(noLeader(this.#node))
-    if (this.open >= openMax) return passed(tooMany.problem)
-    this.open++
+    const rejection = this.#admit(user)
+    if (rejection !== null) return passed(rejection)
     const end = (problem: ProblemDetails | null): void => {
-      this.open--
+      this.pools.reads.add(user.identity, -1)
       passed(problem)
     }
     replica.read({ ready: () => end(null), noLeader: () => end(noLeader(this.#node)) })
@@ -128,26 +144,40 @@ export class Reads {
     }
   }
 
+  /** Counts a new read, or returns its rejection. */
+  #admit(user: PoolUser): ProblemDetails | null {
+    const { reads } = this.pools
+    const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
+    if (problem === null) reads.add(user.identity, 1)
+    return problem
+  }
+
   #start(call: ReadCall): boolean {
-    this.open--
+    this.pools.reads.add(call.read.user.identity, -1)
     return call.step()
   }
 
-  #reject(call: ReadCall, result: Result): void {
-    this.open--
-    call.finish(result)
+  #reject(call: ReadCall, problem: ProblemDetails): void {
+    const { user, isLong } = call.read
+    this.pools.reads.add(user.identity, -1)
+    if (isLong) this.pools.long_reads.add(user.identity, -1)
+    call.finish({ problem })
   }
 
   #enqueue(call: ReadCall, pacer: Pacer): void {
-    if (pacer.size >= longMax) this.#reject(call, tooMany)
-    else pacer.add(() => (call.hasSteps ? call.step() : this.#start(call)))
+    if (pacer.size >= longMax) return this.#reject(call, tooMany)
+    pacer.add(() => {
+      const hasMore = call.hasSteps ? call.step() : this.#start(call)
+      if (!hasMore) this.pools.long_reads.add(call.read.user.identity, -1)
+      return hasMore
+    })
   }
 }
 
 class ReadCall {
+  readonly read: Read
   readonly #node: ServedNode
   readonly #responder: Responder
-  readonly #read: Read
   readonly #since = performance.now()
   #steps: Generator<void, ReadResult> | null = null
   #index = 0
@@ -155,7 +185,7 @@ class ReadCall {
   constructor(node: ServedNode, responder: Responder, read: Read) {
     this.#node = node
     this.#responder = responder
-    this.#read = read
+    this.read = read
   }
 
   get hasSteps(): boolean {
@@ -182,7 +212,7 @@ class ReadCall {
     if (!this.#responder.isOpen) return
     if ('problem' in result) this.#responder.respond(result, null)
     else {
-      const body = this.#read.stale ? { ...Object(result.body), appliedIndex: this.#index } : result.body
+      const body = this.read.stale ? { ...Object(result.body), appliedIndex: this.#index } : result.body
       this.#responder.respond(ok(result.lists?.addTo(body) ?? body), this.#index)
     }
     this.#count('problem' in result ? result.problem.code : 'ok')
@@ -190,7 +220,7 @@ class ReadCall {
 
   #runView({ lock, appliedIndex }: ServedReplica): void {
     this.#index = appliedIndex
-    const result = this.#read.view(lock)
+    const result = this.read.view(lock)
     if (result === 'restarted') return
     if (result === 'streaming') this.#count('ok')
     else if ('steps' in result) this.#steps = result.steps
@@ -198,7 +228,7 @@ class ReadCall {
   }
 
   #count(code: ResultCode): void {
-    this.#read.meter.count(code, performance.now() - this.#since)
+    this.read.meter.count(code, performance.now() - this.#since)
   }
 }
 

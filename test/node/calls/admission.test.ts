@@ -26,17 +26,20 @@ const open: UnstampedCommand = {
 const release: UnstampedCommand = { kind: 'release', lock, token: asToken(1), session: null }
 const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: asSessionId('s-1'), ttlMs: null }] }
 
+const idle = { open: 0, queued: 0, upkeep: 0 }
+
 /** The error codes for an acquire, a new session, a release and a renewal; null for those that are accepted. */
-function errors({ calls = { open: 0, queued: 0 }, isLow = false }) {
+function errors({ calls = {}, isLow = false }) {
   return [acquire, open, release, renew].map((command) =>
-    admissionError(command, { calls, space: { shortage: isLow ? 'disk' : null } }),
+    admissionError(command, { calls: { ...idle, ...calls }, space: { shortage: isLow ? 'disk' : null } }),
   )
 }
 
-t.test('open calls are limited, with a reserve for releases and renewals', async (t) => {
+t.test('new requests have one limit, and releases and renewals another', async (t) => {
   t.same(errors({ calls: { open: 9999, queued: 0 } }), [null, null, null, null])
   t.same(errors({ calls: { open: 10_000, queued: 0 } }), ['overloaded', 'overloaded', null, null])
-  t.same(errors({ calls: { open: 12_000, queued: 0 } }), ['overloaded', 'overloaded', 'overloaded', 'overloaded'])
+  t.same(errors({ calls: { open: 21_998, upkeep: 11_999 } }), [null, null, null, null])
+  t.same(errors({ calls: { open: 12_000, upkeep: 12_000 } }), [null, null, 'overloaded', 'overloaded'])
 })
 
 t.test('queued calls count toward a separate limit', async (t) => {
@@ -50,5 +53,5 @@ t.test('while disk space is low, acquires and new sessions are refused', async (
 
 t.test('new metadata does not use the reserve that renewals need', async (t) => {
   const command = { kind: 'proclaim', lock, token: asToken(1), metadata: '{}', revision: null } as const
-  t.equal(admissionError(command, { calls: { open: 10_000, queued: 0 }, space: { shortage: null } }), 'overloaded')
+  t.equal(admissionError(command, { calls: { ...idle, open: 10_000 }, space: { shortage: null } }), 'overloaded')
 })
