@@ -2,6 +2,7 @@
 // touches and the changes that it would make, which together become a `changeLocks` command. It changes nothing itself.
 import { isLockName } from '../api/formats.ts'
 import { asLockName } from '../base/ids.ts'
+import type { ProblemDetails } from '../api/problem.ts'
 import type { LockName } from '../base/ids.ts'
 import type { KeyChange, KeyCondition, KeyState, KeyStep } from '../lockfsm/state/command.ts'
 import type { LockState } from '../lockfsm/state/state.ts'
@@ -39,6 +40,8 @@ export interface Keys {
 }
 
 export interface DraftRules {
+  /** Asked before a lock is first read, so that the body cannot act on a state that its caller may not see. */
+  denialToTouch(lock: LockName): ProblemDetails | null
   /** Whether the caller may see the value of a key that `identity` owns. */
   maySeeValue(name: LockName, identity: string | null): boolean
   /** If given, only the keys that held these locks in an earlier run can be deleted. */
@@ -135,6 +138,8 @@ export class KeyDraft implements Keys {
     if (this.#entries.size >= keyLimits.keysMax)
       this.#fail(new InvalidRequest('keys', `a command, script or transaction may use at most ${keyLimits.keysMax}`))
     const lock = asLockName(name)
+    const denial = this.#rules.denialToTouch(lock)
+    if (denial !== null) this.#fail(new Rejection(denial))
     const { state, key, identity } = readKey(this.#table, lock)
     const entry: Entry = { lock, state, key, identity, change: null }
     this.#entries.set(name, entry)

@@ -1,24 +1,40 @@
-// Orders the transactions of one node that write the same key. Only one of them could commit, so the others wait here
+// Orders the transactions of one identity on one node that write the same key. Only one of them could commit, so the others wait here
 // instead of filling the log with conflicts. A transaction joins the queues of all its keys at once, which rules out
 // deadlocks and keeps a transaction on many keys from losing to a stream of smaller ones.
 import type { LockName } from '../base/ids.ts'
 import { TransientMap } from '../base/transient.ts'
 
 export interface Writer {
-  /** The keys in whose queues the writer is. Only `KeyQueues` changes this. */
+  /** The keys in whose queues the writer is. Only `IdentityQueues` changes this. */
   queuedFor: readonly LockName[]
-  /** Called when a waiting writer has become the first in all its queues. It must not call `KeyQueues`. */
+  /** Called when a waiting writer has become the first in all its queues. It must not call `IdentityQueues`. */
   wake(): void
 }
 
 export const noKeys: readonly LockName[] = []
 
+/** Each identity has its own queues, so that its calls never wait for those of another. */
 export class KeyQueues<W extends Writer> {
+  readonly #byIdentity = new Map<string | null, IdentityQueues<W>>()
+
+  of(identity: string | null): IdentityQueues<W> {
+    const queues = this.#byIdentity.get(identity) ?? new IdentityQueues()
+    this.#byIdentity.set(identity, queues)
+    return queues
+  }
+}
+
+export class IdentityQueues<W extends Writer> {
   readonly #queues = new TransientMap<LockName, W[]>()
   readonly #waiting = new Set<W>()
 
   get waiting(): number {
     return this.#waiting.size
+  }
+
+  /** Whether a new writer of these keys would have to wait. */
+  isBusy(names: readonly LockName[]): boolean {
+    return names.some((name) => this.#queues.get(name) !== undefined)
   }
 
   /** Returns true if the writer may write these keys now. It keeps its positions unless it needs another key. */

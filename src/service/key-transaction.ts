@@ -8,22 +8,24 @@
 import { limits } from '../api/limits.ts'
 import type { ProblemDetails } from '../api/problem.ts'
 import type { LockName } from '../base/ids.ts'
+import { otherOwner } from '../lockfsm/rules/ownership.ts'
 import type { KeyCondition, KeyStep } from '../lockfsm/state/command.ts'
+import type { LockState } from '../lockfsm/state/state.ts'
 import { isConditionMet } from '../lockfsm/views/keys.ts'
 import { consumesSpace } from '../node/commands/submission.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
 import type { Meter, ResultCode } from '../telemetry/metrics.ts'
 import type { AuthContext, Caller } from './auth/authorizer.ts'
-import { keyAuth, keyDenial, keysInput, maySeeValue } from './auth/key-permissions.ts'
+import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, readDenial } from './auth/key-permissions.ts'
 import type { KeyDenial } from './auth/key-permissions.ts'
 import { noLeader } from './core/node-status.ts'
 import { Rejection } from './core/rejections.ts'
 import { checkChanges, KeyDraft } from './key-draft.ts'
 import { noKeys } from './key-queues.ts'
-import type { KeyQueues, Writer } from './key-queues.ts'
+import type { IdentityQueues, KeyQueues, Writer } from './key-queues.ts'
 import type { Backend } from './operations/operation.ts'
-import { nothingDone, problemOf } from './operations/results.ts'
+import { nothingDone, notOwner, problemOf } from './operations/results.ts'
 
 export { keyLimits } from './key-draft.ts'
 export type { Keys } from './key-draft.ts'
@@ -61,6 +63,8 @@ export interface KeyContext {
   checkVersion(): void
 }
 
+type Queues = IdentityQueues<KeyTransaction<unknown>>
+
 interface Request<T> extends TransactionOptions {
   readonly caller: Caller
   body(keys: KeyDraft): T
@@ -84,6 +88,7 @@ interface Write {
 }
 
 const conflictsMax = 8
+/** For each identity. Where quotas are enforced, the quota of calls is reached first. */
 const waitingMax = 10_000
 
 export class KeyTransaction<T> implements Writer {
@@ -98,8 +103,8 @@ export class KeyTransaction<T> implements Writer {
   #conflicts = 0
   /** With `deletesByName`: the keys that the first run on a fresh table saw. */
   #deletable: readonly KeyCondition[] | null = null
-  /** Set while the call is in the queues of its keys, and counts toward its caller's quota of calls. */
-  #writer: AuthContext | null = null
+  /** Set while the call submits a command or is queued to do so, and counts toward its caller's quota of calls. */
+  #admission: { readonly identity: string | null; readonly queues: Queues } | null = null
   #isSubmitted = false
   #isOver = false
 
@@ -126,10 +131,12 @@ export class KeyTransaction<T> implements Writer {
     const run = this.#isFresh ? backend.reads.pastBarrier(() => this.#run(replica)) : this.#run(replica)
     const { write } = run
     if (write === null) this.#leaveQueues()
-    if (run.hasReadTime && !this.#hasFreshTime) this.#awaitEntry(replica)
+    const needsEntry = run.hasReadTime && !this.#hasFreshTime
+    if ((write !== null || needsEntry) && !this.#takeTurn(write)) return
+    if (needsEntry) this.#awaitEntry(replica)
     else if (write === null && !this.#isFresh) this.#awaitReadRound()
     else if (write === null) this.#finish(run.result, run.denial)
-    else this.#write(replica, run, write)
+    else this.#commit(replica, run, write)
   }
 
   /** Reruns come in bursts and a body may be a long script, so they are paced. */
@@ -148,7 +155,12 @@ export class KeyTransaction<T> implements Writer {
       const problem = auth.denial()
       if (problem !== null && authorizer.isEnforced) return failedRun(new Rejection(problem), { auth, problem })
       this.#context.checkVersion()
+      let unreadable: KeyDenial | null = null
       const draft = new KeyDraft(table, {
+        denialToTouch: (lock) => {
+          if (!mayTouch(auth, table, lock)) unreadable ??= readDenial(authorizer, caller, lock)
+          return unreadable?.problem ?? null
+        },
         maySeeValue: (lock, owner) => maySeeValue(auth, lock, owner),
         deletable: this.#deletable,
       })
@@ -158,10 +170,11 @@ export class KeyTransaction<T> implements Writer {
       )
       const steps = draft.steps()
       if (this.#isFresh && this.#request.deletesByName === true) this.#deletable ??= steps
-      // A denial takes precedence over other errors, which could reveal the state of a lock.
-      const denial = keyDenial(authorizer, caller, steps)
+      const denial = unreadable ?? keyDenial(authorizer, caller, steps)
       if (denial !== null && authorizer.isEnforced) return failedRun(new Rejection(denial.problem), denial)
       const write = result.kind === 'done' ? this.#writeOf(steps) : null
+      const foreign = write && ownerDenial(table, write)
+      if (foreign !== null) return failedRun(new Rejection(notOwner), foreign)
       return { result, write, denial, hasReadTime: draft.hasReadTime }
     } catch (error) {
       // This includes the request for a read barrier, which a failed run gets in any case.
@@ -208,25 +221,42 @@ export class KeyTransaction<T> implements Writer {
     })
   }
 
-  /** Submits the write once no earlier call of this node writes one of its keys. */
-  #write(replica: ServedReplica, run: Run<T>, write: Write): void {
-    const { backend, queues } = this.#context
-    if (this.#writer === null) {
-      const overQuota = consumesSpace(write.command) ? backend.quotas.check(write.auth, 'calls') : null
-      if (overQuota !== null) return this.#reject(overQuota)
-      this.#writer = write.auth
-      backend.quotas.pools.calls.add(write.auth.identity, 1)
-    }
-    if (queues.join(this, write.locks)) this.#commit(replica, run, write)
-    else if (queues.waiting > waitingMax)
+  /**
+   * Returns true if the call may submit a command now. Otherwise it was rejected, or is woken once no earlier call of its
+   * identity writes one of its keys.
+   */
+  #takeTurn(write: Write | null): boolean {
+    const queues = this.#admission?.queues ?? this.#admit(write)
+    if (queues === null) return false
+    if (queues.join(this, write?.locks ?? noKeys)) return true
+    if (queues.waiting > waitingMax)
       this.#reject({ code: 'overloaded', detail: 'nothing was done: too many calls are waiting for the same keys' })
+    return false
+  }
+
+  /** Counts the call toward its caller's quota and returns the caller's queues, or rejects the call and returns null. */
+  #admit(write: Write | null): Queues | null {
+    const { backend } = this.#context
+    const auth = write?.auth ?? keyAuth(backend.authorizer, this.#request.caller, 'read', noKeys)
+    const { identity } = auth
+    const queues = this.#context.queues.of(identity)
+    // The quota spares one renewal or release of each key at a time, which is all that a holder needs.
+    const isExempt = write !== null && !consumesSpace(write.command) && !queues.isBusy(write.locks)
+    const overQuota = isExempt ? null : backend.quotas.check(auth, 'calls')
+    if (overQuota !== null) {
+      this.#reject(overQuota)
+      return null
+    }
+    this.#admission = { identity, queues }
+    backend.quotas.pools.calls.add(identity, 1)
+    return queues
   }
 
   #leaveQueues(): void {
-    if (this.#writer === null) return
-    const { backend, queues } = this.#context
-    backend.quotas.pools.calls.add(this.#writer.identity, -1)
-    this.#writer = null
+    if (this.#admission === null) return
+    const { identity, queues } = this.#admission
+    this.#admission = null
+    this.#context.backend.quotas.pools.calls.add(identity, -1)
     queues.leave(this)
   }
 
@@ -258,8 +288,9 @@ export class KeyTransaction<T> implements Writer {
 
   /** During an outage, each waiting call would otherwise begin its own timeout when the call before it has failed. */
   #rejectWaiters(): void {
-    const { backend, queues } = this.#context
-    for (const waiter of queues.waitersBehind(this)) waiter.#reject(nothingDone(backend.node, 'no_leader', null))
+    const { node } = this.#context.backend
+    for (const waiter of this.#admission?.queues.waitersBehind(this) ?? [])
+      waiter.#reject(nothingDone(node, 'no_leader', null))
   }
 
   #reject(problem: ProblemDetails): void {
@@ -280,6 +311,15 @@ export class KeyTransaction<T> implements Writer {
       backend.log.error({ err: error }, 'the result of a key transaction could not be delivered')
     }
   }
+}
+
+/** The lock table checks the owner, too, but a write that it would reject must not cost a log entry. */
+function ownerDenial(table: LockState, { command, auth }: Write): KeyDenial | null {
+  const { by } = command
+  if (by === undefined || by.mayOperate) return null
+  const stamped = { submittedAt: table.time, ...command }
+  const owner = otherOwner(table, stamped, by)
+  return owner === null ? null : { auth, problem: { code: 'not_owner', detail: `it belongs to ${owner}` } }
 }
 
 function failedRun<T>(error: unknown, denial: KeyDenial | null): Run<T> {

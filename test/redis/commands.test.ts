@@ -175,7 +175,7 @@ t.test('D13: the password is an access key, whose permissions cover every key th
 
   t.equal(await client.send('AUTH', 'default', keyring.keyOf('billing')), '+OK')
   t.equal(await client.send('SETNX', 'billing:1', 'v'), ':1')
-  t.match(await client.send('SETNX', 'shipping:1', 'v'), /^-NOPERM .*billing may not hold "shipping:1"/)
+  t.match(await client.send('SETNX', 'shipping:1', 'v'), /^-NOPERM .*billing may not read "shipping:1"/)
   t.match(await client.send('EVAL', 'return redis.pcall("get", "shipping:1")', 1, 'billing:1'), /^-NOPERM/)
 
   keyring.revoke('billing')

@@ -1,6 +1,9 @@
 // Permissions, ownership, quotas and the audit log of key transactions.
 import t from 'tap'
 import type { Test } from 'tap'
+import { asLockName } from '../../src/base/ids.ts'
+import { callsOpenMax } from '../../src/node/calls/calls.ts'
+import type { Keys } from '../../src/service/key-transaction.ts'
 import { acquire, release, startKeyCluster, valueOf } from './key-cluster.ts'
 
 const start = (t: Test) =>
@@ -8,6 +11,7 @@ const start = (t: Test) =>
     identities: {
       ann: { hold: ['app/'], limit: 2 },
       bob: { hold: ['app/'] },
+      outsider: { hold: ['other/'] },
       viewer: { read: ['*'] },
       operator: { operate: ['app/'] },
     },
@@ -41,6 +45,75 @@ t.test('only the owner and operators see the value of a key, and only they can c
   t.match(audited, [{ outcome: 'not_owner' }, { outcome: 'not_owner' }, { identity: 'operator', owners: ['ann'] }])
   t.notMatch(JSON.stringify(audited), 'secret')
 })
+
+t.test('a denial reveals nothing about a lock that the caller may not read', async (t) => {
+  const { follower, keyring } = await start(t)
+  const as = 'outsider'
+  const bodies = [
+    acquire('app/a', 'mine'),
+    (keys: Keys) => keys.delete('app/a'),
+    (keys: Keys) => keys.set(`leak/${keys.ttlMs('app/a')}`, 'mine', 1000),
+    (keys: Keys) => {
+      const own = keys.get('other/own')
+      keys.set('other/own', own?.value ?? 'mine', 1000)
+      keys.set(`leak/${keys.ttlMs('app/a')}`, 'mine', 1000)
+    },
+  ]
+  const probe = async () => {
+    const denials = []
+    for (const body of bodies) denials.push(await follower.transact<unknown>(body, { as }))
+    return denials
+  }
+  const whileFree = await probe()
+  for (const denial of whileFree) t.match(denial, { code: 'forbidden', detail: /may not read "app\/a"/ })
+  await follower.transact(acquire('app/a', 'mine'), { as: 'ann' })
+  t.same(await probe(), whileFree)
+  keyring?.revoke(as)
+  for (const denial of await probe()) t.match(denial, { code: 'unauthenticated' })
+})
+
+t.test("a write to another identity's key costs no log entry", async (t) => {
+  const { follower } = await start(t)
+  await follower.transact(acquire('app/a', 'mine'), { as: 'ann' })
+  t.match(await follower.transact((keys) => keys.expire('app/a', 1), { as: 'bob' }), { code: 'not_owner' })
+  t.equal(follower.commands.length, 1)
+})
+
+t.test('a renewal does not wait for calls that another identity queued while the key was free', async (t) => {
+  const { time, leader, follower } = await start(t)
+  const heal = follower.isolate()
+  for (let n = 0; n < 20; n++) follower.begin((keys) => keys.set('app/b', `${n}`, 60_000), { as: 'bob' })
+  follower.begin((keys) => ['app/a', 'app/b'].map((name) => keys.set(name, 'theirs', 60_000)), { as: 'bob' })
+  await leader.transact(acquire('app/a', 'mine'), { as: 'ann' })
+  heal()
+  await time.until(() => follower.replica.lock.locks.has(asLockName('app/a')), 'the follower has the key')
+  const before = follower.commands.length
+  follower.begin((keys) => keys.expire('app/a', 90_000), { as: 'ann' })
+  t.match(follower.commands.slice(before), [{ by: { identity: 'ann' } }])
+})
+
+const extend = (name: string) => (keys: Keys) => keys.expire(name, 90_000)
+for (const [what, body] of [
+  ['renewals of one key', extend('app/b')],
+  ['reads of a TTL', (keys: Keys) => keys.ttlMs('app/b')],
+  ['renewals that read the TTL', (keys: Keys) => keys.expire('app/b', 1000 + Number(keys.ttlMs('app/b')))],
+] as const)
+  t.test(`${what} count toward the quota of calls, which still spares an ordinary renewal`, async (t) => {
+    const { follower, until } = await start(t)
+    const { calls } = follower.service.quotas.pools
+    for (const name of ['app/b', 'app/c']) await follower.transact(acquire(name, 'mine'), { as: 'bob' })
+    // This leaves 20 calls, so bob's quota is 18.
+    for (let n = 0; n < callsOpenMax - 20; n++) calls.add('outsider', 1)
+    const flood = Array.from({ length: 30 }, () => follower.begin<unknown>(body, { as: 'bob' }).result)
+    t.equal(calls.usageOf('bob').own, 18)
+    const others = [
+      follower.begin(acquire('app/a', 'mine'), { as: 'ann' }),
+      follower.begin((keys) => keys.ttlMs('app/c') !== undefined && extend('app/c')(keys), { as: 'bob' }),
+    ]
+    t.same(await until(Promise.all(others.map(({ result }) => result))), [true, true])
+    t.match((await until(Promise.all(flood))).at(-1), { code: 'overloaded', detail: /bob has reached its quota/ })
+    t.equal(calls.usageOf('bob').own, 0)
+  })
 
 t.test('a revoked access key can release its keys, and do nothing else', async (t) => {
   const { follower, keyring } = await start(t)

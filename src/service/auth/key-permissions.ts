@@ -1,9 +1,12 @@
-// The permissions of a key transaction. Its keys are known only after its body has run, so it is authorized then, as if
-// it were one native call for each kind of access: a read, an acquire, a renewal and a release.
+// The permissions of a key transaction. The body may touch only locks that its caller may read. Its changes are known
+// only after it has run, so they are authorized then, as if they were one native call for each kind of access: a read, an
+// acquire, a renewal and a release.
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { LockName } from '../../base/ids.ts'
 import type { KeyStep } from '../../lockfsm/state/command.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../lockfsm/state/version.ts'
+import { ownerlessKey } from '../../lockfsm/views/ownerless.ts'
 import type { Input } from '../core/responder.ts'
 import { AuthContext } from './authorizer.ts'
 import type { Authorizer, Caller, Protected } from './authorizer.ts'
@@ -52,6 +55,19 @@ export function keyDenial(authorizer: Authorizer, caller: Caller, steps: readonl
     if (problem !== null) return { auth, problem }
   }
   return null
+}
+
+/**
+ * Whether the body may see this lock. A revoked key has the scopes of its identity here, and an anonymous caller sees keys
+ * without an owner, because both have to compare a value before they release it.
+ */
+export function mayTouch(auth: AuthContext, table: LockState, lock: LockName): boolean {
+  return auth.isAnonymous ? ownerlessKey(table, lock) !== null : auth.permissions.on('read', lock)
+}
+
+/** The denial for a lock that the body may not touch. It does not depend on what the body meant to do with it. */
+export function readDenial(authorizer: Authorizer, caller: Caller, lock: LockName): KeyDenial | null {
+  return keyDenial(authorizer, caller, [{ lock, expected: 'free', change: null }])
 }
 
 /** Checks the password of a Redis connection, and records a denial. A revoked key passes, so that it can release. */
