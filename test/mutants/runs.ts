@@ -212,6 +212,13 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: "'newestDated' : 'dated'", put: "'dated' : 'dated'" }],
   },
   {
+    name: 'the identity with the smallest share of the history loses its runs',
+    breaks: 'H54',
+    tests: ['lockfsm/rules/run-history'],
+    unseen: 'simulated runs never fill the history',
+    edits: [{ file: 'src/lockfsm/state/state.ts', find: 'a.bytes > b.bytes', put: 'a.bytes < b.bytes' }],
+  },
+  {
     name: 'runs with keep can fill the memory',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],

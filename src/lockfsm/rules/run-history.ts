@@ -5,16 +5,20 @@
 // An evicted run executes again if a client requests it. Clients rarely request a past date, but they request every
 // migration at every start, so runs that are named after a date or time are evicted first. The order within each class
 // is that of completion, never that of the names (H52).
+//
+// Any other eviction takes a run from the identity that has the most bytes of such runs, so one tenant cannot make the
+// migrations of a smaller one execute again. A quota would do that too, but it would reject new runs.
 import type { LockName } from '../../base/ids.ts'
 import { isScheduledName } from '../../base/run-names.ts'
 import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
 import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
+import { firstEvictable } from '../state/evictable-runs.ts'
 import { findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
 import type { RunOptions } from '../state/lock-options.ts'
 import type { Rejection, Result, RunsForgotten } from '../state/outcome.ts'
 import type { RunRecord } from '../state/run-record.ts'
-import { evictionClasses, takeSequence } from '../state/state.ts'
-import type { EvictionClass, Job, LockState } from '../state/state.ts'
+import { takeSequence } from '../state/state.ts'
+import type { Job, LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import { done, quotaExceeded } from './results.ts'
 
@@ -44,26 +48,25 @@ export function checkKeptQuota(state: LockState, lock: LockName, once: RunOption
   return isKept && state.jobs.keptBytes >= max ? quotaExceeded('keptRuns', max) : null
 }
 
-/** Returns the class from which a run must be evicted next, or null if the history fits or nothing can be evicted. */
-export function nextEviction(state: LockState): EvictionClass | null {
+/** Returns the run that must be evicted next, or null if the history fits or nothing can be evicted. */
+export function nextEviction(state: LockState): RunRecord | null {
   const { jobs, version } = state
   if (jobs.historyBytes <= historyBytesMax(state) || version < since.runHistory) return null
-  return evictionClasses.find((each) => jobs.evictable[each].size > 0) ?? null
+  return firstEvictable(jobs.evictable)
 }
 
 /** Call at the end of each entry. If the history is still too large afterwards, the next entry is due at once. */
 export function evictRuns(state: LockState): void {
   const { evictable, evicted } = state.jobs
   for (let count = 0; count < deletedMax; count++) {
-    const from = nextEviction(state)
-    const run = from === null ? null : firstOrdered(evictable[from])
+    const run = nextEviction(state)
     if (run === null) return
-    forgetRun(state, run)
-    if (from === 'dated') evicted.routine += 1
+    if (run === firstOrdered(evictable.dated)) evicted.routine += 1
     else {
       evicted.premature += 1
       evicted.lastPremature = run
     }
+    forgetRun(state, run)
   }
 }
 

@@ -3,7 +3,7 @@
 // exists only as a grant, so an unclaimed grant leaves no record.
 //
 // This file also maintains the indexes of runs: those in backoff, those whose waiters must be rejected, and the order
-// of eviction (rules/run-history.ts).
+// of eviction (evictable-runs.ts).
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
 import { isDateOrTime } from '../../base/run-names.ts'
@@ -17,6 +17,7 @@ import {
   lastOrdered,
   removeSorted,
 } from '../collections/ordered-set.ts'
+import { addEvictable, deleteEvictable } from './evictable-runs.ts'
 import { countJob, countRun } from './usage.ts'
 import { isRecordedBefore } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
@@ -136,11 +137,11 @@ export function evictionClassOf(job: Job, run: RunRecord): EvictionClass | null 
 /** Updates the indexes that depend on the run's requests and on the job's other runs. The run may have been deleted. */
 function reindexRun({ evictable }: Jobs, job: Job, run: RunRecord | undefined): void {
   if (run === undefined) return
-  for (const runs of Object.values(evictable)) deleteOrdered(runs, run)
+  deleteEvictable(evictable, run)
   deleteOrdered(job.awaitedSettled, run)
   if (job.runsByName.get(run.name) !== run) return
   const evictionClass = evictionClassOf(job, run)
-  if (evictionClass !== null) addOrdered(evictable[evictionClass], run)
+  if (evictionClass !== null) addEvictable(evictable, run, evictionClass)
   if (isSettled(run) && job.requests.has(run.name)) addOrdered(job.awaitedSettled, run)
 }
 

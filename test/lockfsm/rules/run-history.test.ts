@@ -121,6 +121,46 @@ t.test('a full history evicts dated runs by completion, then other runs, then th
   t.ok(table.state.jobs.evicted.premature > 0 && table.state.jobs.historyBytes <= historyBytesMax(table.state))
 })
 
+t.test('H54 an identity that fills the history evicts its own runs, and not those of others', async (t) => {
+  const floods = {
+    'undated runs': (table: Table, index: number) => finish(table, `order-${index}`, { lock: 'orders' }),
+    'jobs with one dated run': (table: Table, index: number) => finish(table, minute(0), { lock: `job-${index}` }),
+  }
+  for (const [title, flood] of Object.entries(floods)) {
+    const table = newTable({ historyKiB: 16 })
+    finish(table, 'ownerless')
+    table.as('bob')
+    // Runs with `keep` have their own quota, so they do not make bob the largest user.
+    for (let index = 0; index < 24; index++) finish(table, `kept-${index}`, { keep: true })
+    finish(table, 'schema-1')
+    finish(table, '2026-12-24')
+    table.as('ann')
+    for (let index = 0; index < 40; index++) flood(table, index)
+    t.ok(table.state.jobs.evicted.premature > 0 && table.state.jobs.historyBytes <= historyBytesMax(table.state), title)
+    table.as('bob')
+    for (const run of ['ownerless', 'schema-1', '2026-12-24'])
+      t.match(table.acquire({ once: run }).result, { code: 'already_done' }, `${title}: ${run}`)
+  }
+})
+
+t.test('identities with equal shares lose runs in turn, and a reloaded table evicts the same runs', async (t) => {
+  const identities = ['cat', 'ann', 'bob']
+  for (const order of ['not reloaded', 'as stored', 'reversed']) {
+    const table = newTable({ historyKiB: 16 })
+    for (const identity of identities)
+      for (const run of ['a', 'b', 'c']) finish(table.as(identity), run, { lock: identity })
+    const records = [...toRecords(table.state)]
+    if (order !== 'not reloaded')
+      table.state = fromRecords(order === 'reversed' ? records.reverse() : records, table.state.limits)
+    const evicted = Array.from({ length: 4 }, () => {
+      table.send({ kind: 'nodeCapacity', memoryBytes: 4 * (table.state.jobs.historyBytes - 1), shortage: null })
+      const run = table.state.jobs.evicted.lastPremature
+      return `${run?.identity} ${run?.name}`
+    })
+    t.same(evicted, ['ann a', 'bob a', 'cat a', 'ann b'], order)
+  }
+})
+
 t.test('runs with keep are never evicted, and new ones are rejected before they block other work', async (t) => {
   const table = newTable({ historyKiB: 8 })
   for (let index = 0; table.state.jobs.keptBytes < 6 * 1024; index++) finish(table, minute(index), { keep: true })
