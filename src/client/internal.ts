@@ -1,5 +1,6 @@
-// The only part of the client that the CLI may import. It is not public. Besides the client itself it exposes single
-// calls without renewal, because a command such as `holdfast acquire` exits while its lock is still held.
+// The CLI's interface to the client. It is not public. Besides the client itself it exposes single calls without
+// renewal, because a command such as `holdfast acquire` exits while its lock is still held. Code that must start
+// without loading the whole client, such as the watchdog, imports from shared/ instead.
 export type { NamedGrant } from './calls/acquisition.ts'
 export { ByteStream, ExchangeError } from './calls/exchange.ts'
 export type { Platform } from './calls/exchange.ts'
@@ -14,7 +15,6 @@ export { LockClient } from './lock-client.ts'
 export type { Environment } from './locks/context.ts'
 export { elapsedMs, systemClock } from './shared/clock.ts'
 export type { Instant } from './shared/clock.ts'
-export { parseEndpointList } from './shared/endpoint-list.ts'
 export { howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
 export type { ErrorCode, Holder, HoldfastError, RunInfo } from './shared/errors.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'

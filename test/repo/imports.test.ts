@@ -51,7 +51,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   client: { values: ['tls/certificate-errors.ts'], types: ['api'] },
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
-    values: ['client/internal.ts', 'access', 'storage/backup-checksum.ts'],
+    values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts'],
     types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts'],
   },
   testing: {

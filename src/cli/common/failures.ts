@@ -1,7 +1,7 @@
 // Maps errors to CLI failures: an exit code, and one line that says what happened and what to do. The compiler checks
 // that every error code of the client has an entry.
-import { isHoldfastError } from '../../client/internal.ts'
-import type { ErrorCode, HoldfastError } from '../../client/internal.ts'
+import { isHoldfastError } from '../../client/shared/errors.ts'
+import type { ErrorCode, HoldfastError } from '../../client/shared/errors.ts'
 import { durationText } from '../output/durations.ts'
 import { ownerText } from '../output/lock-tables.ts'
 import type { ExitReason } from './exit-codes.ts'

@@ -1,7 +1,8 @@
 // Flags shared by many commands, and parsers for flag values. Invalid values are reported before any request is sent.
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
-import { isHoldfastError, parseEndpointList } from '../../client/internal.ts'
+import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
+import { isHoldfastError } from '../../client/shared/errors.ts'
 import { parseDuration } from '../output/durations.ts'
 
 /** The endpoints of a local cluster (cluster.sh). */

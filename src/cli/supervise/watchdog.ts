@@ -2,7 +2,7 @@
 // sending `done`, and at the deadline if `run` is suspended or too slow to do so itself. It has its own session, so
 // signals from the terminal or to the process group of `run` do not reach it. If both processes are killed, the command
 // keeps running, and only the lock's expiry and the fencing token protect the resource.
-import { elapsedMs, systemClock } from '../../client/internal.ts'
+import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
 import { scanEveryMs, ProcessTree } from './process-tree.ts'
