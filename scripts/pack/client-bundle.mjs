@@ -85,7 +85,7 @@ async function bundleModules(outdir) {
  */
 function leaveOutServer(bundler) {
   bundler.onResolve({ filter: /^\./ }, ({ kind, path }) =>
-    kind === 'dynamic-import' && path !== './program.js'
+    kind === 'dynamic-import' && !path.startsWith('./commands/')
       ? { path: './server-not-installed.js', external: true }
       : undefined,
   )

@@ -16,6 +16,8 @@ import { copyRuntime, findRuntime } from './debian/runtime.mjs'
 import { settingsFile } from './debian/settings.mjs'
 import { copyManual } from './manual.mjs'
 
+const program = await createProgram()
+
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const command = new Command('npm run pack:debian --')
@@ -59,8 +61,8 @@ function pack({ node, revision, maintainer, compression, into }) {
 
 function addCommand() {
   write('usr/bin/holdfast', source('holdfast'), 0o755)
-  write('usr/share/bash-completion/completions/holdfast', bashScript(createProgram()))
-  write('usr/share/zsh/vendor-completions/_holdfast', zshScript(createProgram()))
+  write('usr/share/bash-completion/completions/holdfast', bashScript(program))
+  write('usr/share/zsh/vendor-completions/_holdfast', zshScript(program))
 }
 
 function addService() {

@@ -10,6 +10,7 @@ import { writeErr } from './output/output.ts'
 import { exitWithNpx } from './supervise/parent-exit.ts'
 import { isServe, serve } from './commands/serve.ts'
 import { printable } from './output/table.ts'
+import { createProgram } from './program.ts'
 
 exitOnSignalsAsPid1()
 exitWithNpx()
@@ -20,9 +21,8 @@ async function main(): Promise<never> {
   process.on('uncaughtException', exitAsBug)
   process.on('unhandledRejection', exitAsBug)
   try {
-    // Import the commands lazily, so that the signal handlers are already installed while they load.
-    const { createProgram } = await import('./program.ts')
-    await createProgram().parseAsync()
+    const program = await createProgram(process.argv[2])
+    await program.parseAsync()
   } catch (error) {
     exitWithFailure(error)
   }

@@ -1,45 +1,69 @@
 // Assembles the commander program from the commands in commands/. Every help text begins with examples.
 import { Command, Help } from 'commander'
-import { addKey } from './commands/key.ts'
-import { addTls } from './commands/tls.ts'
-import { addWhoami } from './commands/whoami.ts'
-import { addFinalizeUpgrade, addReplaceDisk, addTransferLeader } from './commands/cluster.ts'
-import { addBackup, addVerifyBackup } from './commands/backup.ts'
-import { addCanStop } from './commands/can-stop.ts'
-import { addCloseSessions } from './commands/close-sessions.ts'
-import { addCompletion } from './commands/completion.ts'
-import { addDev } from './commands/dev.ts'
-import { addElect, addProclaim } from './commands/elect.ts'
 import { withExamples } from './common/flags.ts'
-import { addForgetRun, addJobs, addRuns } from './commands/jobs.ts'
-import { addBreak, addRevoke } from './commands/revoke.ts'
-import { addAcquire, addRelease, addRenew } from './commands/leases.ts'
-import { addLs, addSessions, addShow } from './commands/inspect.ts'
-import { addMembers } from './commands/members.ts'
 import { writeErr, writeOut } from './output/output.ts'
-import { addQuarantine, addRecover } from './commands/recover.ts'
-import { addRun } from './commands/run.ts'
-import { addServe } from './commands/serve.ts'
-import { addStatus } from './commands/status.ts'
-import { addTop } from './commands/top.ts'
-import { addVersion } from './commands/version.ts'
-import { addWatch } from './commands/watch.ts'
 import { ownRelease } from '../base/version.ts'
 
+type CommandLoader = () => Promise<(program: Command) => void>
+
 /** The commands by the heading under which `--help` lists them. */
-const commandGroups = {
-  Locks: [addRun, addAcquire, addRenew, addRelease],
-  'Leader election': [addElect, addProclaim],
-  Jobs: [addJobs, addRuns, addForgetRun],
-  Inspection: [addLs, addShow, addSessions, addWatch, addTop],
-  'Stuck locks': [addRevoke, addBreak, addCloseSessions],
-  Cluster: [addServe, addDev, addStatus, addCanStop, addMembers, addTransferLeader, addReplaceDisk, addFinalizeUpgrade],
-  'Backup and recovery': [addBackup, addVerifyBackup, addRecover, addQuarantine],
-  Security: [addWhoami, addKey, addTls],
-  Other: [addCompletion, addVersion],
+const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoader>>>> = {
+  Locks: {
+    run: async () => (await import('./commands/run.ts')).addRun,
+    acquire: async () => (await import('./commands/leases.ts')).addAcquire,
+    renew: async () => (await import('./commands/leases.ts')).addRenew,
+    release: async () => (await import('./commands/leases.ts')).addRelease,
+  },
+  'Leader election': {
+    elect: async () => (await import('./commands/elect.ts')).addElect,
+    proclaim: async () => (await import('./commands/elect.ts')).addProclaim,
+  },
+  Jobs: {
+    jobs: async () => (await import('./commands/jobs.ts')).addJobs,
+    runs: async () => (await import('./commands/jobs.ts')).addRuns,
+    'forget-run': async () => (await import('./commands/jobs.ts')).addForgetRun,
+  },
+  Inspection: {
+    ls: async () => (await import('./commands/inspect.ts')).addLs,
+    show: async () => (await import('./commands/inspect.ts')).addShow,
+    sessions: async () => (await import('./commands/inspect.ts')).addSessions,
+    watch: async () => (await import('./commands/watch.ts')).addWatch,
+    top: async () => (await import('./commands/top.ts')).addTop,
+  },
+  'Stuck locks': {
+    revoke: async () => (await import('./commands/revoke.ts')).addRevoke,
+    break: async () => (await import('./commands/revoke.ts')).addBreak,
+    'close-sessions': async () => (await import('./commands/close-sessions.ts')).addCloseSessions,
+  },
+  Cluster: {
+    serve: async () => (await import('./commands/serve.ts')).addServe,
+    dev: async () => (await import('./commands/dev.ts')).addDev,
+    status: async () => (await import('./commands/status.ts')).addStatus,
+    'can-stop': async () => (await import('./commands/can-stop.ts')).addCanStop,
+    members: async () => (await import('./commands/members.ts')).addMembers,
+    'transfer-leader': async () => (await import('./commands/cluster.ts')).addTransferLeader,
+    'replace-disk': async () => (await import('./commands/cluster.ts')).addReplaceDisk,
+    'finalize-upgrade': async () => (await import('./commands/cluster.ts')).addFinalizeUpgrade,
+  },
+  'Backup and recovery': {
+    backup: async () => (await import('./commands/backup.ts')).addBackup,
+    'verify-backup': async () => (await import('./commands/backup.ts')).addVerifyBackup,
+    recover: async () => (await import('./commands/recover.ts')).addRecover,
+    quarantine: async () => (await import('./commands/recover.ts')).addQuarantine,
+  },
+  Security: {
+    whoami: async () => (await import('./commands/whoami.ts')).addWhoami,
+    key: async () => (await import('./commands/key.ts')).addKey,
+    tls: async () => (await import('./commands/tls.ts')).addTls,
+  },
+  Other: {
+    completion: async () => (await import('./commands/completion.ts')).addCompletion,
+    version: async () => (await import('./commands/version.ts')).addVersion,
+  },
 }
 
-export function createProgram(): Command {
+/** Given the first argument of a command line, loads only the commands that it needs. By default, loads them all. */
+export async function createProgram(firstArgument?: string): Promise<Command> {
   const program = new Command('holdfast')
     .description('Run commands under distributed locks, inspect locks, and operate a Holdfast cluster.')
     .version(ownRelease, '-V, --version', 'print the version')
@@ -53,11 +77,20 @@ export function createProgram(): Command {
     'holdfast run nightly-report -- ./report.sh   # run on one host at a time',
     'holdfast top                                 # show held locks and waiters',
   )
+  const only = soleCommandFor(firstArgument)
   for (const [heading, commands] of Object.entries(commandGroups)) {
     program.commandsGroup(`${heading}:`)
-    for (const add of commands) add(program)
+    const needed = Object.entries(commands).filter(([name]) => only === null || name === only)
+    for (const add of await Promise.all(needed.map(([, load]) => load()))) add(program)
   }
   return program.helpCommand('help [command]', 'show help for a command')
+}
+
+/** Null if all commands are needed: for help, completion, an alias, or the suggestion after a typo. */
+function soleCommandFor(firstArgument = ''): string | null {
+  if (firstArgument === '--version' || firstArgument === '-V') return 'version'
+  const isCommand = Object.values(commandGroups).some((commands) => Object.hasOwn(commands, firstArgument))
+  return isCommand && firstArgument !== 'completion' ? firstArgument : null
 }
 
 /** The main help lists only command names, to leave one line for each summary. Subcommands show their arguments. */

@@ -10,7 +10,7 @@ import { call } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
 import { holdfast, start, temporaryDirectory } from './command-line.ts'
 
-const verbs = createProgram().commands.map((command) => command.name())
+const verbs = (await createProgram()).commands.map((command) => command.name())
 const toCluster = verbs.filter(
   (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'recover', 'completion', 'version'].includes(verb),
 )
@@ -37,13 +37,21 @@ t.test('--help lists every command', async (t) => {
 })
 
 t.test('--help groups the commands, with one line for each', async (t) => {
-  const help = createProgram().helpInformation()
+  const help = (await createProgram()).helpInformation()
   t.match(help, /^Locks:\n {2}run [^]*^Cluster:\n {2}serve [^]*^Other:\n( {2}.*\n)* {2}help /m)
   t.notMatch(help, /^Commands:|^ {3}/m)
 })
 
+t.test('a command line loads only its own command, unless it needs the list of all', async (t) => {
+  const loadedFor = async (word: string) => (await createProgram(word)).commands.map((command) => command.name())
+  for (const verb of verbs.filter((name) => name !== 'completion')) t.same(await loadedFor(verb), [verb])
+  t.same(await loadedFor('--version'), ['version'])
+  for (const word of ['completion', 'help', '--help', 'transfer', 'rnu', 'constructor'])
+    t.same(await loadedFor(word), verbs, word)
+})
+
 t.test('the former names of commands and flags still work, but are hidden from help', async (t) => {
-  const program = createProgram()
+  const program = await createProgram()
   const ran: unknown[] = []
   for (const command of program.commands)
     command.action(() => void ran.push(command.opts()['interval'] ?? command.name()))
@@ -86,7 +94,7 @@ t.test('the help of every command starts with an example', async (t) => {
 })
 
 t.test('every command that talks to the cluster has --endpoints, --timeout and --json', async (t) => {
-  const named = createProgram().commands.filter((command) => toCluster.includes(command.name()))
+  const named = (await createProgram()).commands.filter((command) => toCluster.includes(command.name()))
   for (const command of named.flatMap((one) => (one.commands.length > 0 ? one.commands : [one]))) {
     const flags = command.options.map(({ long }) => long)
     for (const flag of ['--endpoints', '--timeout', '--json']) t.ok(flags.includes(flag), `${command.name()} ${flag}`)
@@ -148,7 +156,7 @@ t.test('a mistyped command or flag gets a suggestion on the same line', async (t
 
 t.test('an empty HOLDFAST_ENDPOINTS counts as unset', async (t) => {
   t.intercept(process, 'env', { value: { ...process.env, HOLDFAST_ENDPOINTS: '' } })
-  const program = createProgram()
+  const program = await createProgram()
   let endpoints: unknown = null
   program.commands.find((command) => command.name() === 'ls')?.action((_prefix, flags) => (endpoints = flags.endpoints))
   await program.parseAsync(['ls'], { from: 'user' })
@@ -174,7 +182,7 @@ t.test('without arguments, holdfast prints its help and fails', async (t) => {
 
 t.test('bash completes commands and flags, and nothing after a flag that needs a value', async (t) => {
   const file = join(temporaryDirectory(t), 'completion')
-  writeFileSync(file, bashScript(createProgram()))
+  writeFileSync(file, bashScript(await createProgram()))
   const complete = (...words: string[]): readonly string[] => {
     const list = words.map((word) => `'${word}'`).join(' ')
     const line = `source ${file}; COMP_WORDS=(holdfast ${list}); COMP_CWORD=${words.length}; _holdfast; printf '%s\\n' "\${COMPREPLY[@]}"`
@@ -193,7 +201,7 @@ t.test('bash completes commands and flags, and nothing after a flag that needs a
 })
 
 t.test('the zsh completion covers every command', async (t) => {
-  const script = zshScript(createProgram())
+  const script = zshScript(await createProgram())
   t.match(script, /^#compdef holdfast\n/)
   for (const verb of verbs) t.match(script, new RegExp(`^ {6}${verb}\\) _arguments`, 'm'))
   t.match(script, /'--ttl=\[how long/)

@@ -25,7 +25,7 @@ t.test('the settings file lists each variable once, and its defaults give a node
 
 t.test('the man page has every command and subcommand', async (t) => {
   const text: string = manPage({ version: '1', date: new Date(0) }).replaceAll('\\-', '-')
-  const names = [...createProgram().commands.map((command) => command.name()), 'tls cert']
+  const names = [...(await createProgram()).commands.map((command) => command.name()), 'tls cert']
   t.same(
     names.filter((name) => !text.includes(`.SS holdfast ${name} `)),
     [],

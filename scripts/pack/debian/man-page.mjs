@@ -11,8 +11,9 @@ const files = {
   '/usr/share/doc/holdfast': 'the manual',
 }
 
+const program = await createProgram()
+
 export function manPage({ version, date }) {
-  const program = createProgram()
   const lines = [
     `.TH HOLDFAST 1 ${date.toISOString().slice(0, 10)} "Holdfast ${version}"`,
     ...['.nh', '.ad l'],

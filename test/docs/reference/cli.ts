@@ -9,9 +9,9 @@ build()
 const manPage: { addedHelp(command: Command): { examples: string; remarks: string } } = await import(
   `${root}scripts/pack/debian/man-page.mjs`
 )
+const program = await createProgram()
 
 export function cliPage(): string {
-  const program = createProgram()
   const commands = subcommandsOf(program).flatMap(withDescendants)
   const common = commonOptions(commands)
   const groups = new Set(subcommandsOf(program).map((command) => command.helpGroup()))
