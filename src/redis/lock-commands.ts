@@ -16,8 +16,8 @@ import type { Reply } from './protocol/reply.ts'
 import type { Words } from './protocol/request-reader.ts'
 import { Budget } from './scripts/sandbox.ts'
 import type { Sandbox } from './scripts/sandbox.ts'
-import type { ScriptCache } from './scripts/script-cache.ts'
-import { alone, replyWith } from './session.ts'
+import type { ScriptCache, ScriptUser } from './scripts/script-cache.ts'
+import { alone, copyOf, replyWith } from './session.ts'
 import type { PortCommands, Session } from './session.ts'
 
 export interface LockCommandsDeps {
@@ -92,7 +92,7 @@ export class LockCommands implements PortCommands {
 
   #planOwn(words: Words): Plan | undefined {
     const command = find(LockCommands.#commands, words)
-    return command && alone((done) => command.run(this, words.slice(1), done))
+    return command && alone((done) => command.run(this, copyOf(words).slice(1), done))
   }
 
   #planQueued(queue: Queue, words: Words): Plan | undefined {
@@ -112,8 +112,7 @@ export class LockCommands implements PortCommands {
     const { requestWords, requestBytes } = redisLimits
     if (queue.words > requestWords || queue.bytes > requestBytes)
       throw new ErrorReply(`ERR a transaction can have at most ${requestWords} arguments and ${requestBytes} bytes`)
-    // The words are slices of the input, so a copy keeps the queue from retaining every chunk that they came in.
-    const statement = this.#parse(structuredClone(words))
+    const statement = this.#parse(copyOf(words))
     if (statement === undefined) throw unknownCommand(words[0], 'between MULTI and EXEC')
     queue.statements.push(statement)
     return replyWith(queued)
@@ -138,7 +137,9 @@ export class LockCommands implements PortCommands {
     const count = integer(countWord)
     if (count < 0) throw new ErrorReply("ERR Number of keys can't be negative")
     if (count > rest.length) throw new ErrorReply("ERR Number of keys can't be greater than number of args")
-    const script = name.toLowerCase() === 'eval' ? scripts.load(sourceOrSha).script : scripts.get(sourceOrSha)
+    const user = this.#scriptUser
+    const script =
+      name.toLowerCase() === 'eval' ? scripts.load(sourceOrSha, user).script : scripts.get(sourceOrSha, user)
     // Clients compare this text.
     if (script === undefined) throw new ErrorReply('NOSCRIPT No matching script. Please use EVAL.')
     const [names, args] = [rest.slice(0, count), rest.slice(count)]
@@ -199,18 +200,24 @@ export class LockCommands implements PortCommands {
     return ok
   }
 
+  /** A revoked key needs scripts to release its locks, but must not affect those of its identity. */
+  get #scriptUser(): ScriptUser {
+    const authentication = this.#deps.service.authorizer.authenticate(this.#session.caller)
+    return authentication.kind === 'proven' ? authentication.identity.name : null
+  }
+
   #script([subcommand = '', ...args]: readonly string[]): Reply {
     const { scripts } = this.#deps
     const [first] = args
     switch (subcommand.toLowerCase()) {
       case 'load':
         if (first === undefined || args.length > 1) throw wrongArity('script|load')
-        return scripts.load(first).sha
+        return scripts.load(first, this.#scriptUser).sha
       case 'exists':
         if (first === undefined) throw wrongArity('script|exists')
-        return args.map((sha) => Number(scripts.get(sha) !== undefined))
+        return args.map((sha) => Number(scripts.get(sha, this.#scriptUser) !== undefined))
       case 'flush':
-        scripts.clear()
+        scripts.flush(this.#scriptUser)
         return ok
       default:
         throw unknownSubcommand('SCRIPT', subcommand)

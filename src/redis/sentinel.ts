@@ -5,7 +5,6 @@ import type { Address } from '../base/address.ts'
 import type { NodeId } from '../base/ids.ts'
 import type { MemberStatus, RedisAddresses } from '../codec/status-frame.ts'
 import type { ServedNode } from '../node/node-interface.ts'
-import type { Enforcement } from '../service/auth/enforcement.ts'
 import { unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Plan } from './connection.ts'
 import { ErrorReply, map, nullArray, toBytes } from './protocol/reply.ts'
@@ -24,7 +23,6 @@ const refreshEveryMs = 2000
 export class Sentinel implements PortCommands {
   readonly mode = 'sentinel'
   readonly #node: ServedNode
-  readonly #enforcement: Enforcement
   readonly #subscribers: Subscribers
   readonly #timer = setInterval(() => this.#check(), checkEveryMs).unref()
   /** The addresses that the other members last reported. */
@@ -33,9 +31,8 @@ export class Sentinel implements PortCommands {
   #refreshed = { view: '', at: -Infinity }
   #announced: Address | null = null
 
-  constructor(node: ServedNode, enforcement: Enforcement, subscribers: Subscribers) {
+  constructor(node: ServedNode, subscribers: Subscribers) {
     this.#node = node
-    this.#enforcement = enforcement
     this.#subscribers = subscribers
   }
 
@@ -81,12 +78,11 @@ export class Sentinel implements PortCommands {
   /** This node stands in for a leader that serves no Redis clients, or whose address is not known yet. */
   #master(): Address | null {
     const leader = this.#node.replica?.leader ?? null
-    if (leader === null || this.#enforcement.isClosed) return null
+    if (leader === null) return null
     return this.#peers.get(leader)?.redis ?? this.#node.setup.redisAddresses?.redis ?? null
   }
 
   #otherSentinels(): readonly Reply[] {
-    if (this.#enforcement.isClosed) return []
     return [...this.#peers].flatMap(([member, { sentinel }]) => {
       const flags = this.#node.peers.isConnected(member) ? 'sentinel' : 's_down,sentinel,disconnected'
       return sentinel === null ? [] : [instance(member, sentinel, { flags })]

@@ -11,6 +11,7 @@ import type { TlsPort } from '../tls/tls-port.ts'
 import { errorOf } from './commands/problems.ts'
 import { Connection } from './connection.ts'
 import { LockCommands } from './lock-commands.ts'
+import { redisLimits } from './protocol/limits.ts'
 import { encode, ErrorReply } from './protocol/reply.ts'
 import { Sandbox } from './scripts/sandbox.ts'
 import { ScriptCache } from './scripts/script-cache.ts'
@@ -53,7 +54,7 @@ export class RedisServer {
 
   /** Opens the Sentinel port, and returns its number. */
   serveSentinel(address: Address): Promise<number> {
-    const sentinel = new Sentinel(this.#service.node, this.#service.authorizer.enforcement, this.#subscribers)
+    const sentinel = new Sentinel(this.#service.node, this.#subscribers)
     this.#sentinel = sentinel
     return this.#listen(address, () => sentinel)
   }
@@ -88,8 +89,17 @@ export class RedisServer {
 
   /** `counted` is the TCP socket, which differs from `socket` if that is encrypted. */
   #serve(socket: Socket, counted: Socket, createCommands: SessionDeps['createCommands']): void {
-    const { authorizer } = this.#service
+    const { authorizer, connections } = this.#service
     const address = counted.remoteAddress ?? null
+    let lifetime: NodeJS.Timeout | undefined
+    // The next command may be a renewal or a release, which the quota of connections must not prevent.
+    const admit = (caller: Caller): Caller | ErrorReply => {
+      const denial = loginDenial(authorizer, caller)
+      if (denial !== null) return errorOf(denial, denial.code === 'unauthenticated' ? 'WRONGPASS' : undefined)
+      if (connections.assign(counted, caller) !== null)
+        lifetime ??= setTimeout(() => connection.push([], 'close'), redisLimits.overQuotaMs).unref()
+      return caller
+    }
     const createSession = (connection: Connection): Session =>
       new Session({
         id: ++this.#lastId,
@@ -97,20 +107,13 @@ export class RedisServer {
         connection,
         subscribers: this.#subscribers,
         createCommands,
-        needsPassword: () => authorizer.isEnforced,
+        authorizer,
         authenticate: (password, done) =>
-          authorizer.identify(`Bearer ${password}`, address, (caller) => this.#admit(caller, counted, done)),
+          authorizer.identify(`Bearer ${password}`, address, (caller) => done(admit(caller))),
       })
     const connection = new Connection(socket, this.#slice, createSession)
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
-  }
-
-  #admit(caller: Caller, socket: Socket, done: Parameters<SessionDeps['authenticate']>[1]): void {
-    const denial = loginDenial(this.#service.authorizer, caller)
-    if (denial !== null) return done(errorOf(denial, denial.code === 'unauthenticated' ? 'WRONGPASS' : undefined))
-    const overQuota = this.#service.connections.assign(socket, caller)
-    done(overQuota === null ? caller : errorOf(overQuota), overQuota !== null)
   }
 }
 

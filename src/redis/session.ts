@@ -2,10 +2,14 @@
 // health checks. Each port adds its own commands.
 import { noCredential } from '../access/access.ts'
 import { limits } from '../api/limits.ts'
+import type { ProblemDetails } from '../api/problem.ts'
 import { ownRelease } from '../base/version.ts'
-import type { Caller } from '../service/auth/authorizer.ts'
+import type { Authorizer, Caller } from '../service/auth/authorizer.ts'
+import { closedProblem } from '../service/auth/enforcement.ts'
+import { loginDenial } from '../service/auth/key-permissions.ts'
 import { commands, find, syntaxError, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'
+import { errorOf } from './commands/problems.ts'
 import type { Connection, Done, Handler, Plan } from './connection.ts'
 import { ErrorReply, map, ok, quote, Status } from './protocol/reply.ts'
 import type { ProtocolVersion, Reply } from './protocol/reply.ts'
@@ -27,10 +31,8 @@ export interface SessionDeps {
   readonly connection: Connection
   readonly subscribers: Subscribers
   readonly createCommands: (session: Session) => PortCommands
-  /** Whether a client must authenticate first. */
-  needsPassword(): boolean
-  /** `isFinal` means that the connection must be closed. */
-  authenticate(password: string, done: (result: Caller | ErrorReply, isFinal?: boolean) => void): void
+  readonly authorizer: Authorizer
+  authenticate(password: string, done: (result: Caller | ErrorReply) => void): void
 }
 
 interface SessionCommand extends Command {
@@ -84,8 +86,10 @@ export class Session implements Handler {
   }
 
   plan(words: Words): Plan {
+    const own = Session.#commands.get(words[0].toLowerCase())
+    const dismissal = this.#dismissal(own)
+    if (dismissal !== null) return { keys: [], start: (done) => done([errorOf(dismissal)], 'close') }
     try {
-      const own = Session.#commands.get(words[0].toLowerCase())
       if (own?.isPublic !== true) this.#requireAuthentication()
       if (this.#isListening && own?.isForSubscribers !== true)
         throw new ErrorReply(`ERR Can't execute ${quote(words[0])} while the connection has subscriptions`)
@@ -101,6 +105,18 @@ export class Session implements Handler {
     this.#port.closed?.()
   }
 
+  /**
+   * Why the client gets no more service, or null. A client asks Sentinel for another node, or sends a new password, only
+   * when it has to reconnect.
+   */
+  #dismissal(command: SessionCommand | undefined): ProblemDetails | null {
+    const { authorizer } = this.#deps
+    if (authorizer.enforcement.isClosed) return closedProblem
+    if (!authorizer.isEnforced || command?.isPublic === true || this.caller.credential.kind === 'none') return null
+    // The key may have been removed, or the token may have expired, since the client sent it.
+    return loginDenial(authorizer, this.caller)
+  }
+
   #planOwn(words: Words): Plan {
     const command = find(Session.#commands, words)
     if (command === undefined)
@@ -108,7 +124,7 @@ export class Session implements Handler {
         words[0],
         this.#port.mode === 'sentinel' ? 'on the Sentinel port' : 'because it stores only locks',
       )
-    return alone((done) => command.run(this, words.slice(1), done))
+    return alone((done) => command.run(this, copyOf(words).slice(1), done))
   }
 
   /** A RESP2 client cannot tell messages from replies, so it only listens while it has subscriptions. */
@@ -117,13 +133,13 @@ export class Session implements Handler {
   }
 
   #requireAuthentication(): void {
-    if (this.caller.credential.kind === 'none' && this.#deps.needsPassword())
+    if (this.caller.credential.kind === 'none' && this.#deps.authorizer.isEnforced)
       throw new ErrorReply('NOAUTH Authentication required. Use a Holdfast access key or token as the password')
   }
 
   #authenticate(password: string, done: Done, then: () => Reply): void {
-    this.#deps.authenticate(password, (result, isFinal = false) => {
-      if (result instanceof ErrorReply) return isFinal ? done([result], 'close') : done([result])
+    this.#deps.authenticate(password, (result) => {
+      if (result instanceof ErrorReply) return done([result])
       this.caller = result
       done([then()])
     })
@@ -190,6 +206,11 @@ export function alone(start: (done: Done) => void): Plan {
       }
     },
   }
+}
+
+/** Words are slices of the input, so a word that outlives its command must be copied, or it retains a whole chunk. */
+export function copyOf(words: Words): Words {
+  return structuredClone(words)
 }
 
 export function replyWith(reply: Reply): Plan {

@@ -1,4 +1,4 @@
-// TLS, access keys and quotas on the Redis and Sentinel ports of three real nodes. n3 lacks its access file.
+// TLS and access keys on the Redis and Sentinel ports of three real nodes. n3 lacks its access file.
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
@@ -6,7 +6,8 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { createKey } from '../../src/access/access-keys.ts'
 import { call } from '../support/processes/http-client.ts'
-import { ClusterNode, until } from '../support/processes/process-cluster.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 import { openRaw, rawClient } from './in-process.ts'
 import { prepareRedisCluster, programsBelow } from './real-cluster.ts'
@@ -33,11 +34,7 @@ const tls = {
 }
 
 const { cluster, redisPort, sentinelPort, start, run } = await prepareRedisCluster(t)
-/** With 160 open files, a node accepts 56 connections. */
-const through = ['sh', '-c', 'ulimit -n 160 && exec "$@"', 'sh']
-const n1 = new ClusterNode(cluster.node('n1').place, cluster.members, cluster.directory, { through })
-const [n2, n3] = [cluster.node('n2'), cluster.node('n3')]
-t.teardown(() => n1.kill())
+const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
 for (const node of [n1, n2]) start(node, { ...tls, 'access-file': accessFile })
 start(n3, tls)
 
@@ -81,14 +78,15 @@ t.test('both ports require TLS and an access key', async (t) => {
 })
 
 t.test('a node without its access file rejects commands, and its sentinel reveals no address', async (t) => {
-  for (const key of [undefined, billing.key]) {
-    const client = await openTls(t, redisPort(n3), key)
-    t.match(await client.send('SET', 'billing:a', 'x', 'NX'), /^-TRYAGAIN .*has no access file/)
+  for (const [port, ...command] of [
+    [redisPort(n3), 'SET', 'billing:a', 'x', 'NX'],
+    [redisPort(n3), 'AUTH', billing.key],
+    [sentinelPort(n3), 'SENTINEL', 'get-master-addr-by-name', 'holdfast'],
+  ] as const) {
+    const client = await openTls(t, port)
+    t.match(await client.send(...command), /^-TRYAGAIN .*has no access file/)
     t.equal(await client.read(), 'closed')
   }
-  const { send } = await openTls(t, sentinelPort(n3))
-  t.equal(await send('SENTINEL', 'get-master-addr-by-name', 'holdfast'), '*-1')
-  t.equal(await send('SENTINEL', 'sentinels', 'holdfast'), '*0')
 })
 
 t.test("the guide's programs work with TLS and a key, even if the leader lacks its access file", async (t) => {
@@ -106,21 +104,6 @@ t.test("the guide's programs work with TLS and a key, even if the leader lacks i
     { code: 0, output: 'True', errors: '' },
   ])
   t.match((await asAdmin(n2, '/v1/locks/billing:report')).body, { holders: [{ identity: 'billing' }] })
-})
-
-t.test('an identity at its quota of connections leaves room for others, on both ports', async (t) => {
-  const first = await openTls(t, redisPort(n1), billing.key)
-  let last = first
-  while (last.login === '+OK') last = await openTls(t, redisPort(n1), billing.key)
-  for (const { login, read } of [last, await openTls(t, sentinelPort(n1), billing.key)]) {
-    t.match(login, /^-TRYAGAIN .*billing has reached its quota of \d+ connections/)
-    t.equal(await read(), 'closed')
-  }
-  t.equal(await first.send('SET', 'billing:quota', 'x', 'NX'), '+OK')
-  const other = await openTls(t, redisPort(n1), reports.key)
-  t.equal(await other.send('SET', 'reports:quota', 'x', 'NX'), '+OK')
-  for (const { socket } of [first, other]) socket.destroy()
-  await until('there is room again', async () => (await openTls(t, redisPort(n1), billing.key)).login === '+OK')
 })
 
 t.test('a shutdown does not wait for clients that are idle, or have not begun their handshake', async (t) => {

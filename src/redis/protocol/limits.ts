@@ -12,9 +12,11 @@ export const redisLimits = {
   pipelined: 1024,
   /** Replies that a client has not read. Its connection is closed beyond this size. */
   outputBytes: 4 * 1024 * 1024,
+  /** The lifetime of a connection beyond its identity's quota: enough for a handshake and a renewal or a release. */
+  overQuotaMs: 2000,
   databases: 16,
   scriptBytes: 16 * 1024,
-  /** The memory of compiled scripts. The oldest are evicted, and clients load them again after NOSCRIPT. */
+  /** The memory of compiled scripts. Clients load an evicted script again after NOSCRIPT. */
   scriptCacheBytes: 16 * 1024 * 1024,
   /** The limits on steps, time and replies are for all scripts of a transaction together. */
   scriptSteps: 20_000,

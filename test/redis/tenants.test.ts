@@ -1,0 +1,97 @@
+// What one client of the Redis port can do to the node and to the clients of other identities.
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import t from 'tap'
+import type { Test } from 'tap'
+import { checkAccessFile } from '../../src/access/access-file.ts'
+import { Keyring } from '../../src/testing/keyring.ts'
+import { frame, startRedis } from './in-process.ts'
+import type { RawClient, Word } from './in-process.ts'
+
+async function start(t: Test, clientsMax: number | null = null) {
+  const keyring = new Keyring({ ann: { hold: ['ann:*'] }, bob: { hold: ['bob:*'] } }, Date.now)
+  const { open } = await startRedis(t, { access: keyring.access, clientsMax })
+  const logIn = async (identity: string) => {
+    const client = await open()
+    t.equal(await client.send('AUTH', keyring.keyOf(identity)), '+OK')
+    return client
+  }
+  return { keyring, logIn }
+}
+
+const load = async (client: RawClient, source: string) => (await client.send('SCRIPT', 'LOAD', source)).slice(4)
+
+t.test('a node without its access file rejects every command, and closes the connection', async (t) => {
+  const { node, open } = await startRedis(t, { failsClosed: true })
+  await new Promise((resolve) =>
+    node.replica?.call({ command: { kind: 'requireAccess' }, waitMs: 0, respond: (result) => (resolve(result), true) }),
+  )
+  for (const words of [['PING'], ['ROLE'], ['AUTH', 'any'], ['SCRIPT', 'LOAD', 'return 1']]) {
+    const client = await open()
+    client.write(frame(...words) + frame('QUIT'))
+    t.match(await client.next(), /^-TRYAGAIN .*has no access file/)
+    t.equal(await client.next(), 'closed')
+  }
+})
+
+t.test('a connection beyond the quota can renew and release, and is then closed', async (t) => {
+  const { logIn } = await start(t, 10)
+  const first = await logIn('ann')
+  t.equal(await first.send('SET', 'ann:a', 'mine', 'NX', 'PX', 60_000), '+OK')
+  for (let count = 1; count < 9; count++) await logIn('ann')
+  const extra = await logIn('ann')
+  extra.write(frame('PEXPIRE', 'ann:a', 90_000) + frame('DELIFEQ', 'ann:a', 'mine'))
+  t.same([await extra.next(), await extra.next(), await extra.next()], [':1', ':1', 'closed'])
+  t.equal(await first.send('PING'), '+PONG')
+})
+
+t.test('an identity can neither flush nor evict the scripts that another one uses', async (t) => {
+  const { logIn } = await start(t)
+  const [ann, bob] = [await logIn('ann'), await logIn('bob')]
+  const [own, shared, unused] = [await load(ann, 'return 1'), await load(bob, 'return 2'), await load(bob, 'return 3')]
+  t.equal(await ann.send('EVALSHA', shared, 0), ':2')
+  await bob.send('SCRIPT', 'FLUSH')
+  t.equal(await ann.send('SCRIPT', 'EXISTS', own, shared, unused), '*3 :1 :1 :0')
+  const oldest = await load(bob, 'return 4')
+  for (let n = 5; n < 600; n++) await load(bob, `return ${n}`)
+  t.equal(await ann.send('SCRIPT', 'EXISTS', own, shared, oldest), '*3 :1 :1 :0')
+})
+
+t.test("a revoked key cannot flush its identity's scripts, and a removed key can do nothing", async (t) => {
+  const { keyring, logIn } = await start(t)
+  const client = await logIn('ann')
+  const sha = await load(client, 'return 1')
+  keyring.revoke('ann')
+  await client.send('SCRIPT', 'FLUSH')
+  t.equal(await client.send('SCRIPT', 'EXISTS', sha), '*1 :1')
+  keyring.access.update(checkAccessFile({ identities: {} }))
+  client.write(frame('SCRIPT', 'FLUSH') + frame('QUIT'))
+  t.match(await client.next(), /^-NOAUTH .*not in the access file/)
+  t.equal(await client.next(), 'closed')
+})
+
+t.test('the names that a client leaves behind do not retain the input that they arrived in', async (t) => {
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc')
+  const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed)
+  const { open } = await startRedis(t)
+  const padding = frame('UNKNOWN', 'x'.repeat(60_000))
+  const commands: readonly ((name: string) => readonly Word[])[] = [
+    (name) => ['WATCH', name],
+    (name) => ['SUBSCRIBE', name],
+    (name) => ['CLIENT', 'SETNAME', name],
+  ]
+  for (const command of commands) {
+    const clients = await Promise.all(Array.from({ length: 64 }, open))
+    for (const client of clients) await client.send('HELLO', 3)
+    const before = heapBytes()
+    for (const client of clients) {
+      client.write(frame(...command('a-name-that-is-long-enough-to-be-a-slice')) + padding)
+      await client.next()
+      await client.next()
+      await client.send('PING')
+    }
+    const grownBytes = heapBytes() - before
+    t.ok(grownBytes < (clients.length * padding.length) / 2, `${command('').join(' ')}: ${grownBytes} bytes`)
+  }
+})
