@@ -59,6 +59,7 @@ t.test('input beyond a limit is rejected as soon as its size is known', async (t
   t.same(read(frame(half, half)), [[half, half]])
   t.match(read(`*3\r\n$${half.length}\r\n${half}\r\n$${half.length + 1}\r\n`), [/larger than 131072 bytes/])
   t.match(read(`*${requestWords + 1}\r\n`), [/more than 1024 arguments/])
+  t.match(read('\n'.repeat(100)), [/too many empty commands/])
   t.match(read('x'.repeat(inlineBytes + 1)), [/a line is too long/])
   t.match(read(`*${'9'.repeat(20)}`), [/a line is too long/])
 })

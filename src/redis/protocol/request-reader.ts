@@ -8,6 +8,8 @@ import { ErrorReply, quote } from './reply.ts'
 export type Words = readonly [name: string, ...args: string[]]
 
 const lengthLineBytesMax = 16
+/** Empty commands are skipped. A packet full of them would take longer than any one command may. */
+const emptyCommandsMax = 64
 
 export class RequestReader {
   #buffer = ''
@@ -32,7 +34,8 @@ export class RequestReader {
 
   /** Returns the next command, or null if it is incomplete. Throws an ErrorReply, after which the reader is unusable. */
   next(): Words | null {
-    while (this.#missing === 0) {
+    for (let skipped = 0; this.#missing === 0; skipped++) {
+      if (skipped > emptyCommandsMax) throw protocolError('too many empty commands')
       if (this.#position === this.#buffer.length) return null
       if (this.#buffer[this.#position] === '*') {
         const count = this.#readLength('*')
