@@ -14,7 +14,7 @@ local function only(library, names)
   return kept
 end
 
-local globals = only(_G, '_VERSION assert error ipairs next pairs rawequal select tonumber tostring type unpack')
+local globals = only(_G, '_VERSION assert error ipairs next pairs rawequal select tonumber tostring type')
 globals.math = only(math, 'abs ceil exp floor fmod huge log log10 max min modf pi pow sqrt')
 globals.string = only(string, 'byte char format len lower reverse sub upper')
 globals.table = only(table, 'concat getn maxn')
@@ -26,6 +26,13 @@ for name, shift in pairs(only(table, 'insert remove')) do
     if hasPosition and not (#list - ... <= 4096 and ... >= -4096 and ... < 2^31) then error('position out of bounds', 2) end
     return shift(list, ...)
   end
+end
+
+-- The C function overflows when it computes the number of results.
+function globals.unpack(list, first, last)
+  first, last = first or 1, last or #list
+  if not (math.abs(first) < 2^30 and math.abs(last) < 2^30) then error('too many results to unpack', 2) end
+  return unpack(list, first, last)
 end
 
 -- C's long has 32 bits in WebAssembly, so a larger integer, such as a time in milliseconds, is formatted as a float.

@@ -35,8 +35,6 @@ export interface LuaApi {
   lua_rawset(state: Pointer, index: number): void
   lua_rawseti(state: Pointer, index: number, key: number): void
   malloc(bytes: number): Pointer
-  stackSave(): Pointer
-  stackRestore(top: Pointer): void
 }
 
 export const luaTypes = { nil: 0, boolean: 1, number: 3, string: 4, table: 5 } as const
@@ -48,6 +46,11 @@ export interface Lua {
   readonly memory: Buffer
   /** Makes a function callable from C. Its parameters and its result, if any, are 32-bit integers. */
   addFunction(result: 'int' | 'void', call: (...args: never[]) => number | void): Pointer
+  /**
+   * Saves the state of the C runtime: its variables, its stack pointer and the unused end of its heap. Returns the
+   * function that restores it, which is needed after an exception has abandoned a call.
+   */
+  saveRuntime(): () => void
 }
 
 interface Exports extends LuaApi {
@@ -57,6 +60,9 @@ interface Exports extends LuaApi {
     grow(slots: number, value: unknown): Pointer
   }
   readonly __wasm_call_ctors: () => void
+  emscripten_stack_get_end(): Pointer
+  stackSave(): Pointer
+  stackRestore(top: Pointer): void
   setThrew(threw: number, value: number): void
 }
 
@@ -100,7 +106,24 @@ export function loadLua(): Lua {
   const { __indirect_function_table: table, __wasm_call_ctors: initialize } = api
   const memory = Buffer.from(api.memory.buffer)
   initialize()
-  return { api, memory, addFunction: (result, call) => table.grow(1, toWasmFunction(result, call)) }
+  return {
+    api,
+    memory,
+    addFunction: (result, call) => table.grow(1, toWasmFunction(result, call)),
+    saveRuntime: () => saveRuntime(api, memory),
+  }
+}
+
+/** The memory holds the variables, then the stack, then the heap. Each protected call takes a block from the heap. */
+function saveRuntime(api: Exports, memory: Buffer): () => void {
+  const [heapEnd, top] = [api.malloc(1), api.stackSave()]
+  const variables = Buffer.from(memory.subarray(0, api.emscripten_stack_get_end()))
+  const nextBlockHeader = Buffer.from(memory.subarray(heapEnd, heapEnd + 64))
+  return () => {
+    memory.set(variables, 0)
+    memory.set(nextBlockHeader, heapEnd)
+    api.stackRestore(top)
+  }
 }
 
 /** A function table holds only WebAssembly functions, so this builds a module that imports `call` and exports it. */

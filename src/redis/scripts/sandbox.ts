@@ -30,7 +30,8 @@ export class Budget {
   replyBytes: number = redisLimits.scriptReplyBytes
 }
 
-const stepsPerCheck = 25
+/** The slowest step, a comparison of two large strings, takes about half a millisecond. */
+const stepsPerCheck = 4
 /** A longer time between two checks counts as this much, so that a pause of the process does not fail a script. */
 const checkMsMax = 0.5
 /** Each item of a reply counts as this size in addition to its text. */
@@ -44,7 +45,7 @@ export class Sandbox {
   readonly #scratch = this.#api.malloc(redisLimits.requestBytes)
   readonly #chunkName = this.#api.malloc(16)
   readonly #arena = this.#api.malloc(redisLimits.scriptMemoryBytes)
-  readonly #stackTop = this.#api.stackSave()
+  readonly #restoreRuntime: () => void
   readonly #state: Pointer
   /** The arena with only the environment. */
   readonly #empty: Uint8Array
@@ -62,6 +63,7 @@ export class Sandbox {
     const command = lua.addFunction('int', (_state: Pointer) => this.#command())
     const hook = lua.addFunction('void', (_: Pointer, record: Pointer) => this.#checkLimits(record))
     this.#state = state
+    this.#restoreRuntime = lua.saveRuntime()
     api.luaL_openlibs(state)
     this.#load(environmentSource)
     api.lua_pushcclosure(state, command, 0)
@@ -108,7 +110,7 @@ export class Sandbox {
     // The previous run may have handled the values of another identity.
     if (this.#used > copy.length) memory.fill(0, this.#arena + copy.length, this.#arena + this.#used)
     this.#used = copy.length
-    this.#api.stackRestore(this.#stackTop)
+    this.#restoreRuntime()
   }
 
   /** Lua's `lua_Alloc`. */
