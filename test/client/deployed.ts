@@ -7,6 +7,8 @@ import { compiled } from '../support/compiled.ts'
 export const clientDependencies = [
   'base/dns-lookup.js',
   'base/unique-id.js',
+  'base/enums.js',
+  'base/run-names.js',
   'base/line-reader.js',
   'base/transient.js',
   'tls/certificate-errors.js',
