@@ -1,8 +1,9 @@
 // Tests schedules across multiple clients whose wall clocks differ and jump.
 import t from 'tap'
 import type { Test } from 'tap'
-import { isHoldfastError } from '../../src/client/index.ts'
-import type { ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
+import { Operations } from '../../src/client/calls/operations.ts'
+import { HoldfastError, isHoldfastError } from '../../src/client/index.ts'
+import type { LockClient, ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
@@ -13,14 +14,18 @@ function jobOf(t: Test, when: When = '59 23 * * *') {
   cluster.setDate('2026-12-24T23:58:59Z')
   const begun: string[] = []
   const errors: unknown[] = []
+  const crashed = new Set<LockClient>()
+  const crash = (client: LockClient) => (crashed.add(client), cluster.crash(client))
   const start = (given: ScheduleOptions & { work?: ScheduledWork; clockAheadMs?: number; when?: When } = {}) => {
     const { work, clockAheadMs = 0, when: own = when, ...options } = given
     const client = cluster.client({ clockAheadMs, ttlMs: 2_000, timeoutMs: 1_000 })
     const noted: ScheduledWork = (held) => (begun.push(`${held.run.name} ${held.run.attempt}`), work?.(held))
-    t.teardown(() => cluster.until(client.close()))
+    t.teardown(() => crashed.has(client) || cluster.until(client.close()))
     return { client, schedule: client.schedule(t.name, own, noted, { onError: (e) => errors.push(e), ...options }) }
   }
-  return { begun, errors, start }
+  const forget = (run: string) =>
+    fetch(`${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}?run=${run}`, { method: 'DELETE' })
+  return { begun, errors, start, crash, forget }
 }
 
 async function jumpTo(date: string): Promise<void> {
@@ -186,22 +191,103 @@ t.test('a job that crashes its process every time runs out of attempts, and the 
 })
 
 t.test('running and starting schedulers pick up a run that was forgotten', async (t) => {
-  const { begun, start } = jobOf(t)
+  const { begun, start, forget } = jobOf(t)
   const { client, schedule } = start()
-  const forget = () =>
-    fetch(`${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}?run=2026-12-24T23:59:00Z`, {
-      method: 'DELETE',
-    })
   await cluster.advance(2_000)
-  await forget()
+  await forget('2026-12-24T23:59:00Z')
   t.same(await client.runs(t.name), [])
   await cluster.advance(31_000)
   t.equal(begun.length, 2)
   await schedule.stop()
-  await forget()
+  await forget('2026-12-24T23:59:00Z')
   start()
   await cluster.advance(100)
   t.equal(begun.length, 3)
+})
+
+for (const maxAttempts of [1, 3])
+  t.test(`a forgotten run has standbys when its process crashes, with maxAttempts ${maxAttempts}`, async (t) => {
+    const { begun, errors, start, crash, forget } = jobOf(t)
+    const options = { maxAttempts, retryMs: 100 }
+    const { client } = start({ ...options, work: (held) => begun.length > 1 && untilAborted(held) })
+    start({ ...options, clockAheadMs: -5_000 })
+    await cluster.advance(7_000)
+    await forget('2026-12-24T23:59:00Z')
+    await cluster.advance(26_000)
+    t.equal(begun.length, 2)
+    crash(client)
+    await cluster.advance(70_000)
+    if (maxAttempts === 1) t.match(errors, { length: 1, 0: { code: 'attempts_exhausted' } })
+    else t.same([begun.slice(2), errors], [['2026-12-24T23:59:00Z 2'], []])
+  })
+
+t.test('a running scheduler picks up the latest run when earlier ones were forgotten after it', async (t) => {
+  const { begun, errors, start, forget } = jobOf(t)
+  start({ startDeadlineMs: 5_000 })
+  const runs = [24, 25, 26].map((day) => `2026-12-${day}T23:59:00Z`)
+  for (const run of runs) await jumpTo(run)
+  for (const run of runs.toReversed()) await forget(run)
+  await cluster.advance(31_000)
+  t.same([begun.slice(3), errors], [['2026-12-26T23:59:00Z 1'], []])
+})
+
+t.test('a deployment during a run that has lasted several periods loses none of their runs', async (t) => {
+  const { begun, errors, start } = jobOf(t, '59 * * * *')
+  const { client } = start({ work: untilAborted })
+  await cluster.advance(2_000)
+  await jumpTo('2026-12-25T02:10:00Z')
+  start()
+  await cluster.advance(100)
+  await cluster.until(client.close())
+  await cluster.advance(1_000)
+  t.same(begun, ['2026-12-24T23:59:00Z 1', '2026-12-25T01:59:00Z 1'])
+  t.same(missedIn(errors), ['2026-12-24T23:59:00Z', '2026-12-25T00:59:00Z'])
+})
+
+for (const how of ['stop', 'close'])
+  t.test(`${how} reports a queued run that is too late for a successor, and no other`, async (t) => {
+    const { begun, errors, start } = jobOf(t)
+    const end = ({ client, schedule }: ReturnType<typeof start>) =>
+      cluster.until<unknown>(how === 'stop' ? schedule.stop() : client.close())
+    const [early, late, catchingUp] = [start(), start(), start({ catchUpMs: 3_600_000 })]
+    await cluster.advance(2_000)
+    const lock = await start({ work: untilAborted }).client.acquire(t.name)
+    await jumpTo('2026-12-25T23:59:00Z')
+    await end(early)
+    await jumpTo('2026-12-26T00:01:00Z')
+    await end(catchingUp)
+    t.same(errors, [])
+    await end(late)
+    t.same(missedIn(errors.splice(0)), ['2026-12-25T23:59:00Z'])
+    // This standby last saw the run before it began.
+    const standby = start({ catchUpMs: 180_000 })
+    await cluster.advance(100)
+    await lock.release()
+    await jumpTo('2026-12-26T00:10:00Z')
+    await end(standby)
+    t.same([begun.length, errors], [2, []])
+  })
+
+for (const code of ['bad_answer', 'overloaded', 'internal'] as const)
+  t.test(`a read that fails with ${code} does not make a changed schedule repeat a period`, async (t) => {
+    const { begun, errors, start } = jobOf(t)
+    const { schedule } = start()
+    await cluster.advance(2_000)
+    await schedule.stop()
+    const reads = t.capture(Operations.prototype, 'job', () => Promise.reject(new HoldfastError(code, code)))
+    start({ when: '10 0 * * *' })
+    await jumpTo('2026-12-25T00:10:00Z')
+    reads.restore()
+    await cluster.advance(2_000)
+    t.same([begun.length, errors], [1, []])
+  })
+
+t.test('a scheduler that may not read its job still requests each run', async (t) => {
+  const { begun, start } = jobOf(t)
+  t.capture(Operations.prototype, 'job', () => Promise.reject(new HoldfastError('forbidden', 'forbidden')))
+  start()
+  await cluster.advance(2_000)
+  t.equal(begun.length, 1)
 })
 
 for (const when of ['30 23 * * *', '10 0 * * *'])

@@ -18,10 +18,10 @@ export function latestTime(timetable: Timetable, now: number): number | null {
   }
 }
 
-/** Returns the run of the scheduled time before `planned`, if it is among `runs`. */
-export function runBefore(timetable: Timetable, planned: number, runs: readonly RunInfo[]): RunInfo | undefined {
-  const previous = runs.length === 0 ? null : latestTime(timetable, planned - 1)
-  return previous === null ? undefined : runs.find(({ name }) => name === runNameOf(previous))
+/** Returns the last of `runs` that was scheduled before `planned`. It may have lasted for several periods. */
+export function runBefore(planned: number, runs: readonly RunInfo[]): RunInfo | undefined {
+  const earlier = runs.filter(({ name }) => isScheduledName(name) && Date.parse(name) < planned)
+  return earlier.sort((a, b) => Date.parse(a.name) - Date.parse(b.name)).at(-1)
 }
 
 /**

@@ -12,9 +12,10 @@ import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { ErrorCode } from '../shared/errors.ts'
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { isPermanent } from '../locks/election.ts'
-import type { ClientContext } from '../locks/context.ts'
+import type { ClientContext, OpenResource } from '../locks/context.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
 import { listenTo, pause } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
 import { runOnce } from './once.ts'
 import { jitterOf, latestTime, runBefore, runTimeFor } from './periods.ts'
 import { lastDue, runNameOf, timetableOf } from './timetable.ts'
@@ -34,6 +35,8 @@ const jobCheckMs = 30_000
 /** The default catch-up of a job in regular operation. It covers the clock skew between an old and a new process. */
 const handoverMs = 30_000
 const retryMinMs = 1000
+/** How long a stopping scheduler waits to learn whether the run that it awaited has begun. */
+const lastReadMs = 1000
 /** How long after the end of a wait its grant is still accepted. */
 const lateGrantMs = 250
 /** The longest delay of a Node.js timer, with a margin. */
@@ -43,9 +46,12 @@ const retryDoublingsMax = 6
 /** The most runs that are read at once, and the most whose outcome is tracked. */
 const runsMax = 100
 
-const outageCodes: ReadonlySet<string> = new Set<ErrorCode>(['unreachable', 'no_leader', 'outcome_unknown'])
+const deniedCodes: ReadonlySet<string> = new Set<ErrorCode>(['unauthenticated', 'forbidden', 'not_found'])
 
 type History = Pick<JobStatus, 'runs' | 'reopened'>
+
+/** Stands for the history of a job that this client is not allowed to read. */
+const deniedHistory: History = { runs: [] }
 
 export class RunningSchedule implements Schedule {
   readonly name: string
@@ -60,6 +66,10 @@ export class RunningSchedule implements Schedule {
   /** The latest period that this process took part in; null before the first. */
   #joined: number | null = null
   #hasInherited = false
+  /** The token of the last attempt at the latest run that this process reported as given up. */
+  #givenUpToken: number | undefined
+  /** Makes `client.close()` wait for the last report about a run. It is not registered once the work has started. */
+  readonly #waiting: OpenResource
 
   /** Throws `invalid_option` or `closed`. */
   constructor(context: ClientContext, request: ScheduleRequest) {
@@ -68,6 +78,7 @@ export class RunningSchedule implements Schedule {
     this.#context = context
     this.#job = request
     this.#startedAt = this.#now()
+    this.#waiting = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#ended }
     const from = Math.max(0, this.#startedAt - Math.ceil(request.options.catchUpMs ?? 0))
     this.#timetable = timetableOf(request.when, from)
     this.#ended = this.#loop(from)
@@ -88,13 +99,17 @@ export class RunningSchedule implements Schedule {
   }
 
   async #loop(from: number): Promise<void> {
+    const { resources } = this.#context
     const { signal, jitterMs = 0 } = this.#job.options
     const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
     try {
       // A run is still ahead if its scheduled time has passed but its jitter has not.
       const latest = jitterMs === 0 ? null : latestTime(this.#timetable, from)
       const after = latest !== null && this.#startOf(latest) > from ? latest - 1 : from
-      for (let due = await this.#due(after); due !== null; due = await this.#due(due)) await this.#run(due)
+      for (let due = await this.#due(after); due !== null; due = await this.#due(due)) {
+        resources.add(this.#waiting)
+        await this.#run(due).finally(() => resources.remove(this.#waiting))
+      }
       if (!this.#isStopped() && this.#unresolved.size > 0) this.#resolve(await this.#read(runsMax))
     } catch (error) {
       // Only the user's `when` function can throw here, and without it no further run can be scheduled.
@@ -133,45 +148,71 @@ export class RunningSchedule implements Schedule {
   /** Returns the latest due time. Earlier ones since the start are missed, unless another process executed them. */
   #skipToLatest(first: number, now: number): number {
     const due = lastDue(this.#timetable, { first, now })
-    let skipped = this.#timetable(Math.max(first - 1, this.#startedAt))
-    for (; skipped !== null && skipped < due && this.#unresolved.size < runsMax; skipped = this.#timetable(skipped))
-      this.#unresolved.add(runNameOf(skipped))
+    this.#trackBetween(Math.max(first - 1, this.#startedAt), due)
     return due
+  }
+
+  /** Tracks the runs that were scheduled between two times, excluding both. */
+  #trackBetween(after: number, before: number): void {
+    let time = this.#timetable(after)
+    for (; time !== null && time < before && this.#unresolved.size < runsMax; time = this.#timetable(time))
+      this.#unresolved.add(runNameOf(time))
   }
 
   /** Returns the scheduled time of the period that contains `time`, if this process must join its run. */
   async #findUnfinished(time: number, withinMs: number): Promise<number | null> {
-    const history = await this.#read(this.#joined === null || this.#unresolved.size > 0 ? runsMax : 2, withinMs)
+    const isStarting = this.#joined === null
+    const isShort = !isStarting && this.#unresolved.size === 0
+    let history = await this.#read(isShort ? 2 : runsMax, withinMs)
+    // Records are in order of their last change, so the latest run is not in a short page if earlier ones were forgotten.
+    if (isShort && !this.#isStopped() && history?.runs.some(({ name }) => Date.parse(name) === this.#joined) === false)
+      history = await this.#read(runsMax, withinMs)
     if (history === null) return null
     this.#resolve(history)
     const { runs, reopened = [] } = history
     const planned = runs.length + reopened.length === 0 ? null : latestTime(this.#timetable, time)
     if (planned === null) return null
     if (reopened.includes(runNameOf(planned))) return planned
-    if (this.#joined !== null) return null
     this.#inherit(planned, history)
-    const name = runNameOf(runTimeFor(this.#timetable, planned, runs))
+    const name = runNameOf(isStarting ? runTimeFor(this.#timetable, planned, runs) : planned)
     const run = runs.find((each) => each.name === name)
-    if (run !== undefined) return run.state === 'done' ? null : planned
-    return this.#wasHandedOver(planned, history) ? planned : null
+    if (run === undefined) return isStarting && this.#isHandedOver(planned, history, this.#startedAt) ? planned : null
+    // Even a run that this process saw completed can be unfinished, if it was reopened and another process started it.
+    if (run.token === this.#givenUpToken) return null
+    return run.state === 'done' ? null : planned
   }
 
-  /** Once after the start: tracks the previous run if it outlasted its period, because its schedulers may be gone. */
-  #inherit(planned: number, { runs }: History): void {
-    if (this.#hasInherited) return
+  /**
+   * Once after the start: if the previous run outlasted its period, tracks it and the runs that it displaced, because
+   * their schedulers may be gone.
+   */
+  #inherit(planned: number, history: History): void {
+    if (this.#hasInherited || history === deniedHistory) return
     this.#hasInherited = true
-    const before = runBefore(this.#timetable, planned, runs)
-    if (before === undefined || before.state === 'done') return
-    if (before.endedAt === undefined || Date.parse(before.endedAt) >= planned - handoverMs)
-      this.#unresolved.add(before.name)
+    const before = runBefore(planned, history.runs)
+    if (before === undefined) return
+    const endedAt = before.endedAt === undefined ? Infinity : Date.parse(before.endedAt)
+    if (endedAt < planned - handoverMs) return
+    if (before.state !== 'done') this.#unresolved.add(before.name)
+    this.#trackBetween(Date.parse(before.name), planned)
   }
 
-  /** Whether a run that has not begun was due while the job was in operation, so that its schedulers left it behind. */
-  #wasHandedOver(planned: number, { runs }: History): boolean {
-    const before = runBefore(this.#timetable, planned, runs)
+  /** Whether a scheduler that starts at `startedAt` takes over a run that has not begun from its predecessors. */
+  #isHandedOver(planned: number, { runs }: History, startedAt: number): boolean {
+    const { catchUpMs } = this.#job.options
+    if (catchUpMs !== undefined && startedAt - planned < catchUpMs) return true
+    const before = runBefore(planned, runs)
     if (before === undefined) return false
     if (before.endedAt === undefined || Date.parse(before.endedAt) >= planned) return true
-    return this.#job.options.catchUpMs === undefined && this.#startedAt - this.#startOf(planned) <= handoverMs
+    return catchUpMs === undefined && startedAt - this.#startOf(planned) <= handoverMs
+  }
+
+  /** After a stop: reports the awaited run if it has not begun and a successor would not execute it. */
+  async #reportAbandoned(planned: number): Promise<void> {
+    const name = runNameOf(planned)
+    const history = await this.#read(runsMax, lastReadMs)
+    if (history !== null && (hasBegun(history, name) || this.#isHandedOver(planned, history, this.#now()))) return
+    this.#reportMissed([name], 'may have missed', 'the scheduler stopped before the run could start')
   }
 
   /** Takes part in the period that starts at `planned`, until its run is settled or the period is over. */
@@ -180,13 +221,16 @@ export class RunningSchedule implements Schedule {
     const [start, end] = [this.#startOf(planned), this.#timetable(planned) ?? Infinity]
     // Only the first period after a start can overlap with a period of an earlier schedule.
     const mayHaveChanged = this.#joined === null || this.#joined <= this.#startedAt
+    const isRejoining = this.#joined === planned
     this.#joined = planned
     while (this.#now() < start && this.#now() >= planned && !this.#isStopped())
       await this.#pause(Math.min(start - this.#now(), clockCheckMs))
     let time = planned
+    let isAwaited = false
     let hasReachedCluster = this.#isStopped()
     for (let failures = 0; this.#now() < end && !this.#isStopped();) {
-      const history = await this.#read(mayHaveChanged || this.#unresolved.size > 0 ? runsMax : 2, end - this.#now())
+      const limit = mayHaveChanged || isRejoining || this.#unresolved.size > 0 ? runsMax : 2
+      const history = await this.#read(limit, end - this.#now())
       if (history === null) {
         if (!this.#isStopped()) this.#resolve(null)
         await this.#pause(Math.min(end - this.#now(), retryMinMs))
@@ -198,8 +242,8 @@ export class RunningSchedule implements Schedule {
       this.#inherit(planned, history)
       this.#unresolved.delete(name)
       this.#resolve(history)
-      const hasBegun = history.runs.some((run) => run.name === name) || history.reopened?.includes(name) === true
-      const until = hasBegun ? end : Math.min(end, start + startDeadlineMs)
+      isAwaited = !hasBegun(history, name)
+      const until = isAwaited ? Math.min(end, start + startDeadlineMs) : end
       if (until <= this.#now()) break
       const result = await this.#attempt(time, until - this.#now())
       if (result === 'over') return
@@ -211,6 +255,7 @@ export class RunningSchedule implements Schedule {
     this.#unresolved.add(runNameOf(time))
     // A successor cannot know about a run that never reached the cluster.
     if (this.#isStopped() && !hasReachedCluster) this.#resolve(null)
+    else if (this.#isStopped() && isAwaited) await this.#reportAbandoned(time)
   }
 
   async #attempt(planned: number, waitMs: number): Promise<'over' | 'failed' | 'again'> {
@@ -218,6 +263,7 @@ export class RunningSchedule implements Schedule {
     const seen = { attempt: 0 }
     const work: RunWork<unknown> = (attempt) => {
       seen.attempt = attempt.run.attempt
+      this.#context.resources.remove(this.#waiting)
       return scheduled({ plannedAt: new Date(planned), ...attempt })
     }
     // During an outage, an acquire may be granted up to `timeoutMs` after `waitMs`, which is too late for this run.
@@ -235,10 +281,11 @@ export class RunningSchedule implements Schedule {
       if (this.#isStopped() && (code === 'closed' || code === 'aborted')) {
         // A shutdown uses the only attempt of an at-most-once run.
         if (hasStarted && options.maxAttempts === 1) this.#report(error)
-        return 'over'
+        return hasStarted ? 'over' : 'again'
       }
       if (!hasStarted && (code === 'wait_timeout' || code === 'lock_held' || code === 'aborted')) return 'again'
       this.#report(error)
+      if (isHoldfastError(error) && error.code === 'attempts_exhausted') this.#givenUpToken = error.details.run?.token
       if (!hasStarted) return code === 'attempts_exhausted' || isPermanent(error) ? 'over' : 'failed'
       return seen.attempt >= (options.maxAttempts ?? runAttemptsDefault) ? 'again' : 'failed'
     } finally {
@@ -259,22 +306,26 @@ export class RunningSchedule implements Schedule {
       if (state !== 'done' && !isBeyondPage) missed.push(name)
     }
     if (missed.length === 0) return
-    const which =
-      missed.length === 1 ? `run ${missed[0]}` : `${missed.length} runs from ${missed[0]} to ${missed.at(-1)}`
-    const what = history === null ? 'may have missed' : 'missed'
-    const why = history === null ? 'the cluster did not respond' : 'no process completed the work in time'
-    const details = { lock: this.name, runs: missed }
+    if (history === null) this.#reportMissed(missed, 'may have missed', 'the cluster did not respond')
+    else this.#reportMissed(missed, 'missed', 'no process completed the work in time')
+  }
+
+  #reportMissed(runs: readonly string[], what: 'missed' | 'may have missed', why: string): void {
+    const which = runs.length === 1 ? `run ${runs[0]}` : `${runs.length} runs from ${runs[0]} to ${runs.at(-1)}`
+    const details = { lock: this.name, runs }
     this.#report(new HoldfastError('run_missed', `job ${this.name} ${what} ${which}: ${why}`, { details }))
   }
 
-  /** Returns null if the cluster did not respond. Any other error must not keep the run from being requested. */
+  /** Returns null after a transient error. A read that is denied must not keep the run from being requested. */
   async #read(limit: number, withinMs = Infinity): Promise<History | null> {
     const { scope, operations, options } = this.#context
     const timeoutMs = Math.max(1, Math.min(withinMs, this.#job.options.timeoutMs ?? options.timeoutMs))
+    const read = (signal?: StopSignal) => operations.job(this.name, { limit, signal, timeoutMs })
     try {
-      return await scope.run(this.#stopping.signal, (signal) => operations.job(this.name, { limit, signal, timeoutMs }))
+      return await (this.#isStopped() ? read() : scope.run(this.#stopping.signal, read))
     } catch (error) {
-      return this.#isStopped() || (isHoldfastError(error) && outageCodes.has(error.code)) ? null : { runs: [] }
+      const isDenied = isPermanent(error) || (isHoldfastError(error) && deniedCodes.has(error.code))
+      return isDenied && !this.#isStopped() ? deniedHistory : null
     }
   }
 
@@ -305,6 +356,10 @@ export class RunningSchedule implements Schedule {
   #now(): number {
     return Math.floor(this.#context.environment.wallClock())
   }
+}
+
+function hasBegun({ runs, reopened = [] }: History, name: string): boolean {
+  return runs.some((run) => run.name === name) || reopened.includes(name)
 }
 
 function warn(job: string, error: unknown): void {
