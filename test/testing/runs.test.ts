@@ -181,3 +181,29 @@ t.test('a migration with keep is marked as kept', async (t) => {
   await client.once('migrate', 'schema-1', () => {}, { keep: true })
   t.match(await lastRun('migrate'), { state: 'done', keep: true })
 })
+
+for (const how of ['once', 'session'])
+  t.test(`an outage between a grant and its confirmation does not block the job, with ${how}`, async (t) => {
+    await using cluster = await TestCluster.start({ time: 'virtual' })
+    const blocker = await cluster.client().acquire('job')
+    const client = cluster.client({ ttlMs: 60_000, timeoutMs: 4_000 })
+    let executions = 0
+    const work = () => void executions++
+    const session = await client.session()
+    const call =
+      how === 'once' ? client.once('job', 'tonight', work) : session.acquire('job', { once: 'tonight', waitMs: 1_000 })
+    call.catch(() => {})
+    await cluster.advance(100)
+    // The partition delays the grant until the cluster has lost its quorum.
+    const delay = cluster.partition([client])
+    await blocker.release()
+    await cluster.advance(10)
+    const cuts = cluster.nodes.filter((node) => node !== cluster.leader).map((node) => cluster.partition([node]))
+    await delay.heal()
+    await cluster.advance(12_000)
+    for (const cut of cuts) await cut.heal()
+    const other = cluster.client().once('job', 'tonight', work, { waitMs: 10_000 })
+    await cluster.until(other)
+    t.equal(executions, 1)
+    t.match(await cluster.until(client.runs('job')), [{ state: 'done', attempt: 1 }])
+  })

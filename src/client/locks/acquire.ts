@@ -128,7 +128,8 @@ const selfDeadlock =
 export async function sendAcquire(
   { operations, ownLocks, options: { onTrouble } }: ClientContext,
   options: Nested<InternalAcquireOptions>,
-  request: Pick<AcquireRequest, 'lock' | 'session' | 'ttlMs' | 'waitMs' | 'signal'> & Pick<LockOptions, 'owner'>,
+  request: Pick<AcquireRequest, 'lock' | 'session' | 'isSessionOpen' | 'ttlMs' | 'waitMs' | 'signal'> &
+    Pick<LockOptions, 'owner'>,
 ): Promise<LockGrant> {
   const { lock } = request
   const { others, timeoutMs } = options
