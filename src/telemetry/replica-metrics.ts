@@ -156,7 +156,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
   },
   {
     name: 'run_history_kept_bytes',
-    help: 'Memory used by job runs with `keep`.',
+    help: 'Memory used by job runs with `keep`, or reserved by requests for such runs.',
     read: ({ lock }) => lock.jobs.keptBytes,
   },
   {

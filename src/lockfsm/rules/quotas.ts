@@ -83,6 +83,11 @@ export function checkShare(state: LockState, by: Actor | undefined, pool: Pool):
   return rejected({ code: 'quota_exceeded', limit: pool.limit, max: quotaOf(usage), identity })
 }
 
+/** Whether the identity has used up its share of the pool, whether or not any node enforces that. */
+export function isShareUsedUp(state: LockState, identity: string | null, pool: Pool): boolean {
+  return isAtQuota(pool.usage(state, (identity === null ? null : state.accounts.get(identity)) ?? noUsage))
+}
+
 /** Checks the shares that every new record needs: memory now, and a tombstone when it ends. */
 export function checkRecordShares(state: LockState, by: Actor | undefined): Rejection | null {
   return checkShare(state, by, pools.memory) ?? checkShare(state, by, pools.tombstones)

@@ -59,11 +59,14 @@ export function removeUsage(state: LockState, item: Session | Request): void {
 function countRecord(state: LockState, item: Session | Request, sign: 1 | -1): void {
   const bytes = sign * bytesOf(item)
   state.liveBytes += bytes
+  const reserved = sign * reservedKeptBytes(item)
+  state.jobs.keptBytes += reserved
   const identity = identityOf(item)
   if (identity === null) return
   const account = ensureAccount(state, identity)
   const weight = weightOf(item)
   account.records += sign * weight
+  account.keptBytes += reserved
   if (item.kind === 'session') account.sessions += sign
   else if (item.session === null) account.sessionless += sign
   if (weight > 1) account.multiLockWaits += sign * weight
@@ -188,6 +191,20 @@ export function runBytes({ lock, name, requestId, owner, identity, failures }: R
     0,
   )
   return costs.run + texts + (listed ?? 0)
+}
+
+/** The API limits the cause of a failure to 256 characters. */
+const causeBytesMax = 512
+
+/**
+ * The most that a request with `keep` can add to the kept runs: a record with one failure. It counts in advance, because
+ * no quota may reject the release that stores the record.
+ */
+export function reservedKeptBytes(item: Session | Request): number {
+  if (item.kind === 'session' || item.options.once?.keep !== true) return 0
+  const { lock, id, owner, options } = item
+  const names = textBytes(lock.name) + textBytes(item.options.once.run) + textBytes(id) + textBytes(options.identity)
+  return costs.run + names + 2 * textBytes(owner) + costs.runFailure + causeBytesMax
 }
 
 /** Default options cost nothing, because requests share one object for them, with or without an identity. */

@@ -3,6 +3,7 @@ import t from 'tap'
 import { asClusterVersion, asToken } from '../../../src/base/ids.ts'
 import { quotaOf } from '../../../src/base/quota.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
+import { keptBytesMax } from '../../../src/lockfsm/rules/run-history.ts'
 import type { KeyChange } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { Limits } from '../../../src/lockfsm/state/state.ts'
@@ -184,6 +185,40 @@ t.test('one identity cannot take all the room for runs with `keep`', async (t) =
   t.match(table.acquire({ lock: 'a', once: 'evictable' }).result, { kind: 'granted' })
   table.as('bob', { limit })
   t.match(migrate('b', 0), { kind: 'released' })
+})
+
+const longLabel = 'l'.repeat(256)
+
+t.test('live requests with `keep` count in advance, so their records stay within the share', async (t) => {
+  const table = createTable({}, 200_000)
+  const start = (count: number): Result =>
+    table.acquire({ lock: `a${count}`, once: 'run', keep: true, owner: longLabel }).result
+  const { count, rejection } = exhaust(start)
+  t.match(rejection, atQuota('keptRuns'))
+  const reserved = table.state.jobs.keptBytes
+  table.reload()
+  t.match(start(999), atQuota('keptRuns'), 'H25 also after loading a checkpoint')
+  for (let at = 0; at < count; at++) {
+    const grant = { lock: lockNamed(`a${at}`), token: asToken(at + 1), session: null }
+    t.match(table.send({ kind: 'releaseFailed', ...grant, cause: longLabel, isInterrupted: false }).result, {
+      kind: 'released',
+    })
+  }
+  t.ok(table.state.jobs.keptBytes <= reserved, 'the reservation covers the largest record')
+  t.match(table.as('bob', { limit }).acquire({ lock: 'b', once: 'run', keep: true }).result, { kind: 'granted' })
+})
+
+t.test('waiters without `keep` cannot enlarge a kept record beyond the share', async (t) => {
+  const table = createTable({}, 400_000)
+  const attempt = { once: 'run', maxAttempts: 100, owner: longLabel, waitMs: 60_000 }
+  table.hold({ ...attempt, keep: true })
+  for (let count = 0; count < 19; count++) table.acquire(attempt)
+  exhaust((count) => table.acquire({ lock: `a${count}`, once: 'run', keep: true }).result)
+  for (let count = 0; count < 20; count++) {
+    t.match(table.fail(table.holder(), { cause: longLabel }), { kind: 'released' })
+    t.ok(table.state.jobs.keptBytes < keptBytesMax(table.state))
+  }
+  t.match(table.acquire(attempt).result, { kind: 'granted', attempt: 21 })
 })
 
 t.test('multi-lock requests that wait only for a quarantine count toward their share', async (t) => {
