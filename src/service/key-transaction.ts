@@ -7,6 +7,7 @@
 // - If it reads a TTL, it runs again after an entry that was stamped after the call arrived.
 import { limits } from '../api/limits.ts'
 import type { ProblemDetails } from '../api/problem.ts'
+import { assert } from '../base/assert.ts'
 import type { LockName } from '../base/ids.ts'
 import { otherOwner } from '../lockfsm/rules/ownership.ts'
 import type { KeyCondition, KeyStep } from '../lockfsm/state/command.ts'
@@ -19,6 +20,8 @@ import type { Meter, ResultCode } from '../telemetry/metrics.ts'
 import type { AuthContext, Caller } from './auth/authorizer.ts'
 import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, readDenial } from './auth/key-permissions.ts'
 import type { KeyDenial } from './auth/key-permissions.ts'
+import { callResourceOf } from './auth/quotas.ts'
+import type { CallResource } from './auth/quotas.ts'
 import { noLeader } from './core/node-status.ts'
 import { Rejection } from './core/rejections.ts'
 import { checkChanges, KeyDraft } from './key-draft.ts'
@@ -103,8 +106,8 @@ export class KeyTransaction<T> implements Writer {
   #conflicts = 0
   /** With `deletesByName`: the keys that the first run on a fresh table saw. */
   #deletable: readonly KeyCondition[] | null = null
-  /** Set while the call submits a command or is queued to do so, and counts toward its caller's quota of calls. */
-  #admission: { readonly identity: string | null; readonly queues: Queues } | null = null
+  /** Set while the call submits a command or is queued to do so. `charged` lists the pools in which it counts. */
+  #admission: { readonly auth: AuthContext; readonly queues: Queues; readonly charged: CallResource[] } | null = null
   #isSubmitted = false
   #isOver = false
 
@@ -128,13 +131,14 @@ export class KeyTransaction<T> implements Writer {
     const { backend } = this.#context
     const { replica } = backend.node
     if (replica?.hasState !== true) return this.#reject(noLeader(backend.node))
-    const run = this.#isFresh ? backend.reads.pastBarrier(() => this.#run(replica)) : this.#run(replica)
+    const auth = keyAuth(backend.authorizer, this.#request.caller, 'begin', noKeys)
+    const run = this.#isFresh ? backend.reads.pastBarrier(() => this.#run(replica, auth)) : this.#run(replica, auth)
     const { write } = run
     if (write === null) this.#leaveQueues()
     const needsEntry = run.hasReadTime && !this.#hasFreshTime
     if ((write !== null || needsEntry) && !this.#takeTurn(write)) return
     if (needsEntry) this.#awaitEntry(replica)
-    else if (write === null && !this.#isFresh) this.#awaitReadRound()
+    else if (write === null && !this.#isFresh) this.#awaitReadRound(auth)
     else if (write === null) this.#finish(run.result, run.denial)
     else this.#commit(replica, run, write)
   }
@@ -147,11 +151,10 @@ export class KeyTransaction<T> implements Writer {
     })
   }
 
-  #run({ lock: table }: ServedReplica): Run<T> {
+  #run({ lock: table }: ServedReplica, auth: AuthContext): Run<T> {
     const { authorizer } = this.#context.backend
     const { caller, watched = [] } = this.#request
     try {
-      const auth = keyAuth(authorizer, caller, 'begin', noKeys)
       const problem = auth.denial()
       if (problem !== null && authorizer.isEnforced) return failedRun(new Rejection(problem), { auth, problem })
       this.#context.checkVersion()
@@ -204,8 +207,8 @@ export class KeyTransaction<T> implements Writer {
     return { command: auth.attachActor({ kind: 'changeLocks', keys, owner: label }), locks, auth }
   }
 
-  #awaitReadRound(): void {
-    this.#context.backend.reads.awaitBarrier((problem) => {
+  #awaitReadRound(auth: AuthContext): void {
+    this.#context.backend.reads.awaitBarrier(auth, (problem) => {
       if (problem !== null) return this.#reject(problem)
       this.#isFresh = true
       this.wake()
@@ -234,29 +237,37 @@ export class KeyTransaction<T> implements Writer {
     return false
   }
 
-  /** Counts the call toward its caller's quota and returns the caller's queues, or rejects the call and returns null. */
+  /** Returns the caller's queues, or rejects the call and returns null. */
   #admit(write: Write | null): Queues | null {
-    const { backend } = this.#context
-    const auth = write?.auth ?? keyAuth(backend.authorizer, this.#request.caller, 'read', noKeys)
-    const { identity } = auth
-    const queues = this.#context.queues.of(identity)
-    // The quota spares one renewal or release of each key at a time, which is all that a holder needs.
+    const auth = write?.auth ?? keyAuth(this.#context.backend.authorizer, this.#request.caller, 'read', noKeys)
+    const queues = this.#context.queues.of(auth.identity)
+    this.#admission = { auth, queues, charged: [] }
+    // The quota of calls spares one renewal or release of each key at a time, which is all that a holder needs.
     const isExempt = write !== null && !consumesSpace(write.command) && !queues.isBusy(write.locks)
-    const overQuota = isExempt ? null : backend.quotas.check(auth, 'calls')
+    return isExempt || this.#charge('calls') ? queues : null
+  }
+
+  /** Counts the call in a pool until it leaves its queues, or rejects it and returns false. */
+  #charge(resource: CallResource): boolean {
+    assert(this.#admission !== null, 'a call is admitted before it is charged')
+    const { auth, charged } = this.#admission
+    if (charged.includes(resource)) return true
+    const { quotas } = this.#context.backend
+    const overQuota = quotas.check(auth, resource)
     if (overQuota !== null) {
       this.#reject(overQuota)
-      return null
+      return false
     }
-    this.#admission = { identity, queues }
-    backend.quotas.pools.calls.add(identity, 1)
-    return queues
+    charged.push(resource)
+    quotas.pools[resource].add(auth.identity, 1)
+    return true
   }
 
   #leaveQueues(): void {
     if (this.#admission === null) return
-    const { identity, queues } = this.#admission
+    const { auth, queues, charged } = this.#admission
     this.#admission = null
-    this.#context.backend.quotas.pools.calls.add(identity, -1)
+    for (const resource of charged) this.#context.backend.quotas.pools[resource].add(auth.identity, -1)
     queues.leave(this)
   }
 
@@ -274,6 +285,7 @@ export class KeyTransaction<T> implements Writer {
   }
 
   #submit(replica: ServedReplica, command: UnstampedCommand, settled: (result: CommandResult) => void): void {
+    if (!this.#charge(callResourceOf(command))) return
     this.#isSubmitted = true
     const respond = (result: CommandResult): boolean => {
       this.#isSubmitted = false

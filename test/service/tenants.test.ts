@@ -15,6 +15,8 @@ import { defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { since } from '../../src/lockfsm/state/version.ts'
 import type { AuditEvent } from '../../src/service/auth/audit.ts'
 import type { Caller } from '../../src/service/auth/authorizer.ts'
+import type { Rejection } from '../../src/service/core/rejections.ts'
+import type { Keys } from '../../src/service/key-transaction.ts'
 import * as operations from '../../src/service/operations/index.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
 import { Service } from '../../src/service/service.ts'
@@ -87,6 +89,12 @@ async function start(
         },
       })
     })
+  const transact = (name: Name, body: (keys: Keys) => unknown) =>
+    new Promise<Problem>((resolve) => {
+      service.transact(callers.get(name) as Caller, { owner: null }, body, (result) =>
+        resolve(result.kind === 'failed' ? (result.error as Rejection).problem : null),
+      )
+    })
   const http = (name: Name, method: 'GET' | 'POST', url: string, body?: object) =>
     ask(app, { method, url, body, headers: { authorization: `Bearer ${keys[name].key}` } })
 
@@ -121,7 +129,7 @@ async function start(
     const pool = service.quotas.pools[resource]
     while (pool.total < pool.max - free) pool.add('third', 1)
   }
-  return { node, service, prefill, port, audited, warnings, run, http, otherWorks, exhaust, disconnectAll }
+  return { node, service, prefill, transact, port, audited, warnings, run, http, otherWorks, exhaust, disconnectAll }
 }
 
 const acquire = (lock: string, body: object = {}) => [operations.acquireLock, { params: { lock }, body }] as const
@@ -162,9 +170,9 @@ t.test('jobs, listeners, calls in progress and waiting calls', async (t) => {
   t.match(await exhaust(1000, (count) => run('hog', ...acquire(`hog/${count}`, { once: 'run' }))), overQuota('jobs'))
   const listen = () => run('hog', operations.listen, { query: { lock: 'hog/quiet' } })
   t.match(await exhaust(1000, listen), overloaded('listeners'))
-  const burst = Array.from({ length: 10_000 }, (_, count) => run('hog', ...acquire(`hog/${count % 100}`)))
+  const flood = Array.from({ length: 10_000 }, (_, count) => run('hog', ...acquire(`hog/${count % 100}`)))
   await otherWorks()
-  t.match((await Promise.all(burst)).at(-1), overloaded('calls'))
+  t.match((await Promise.all(flood)).at(-1), overloaded('calls'))
   // Most of this pool is taken in advance, because 90,000 real waiters would cost ten seconds.
   const taken = 97_000
   for (let count = 0; count < taken; count++) service.quotas.pools.waiting_calls.add('third', 1)
@@ -175,7 +183,8 @@ t.test('jobs, listeners, calls in progress and waiting calls', async (t) => {
   t.same([listeners.total, calls.total, waiting_calls.total], [0, 0, taken], 'a disconnect gives everything back')
 })
 
-const burst = (count: number, send: () => Promise<Problem>) => Promise.all(Array.from({ length: count }, send))
+const burst = (count: number, send: (at: number) => Promise<Problem>) =>
+  Promise.all(Array.from({ length: count }, (_, at) => send(at)))
 const countOverloaded = (problems: Problem[]) => problems.filter((each) => each?.code === 'overloaded').length
 const releaseUnknown = (lock: string) => [operations.releaseLock, { params: { lock }, body: { token: 999 } }] as const
 
@@ -222,6 +231,27 @@ t.test('reads and read barriers, of which anonymous callers have one share', asy
     t.match((await flood).at(-1), rejection)
   }
   t.equal(service.quotas.pools.reads.total, 9980)
+})
+
+t.test('reads and upkeep calls of Redis keys', async (t) => {
+  const { service, prefill, transact } = await start(t)
+  await transact('other', (keys) => keys.set('other/x', 'value', 60_000))
+  await burst(30, (at) => transact('hog', (keys) => keys.set(`hog/${at}`, 'value', 60_000)))
+  prefill('reads', 20)
+  prefill('upkeep_calls', 20)
+  const uses = [
+    ['reads', (keys: Keys, name: string) => keys.get(name)],
+    ['upkeep calls', (keys: Keys, name: string) => keys.ttlMs(name)],
+    ['upkeep calls', (keys: Keys, name: string) => keys.expire(name, 90_000)],
+  ] as const
+  for (const [resource, use] of uses) {
+    const flood = burst(30, (at) => transact('hog', (keys) => use(keys, `hog/${at}`)))
+    t.equal(await transact('other', (keys) => use(keys, 'other/x')), null)
+    t.equal(countOverloaded(await flood), 12)
+    t.match((await flood).at(-1), overloaded(resource))
+  }
+  const { calls, upkeep_calls, reads } = service.quotas.pools
+  t.same([calls.identities, upkeep_calls.identities, reads.identities], [[], ['third'], ['third']])
 })
 
 t.test('locks in waiting multi-lock requests', async (t) => {

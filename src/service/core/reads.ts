@@ -91,10 +91,7 @@ export class Reads {
   }
 
   /** Calls `passed` with null once the lock table has everything that was committed before now. */
-  awaitBarrier(
-    passed: (problem: ProblemDetails | null) => void,
-    user: PoolUser = { identity: null, recordDenial() {} },
-  ): void {
+  awaitBarrier(user: PoolUser, passed: (problem: ProblemDetails | null) => void): void {
     const { replica } = this.#node
     if (replica === null) return passed(noLeader(this.#node))
     const rejection = this.#admit(user)
