@@ -226,8 +226,8 @@ t.test('multi-lock requests that wait only for a quarantine count toward their s
   table.send({ kind: 'startQuarantine', durationMs: 10_000 })
   const by = { identity: 'ann', mayOperate: false, limit }
   const waits = Array.from({ length: 705 }, (_, count) => {
-    const others = Array.from({ length: 63 }, (_, at) => `a${count % 10}/${at}`)
-    return table.numbered({ by, ...table.acquireCommand({ lock: `a${count % 10}`, others, waitMs: 60_000 }) })
+    const others = Array.from({ length: 63 }, (_, at) => `a${count}/${at}`)
+    return table.numbered({ by, ...table.acquireCommand({ lock: `a${count}`, others, waitMs: 60_000 }) })
   })
   t.match(
     table
