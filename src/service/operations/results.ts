@@ -277,8 +277,11 @@ function notFree(
 
 function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDetails {
   const shown = showRun(run, call)
-  // The names are quoted, so that a line break in one cannot inject a line into the client's log.
-  const by = run.owner === null ? '' : ` by ${JSON.stringify(run.owner)}`
+  // The identity comes first, because a client can choose any owner name. That name is quoted, so that a line break in it
+  // cannot inject a line into the client's log.
+  const owner = run.owner === null ? null : JSON.stringify(run.owner)
+  const who = run.identity !== undefined && owner !== null ? `${run.identity} (${owner})` : (run.identity ?? owner)
+  const by = who === null ? '' : ` by ${who}`
   const what = code === 'already_done' ? 'was done' : `was given up after attempt ${run.attempt}`
   const cause = code === 'already_done' ? null : (run.failures?.at(-1)?.cause ?? null)
   const why = cause === null ? '' : `: ${JSON.stringify(cause)}`
