@@ -20,7 +20,7 @@ import { createSeededRandom } from '../../src/testing/random.ts'
 import type { TestIdentity } from '../../src/testing/test-identity.ts'
 import { VirtualTime } from '../../src/testing/virtual-time.ts'
 
-interface Options extends Pick<ServiceOptions, 'requiresKeyTtl'> {
+interface Options extends Pick<ServiceOptions, 'requiresKeyTtl' | 'failsClosed'> {
   readonly identities?: Readonly<Record<string, TestIdentity>>
 }
 

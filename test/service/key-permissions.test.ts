@@ -4,7 +4,11 @@ import type { Test } from 'tap'
 import { asLockName } from '../../src/base/ids.ts'
 import { callsOpenMax } from '../../src/node/calls/calls.ts'
 import type { Keys } from '../../src/service/key-transaction.ts'
+import { noCredential } from '../../src/access/access.ts'
+import { acquireLock, releaseLock } from '../../src/service/operations/locks.ts'
 import { acquire, release, startKeyCluster, valueOf } from './key-cluster.ts'
+
+const anonymous = { credential: noCredential, address: null }
 
 const start = (t: Test) =>
   startKeyCluster(t, {
@@ -156,4 +160,46 @@ t.test('an anonymous caller can extend and release a key without an owner, but n
   t.match(await follower.transact(valueOf('app/a')), { code: 'unauthenticated' })
   t.equal(await follower.transact((keys) => keys.get('app/a')?.value === 'mine' && keys.expire('app/a', 9000)), true)
   t.equal(await follower.transact(release('app/a', 'mine')), true)
+})
+
+t.test('an anonymous caller is denied before its transaction runs, and cannot watch keys', async (t) => {
+  const { follower, until } = await start(t)
+  await follower.transact(acquire('app/a', 'mine'), { as: 'ann' })
+  t.match(await follower.transact(() => t.fail('the body ran')), { code: 'unauthenticated' })
+  t.match(await follower.transact(release('app/a', 'mine')), { code: 'unauthenticated' })
+  const watched = new Promise((done) => follower.service.watchKeys(anonymous, ['app/a'], done))
+  t.match(await until(watched), { kind: 'failed', error: { problem: { code: 'unauthenticated' } } })
+  t.equal(await follower.transact(valueOf('app/a'), { as: 'ann' }), 'mine')
+})
+
+t.test('a node without an access file rejects transactions once its cluster enforces permissions', async (t) => {
+  const { leader, follower, other, until } = await startKeyCluster(t, { failsClosed: true })
+  t.equal(await follower.transact(acquire('a', 'mine')), true)
+  const heal = other.isolate()
+  await until(
+    new Promise((done) =>
+      leader.replica.call({ command: { kind: 'requireAccess' }, waitMs: 0, respond: (result) => (done(result), true) }),
+    ),
+  )
+  const closed = { code: 'no_leader', detail: /no access file/ }
+  const lagging = other.begin(acquire('b', 'mine'))
+  heal()
+  t.match(await until(lagging.result), closed, 'a node that has not applied the enforcement yet')
+  for (const body of [acquire('b', 'mine'), valueOf('a'), release('a', 'mine')])
+    t.match(await follower.transact<unknown>(body), closed)
+  const watched = new Promise((done) => follower.service.watchKeys(anonymous, ['a'], done))
+  t.match(await until(watched), { kind: 'failed', error: { problem: closed } })
+  t.same([...leader.replica.lock.locks.keys()], ['a'])
+})
+
+t.test('the rejection of a settled run names the identity before the owner label', async (t) => {
+  const { follower, until } = await start(t)
+  for (const [once, owner, detail] of [
+    ['labeled', 'operator', /^run "labeled" was done by ann \("operator"\) at /],
+    ['unlabeled', undefined, /^run "unlabeled" was done by ann at /],
+  ] as const) {
+    const { token } = await until(follower.native(acquireLock, 'app/job', { once, owner }, 'ann'))
+    await until(follower.native(releaseLock, 'app/job', { token }, 'ann'))
+    t.match(await until(follower.native(acquireLock, 'app/job', { once }, 'bob')), { code: 'already_done', detail })
+  }
 })
