@@ -1,7 +1,8 @@
 // Tests quotas and scoped request ids in a cluster: across a snapshot, a change of leader and a version upgrade.
 import t from 'tap'
+import type { Report } from '../../../src/node/host/host.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
-import { grantOf, Script } from '../world/script.ts'
+import { grantOf, Script, someLock } from '../world/script.ts'
 import { countLogLines, eagerCompaction, fixture } from './fixture.ts'
 
 const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 1000 }, waitMs: 0 })
@@ -26,6 +27,31 @@ t.test('H25 a member that installs a snapshot rejects the same tenant, until its
   script.advance(72_000)
   t.equal(tryAs('ann', c), 'granted')
 })
+
+t.test(
+  'each member warns once of an evicted run that may be requested again, and not of older dated runs',
+  async (t) => {
+    const { script, a, b } = fixture()
+    const reports: Report[] = []
+    script.world.onReport = (report) => void (report.message.includes('evicted a run') && reports.push(report))
+    for (const run of ['schema-0', '2026-12-23', '2026-12-24']) {
+      const once = { run, maxAttempts: 3, attempt: 0, at: 1, retryMs: 0, mustConfirm: false, keep: false }
+      script.release(a, script.hold(a, { once, ...as('ann') }))
+    }
+    const { jobs } = script.replicaOf(a).lock
+    const evictOne = (): void => {
+      b.memory = { ...b.memory, tableBytes: 4 * (jobs.historyBytes - 1) }
+      script.advance(15_000)
+    }
+    evictOne()
+    t.same([jobs.evicted.routine, reports], [1, []])
+    evictOne()
+    script.ask(a, { kind: 'forgetRuns', lock: someLock, run: null })
+    t.equal(reports.length, 3)
+    for (const report of reports)
+      t.has(report, { level: 'warn', details: { job: someLock, run: 'schema-0', identity: 'ann' } })
+  },
+)
 
 t.test('S4 a retry across the upgrade gets its first grant', async (t) => {
   const script = new Script()
