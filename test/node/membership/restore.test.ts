@@ -133,6 +133,31 @@ t.test('H51 settled runs are kept, also if only the log completes them, unless t
   t.same(restored(table, [], { keepsRuns: false }).runs, [])
 })
 
+t.test('settled runs keep their failure causes, and a run in backoff starts again at once', async (t) => {
+  const old = newTable()
+  old.at(hour)
+  old.fail(old.hold({ once: 'done' }).token, { cause: 'timeout' })
+  old.release(old.hold({ once: 'done' }).token)
+  for (const cause of ['disk full', 'exit code 7'])
+    old.fail(old.hold({ once: 'given up', maxAttempts: 2 }).token, { cause })
+  old.fail(old.hold({ once: 'in backoff', retryMs: 600_000 }).token, { cause: 'timeout' })
+  t.match(old.acquire({ once: 'in backoff' }).result, { code: 'lock_held' })
+
+  const table = newTable()
+  for (const entry of initialLog(restored(old, [], { quarantine: 0 }), asNodeId('old')).entries)
+    apply(table.state, tableEntry(table.state, entry))
+  table.reload()
+  t.match(table.acquire({ once: 'done' }).result, {
+    code: 'already_done',
+    run: { attempt: 2, failures: [{ attempt: 1, cause: 'timeout' }] },
+  })
+  t.match(table.acquire({ once: 'given up' }).result, {
+    code: 'attempts_exhausted',
+    run: { failures: [{ cause: 'disk full' }, { cause: 'exit code 7' }] },
+  })
+  t.match(table.acquire({ once: 'in backoff' }).result, { kind: 'granted', attempt: 1 })
+})
+
 t.test(
   'the initial log keeps a history that is larger than the default, and the need for access control',
   async (t) => {
