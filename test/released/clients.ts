@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { LockClient } from '../../src/client/index.ts'
+import { since } from '../../src/lockfsm/state/version.ts'
 import { tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { current, importClient, isAtLeast } from './builds.ts'
@@ -29,7 +30,9 @@ export async function useCurrentClient(t: Test, cluster: MixedCluster, release: 
   const user = await connect(t, cluster, current)
   await runCases(t, release, user)
   await t.test('revocation, which the nodes lack', (t) => expectNoRevocation(t, user))
-  if (!isAtLeast(release, '0.2.0')) await t.test('features that the nodes lack', (t) => useMissingFeatures(t, user))
+  if (isAtLeast(release, '0.2.0'))
+    await t.test('jobs without the new fields', (t) => useJobFallbacks(t, cluster, 'released'))
+  else await t.test('features that the nodes lack', (t) => useMissingFeatures(t, user))
 }
 
 export async function useReleasedClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
@@ -46,6 +49,7 @@ export async function useReleasedClient(t: Test, cluster: MixedCluster, release:
 export async function useUnfinalizedCluster(t: Test, cluster: MixedCluster): Promise<() => Promise<void>> {
   const user = await connect(t, cluster, current)
   await expectNoRevocation(t, user)
+  if (Number(await cluster.member(0).version()) >= since.once) await useJobFallbacks(t, cluster, 'unfinalized')
   const session = await user.client.session({ ttlMs: 600_000 })
   const locks = [await session.acquire('from before'), await session.acquire('also from before')]
   return async () => {
@@ -62,6 +66,43 @@ async function expectNoRevocation(t: Test, { client, cluster }: User): Promise<v
   await t.rejects(client.revoke(lock.name), { code: 'invalid_request', message })
   t.match(await cluster.startCli(current, ['close-sessions', '--revoke', session.id]).exit, { code: 112, err: message })
   t.has(await client.inspect(lock.name), { holders: [{ token: lock.token }] })
+}
+
+/**
+ * By default, jobs send a backoff, a confirmation and the cause of a failure, which need cluster version 5. A client
+ * remembers rejected fields, so each part has its own.
+ */
+async function useJobFallbacks(t: Test, cluster: MixedCluster, job: string): Promise<void> {
+  const { client } = await connect(t, cluster, current)
+  const fail = () => Promise.reject(new Error('the job failed'))
+  await t.rejects(client.once(job, 'once', fail), { message: 'the job failed' })
+  t.same(await client.once(job, 'once', ({ run }) => run.attempt, { waitMs: 0 }), { ran: true, result: 2 })
+  await (await client.acquire(job, { once: 'interrupted' })).release({ outcome: 'interrupted' })
+  t.has(await client.once(job, 'interrupted', ({ run }) => run.attempt, { waitMs: 0 }), { result: 2 })
+  await t.rejects(client.once(job, 'kept', fail, { keep: true }), { message: /keep needs cluster version 5/ })
+
+  const { client: scheduler } = await connect(t, cluster, current)
+  const due = new Date()
+  const errors: unknown[] = []
+  const attempts: number[] = []
+  const schedule = scheduler.schedule(
+    `${job}-scheduled`,
+    (after) => (after < due ? due : null),
+    ({ run }) => (attempts.push(run.attempt) === 1 ? fail() : undefined),
+    { catchUpMs: 60_000, retryMs: 1, onError: (error) => errors.push(error) },
+  )
+  await until('the scheduled run is done', async () => {
+    const { body } = await cluster.member(0).get(`/v1/jobs/${job}-scheduled`)
+    return (body['runs'] as { state: string }[])[0]?.state === 'done'
+  })
+  await schedule.stop()
+  t.same([attempts, errors.map(String)], [[1, 2], ['Error: the job failed']])
+
+  const run = (script: string) =>
+    cluster.startCli(current, ['run', job, '--once', 'cli', '--wait', '0', '--', 'sh', '-c', script]).exit
+  t.has(await run('exit 7'), { code: 7 })
+  t.has(await run('echo ran'), { code: 0, out: 'ran\n' })
+  t.has(await client.once(job, 'cli', fail), { ran: false, run: { state: 'done', attempt: 2 } })
 }
 
 /**
@@ -87,7 +128,7 @@ async function revokeLocks(t: Test, { client: older }: User, { client: newer }: 
 }
 
 async function runCases(t: Test, release: Build, user: User): Promise<void> {
-  for (const [since, title, run] of cases) if (isAtLeast(release, since)) await t.test(title, (t) => run(t, user))
+  for (const [first, title, run] of cases) if (isAtLeast(release, first)) await t.test(title, (t) => run(t, user))
 }
 
 async function useLocks(t: Test, { client, build }: User): Promise<void> {
