@@ -21,6 +21,33 @@ async function start(t: Test, clientsMax: number | null = null) {
 
 const load = async (client: RawClient, source: string) => (await client.send('SCRIPT', 'LOAD', source)).slice(4)
 
+// This test comes first, because the garbage of other tests would hide the growth of the heap.
+t.test('the names that a client leaves behind do not retain the input that they arrived in', async (t) => {
+  setFlagsFromString('--expose-gc')
+  const collectGarbage = runInNewContext('gc')
+  const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed)
+  const { open } = await startRedis(t)
+  const padding = frame('UNKNOWN', 'x'.repeat(60_000))
+  const commands: readonly ((name: string) => readonly Word[])[] = [
+    (name) => ['WATCH', name],
+    (name) => ['SUBSCRIBE', name],
+    (name) => ['CLIENT', 'SETNAME', name],
+  ]
+  for (const command of commands) {
+    const clients = await Promise.all(Array.from({ length: 64 }, open))
+    for (const client of clients) await client.send('HELLO', 3)
+    const before = heapBytes()
+    for (const client of clients) {
+      client.write(frame(...command('a-name-that-is-long-enough-to-be-a-slice')) + padding)
+      await client.next()
+      await client.next()
+      await client.send('PING')
+    }
+    const grownBytes = heapBytes() - before
+    t.ok(grownBytes < (clients.length * padding.length) / 2, `${command('').join(' ')}: ${grownBytes} bytes`)
+  }
+})
+
 t.test('a node without its access file rejects every command, and closes the connection', async (t) => {
   const { node, open } = await startRedis(t, { failsClosed: true })
   await new Promise((resolve) =>
@@ -68,30 +95,4 @@ t.test("a revoked key cannot flush its identity's scripts, and a removed key can
   client.write(frame('SCRIPT', 'FLUSH') + frame('QUIT'))
   t.match(await client.next(), /^-NOAUTH .*not in the access file/)
   t.equal(await client.next(), 'closed')
-})
-
-t.test('the names that a client leaves behind do not retain the input that they arrived in', async (t) => {
-  setFlagsFromString('--expose-gc')
-  const collectGarbage = runInNewContext('gc')
-  const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed)
-  const { open } = await startRedis(t)
-  const padding = frame('UNKNOWN', 'x'.repeat(60_000))
-  const commands: readonly ((name: string) => readonly Word[])[] = [
-    (name) => ['WATCH', name],
-    (name) => ['SUBSCRIBE', name],
-    (name) => ['CLIENT', 'SETNAME', name],
-  ]
-  for (const command of commands) {
-    const clients = await Promise.all(Array.from({ length: 64 }, open))
-    for (const client of clients) await client.send('HELLO', 3)
-    const before = heapBytes()
-    for (const client of clients) {
-      client.write(frame(...command('a-name-that-is-long-enough-to-be-a-slice')) + padding)
-      await client.next()
-      await client.next()
-      await client.send('PING')
-    }
-    const grownBytes = heapBytes() - before
-    t.ok(grownBytes < (clients.length * padding.length) / 2, `${command('').join(' ')}: ${grownBytes} bytes`)
-  }
 })

@@ -1,7 +1,6 @@
 // Permissions, ownership, quotas and the audit log of key transactions.
 import t from 'tap'
 import type { Test } from 'tap'
-import { asLockName } from '../../src/base/ids.ts'
 import { callsOpenMax } from '../../src/node/calls/calls.ts'
 import type { Keys } from '../../src/service/key-transaction.ts'
 import { noCredential } from '../../src/access/access.ts'
@@ -83,17 +82,15 @@ t.test("a write to another identity's key costs no log entry", async (t) => {
   t.equal(follower.commands.length, 1)
 })
 
-t.test('a renewal does not wait for calls that another identity queued while the key was free', async (t) => {
-  const { time, leader, follower } = await start(t)
-  const heal = follower.isolate()
-  for (let n = 0; n < 20; n++) follower.begin((keys) => keys.set('app/b', `${n}`, 60_000), { as: 'bob' })
-  follower.begin((keys) => ['app/a', 'app/b'].map((name) => keys.set(name, 'theirs', 60_000)), { as: 'bob' })
-  await leader.transact(acquire('app/a', 'mine'), { as: 'ann' })
-  heal()
-  await time.until(() => follower.replica.lock.locks.has(asLockName('app/a')), 'the follower has the key')
-  const before = follower.commands.length
-  follower.begin((keys) => keys.expire('app/a', 90_000), { as: 'ann' })
-  t.match(follower.commands.slice(before), [{ by: { identity: 'ann' } }])
+t.test('a write does not wait for the calls that another identity has queued for its key', async (t) => {
+  const { follower, until } = await start(t)
+  const calls = [
+    follower.begin(acquire('app/b', 'theirs'), { as: 'bob' }),
+    follower.begin((keys) => ['app/a', 'app/b'].every((name) => acquire(name, 'theirs')(keys)), { as: 'bob' }),
+    follower.begin(acquire('app/a', 'mine'), { as: 'ann' }),
+  ]
+  t.match(follower.commands, [{ by: { identity: 'bob' } }, { by: { identity: 'ann' } }])
+  t.same(await until(Promise.all(calls.map(({ result }) => result))), [true, false, true])
 })
 
 const extend = (name: string) => (keys: Keys) => keys.expire(name, 90_000)
