@@ -70,7 +70,8 @@ export function addRun(state: LockState, run: RunRecord): void {
   countOwner(state, job, -1)
   addOrdered(job.runs, run)
   job.runsByName.set(run.name, run)
-  if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
+  // The marker of a forgotten run is newer than the job's last run, and must not take over its protection from eviction.
+  if (isDateOrTime(run.name) && !isReopened(run)) addOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, 1)
   if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)

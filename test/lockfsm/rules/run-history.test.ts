@@ -161,6 +161,16 @@ t.test('identities with equal shares lose runs in turn, and a reloaded table evi
   }
 })
 
+t.test('forgetting an earlier run does not expose the newest one to routine eviction', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  const [earlier, newest] = ['2026-12-23T02:00:00Z', '2026-12-24T02:00:00Z']
+  for (const run of [earlier, newest]) finish(table, run)
+  table.send({ kind: 'forgetRuns', lock, run: earlier })
+  table.reload()
+  for (let index = 0; index < 40; index++) finish(table, minute(index), { lock: 'frequent' })
+  t.match(table.acquire({ once: newest }).result, { code: 'already_done' })
+})
+
 t.test('runs with keep are never evicted, and new ones are rejected before they block other work', async (t) => {
   const table = newTable({ historyKiB: 8 })
   for (let index = 0; table.state.jobs.keptBytes < 6 * 1024; index++) finish(table, minute(index), { keep: true })
