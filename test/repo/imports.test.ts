@@ -22,7 +22,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   api: { values: ['lockfsm/views'] },
   telemetry: {
     values: ['lockfsm/views', 'lockfsm/state/usage.ts', 'node/host/latency.ts'],
-    types: ['node', 'api', 'tls', 'server/flags.ts'],
+    types: ['lockfsm', 'node', 'api', 'tls', 'server/flags.ts'],
   },
   service: {
     values: [
