@@ -39,6 +39,7 @@ interface Queue {
   readonly statements: Statement[]
   words: number
   bytes: number
+  scripts: number
   hasFailed: boolean
 }
 
@@ -109,9 +110,11 @@ export class LockCommands implements PortCommands {
   #enqueue(queue: Queue, words: Words): Plan {
     queue.words += words.length
     queue.bytes += words.reduce((sum, word) => sum + word.length, 0)
-    const { requestWords, requestBytes } = redisLimits
+    const { requestWords, requestBytes, queuedScripts } = redisLimits
     if (queue.words > requestWords || queue.bytes > requestBytes)
       throw new ErrorReply(`ERR a transaction can have at most ${requestWords} arguments and ${requestBytes} bytes`)
+    if (evalCommands.has(words[0].toLowerCase()) && ++queue.scripts > queuedScripts)
+      throw new ErrorReply(`ERR a transaction can have at most ${queuedScripts} scripts`)
     const statement = this.#parse(copyOf(words))
     if (statement === undefined) throw unknownCommand(words[0], 'between MULTI and EXEC')
     queue.statements.push(statement)
@@ -241,7 +244,7 @@ export class LockCommands implements PortCommands {
 
   #multi(): Reply {
     if (this.#queue !== null) throw new ErrorReply('ERR MULTI calls can not be nested')
-    this.#queue = { statements: [], words: 0, bytes: 0, hasFailed: false }
+    this.#queue = { statements: [], words: 0, bytes: 0, scripts: 0, hasFailed: false }
     return ok
   }
 

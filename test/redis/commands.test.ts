@@ -119,6 +119,21 @@ t.test('a script or transaction that fails changes nothing', async (t) => {
   t.equal(await client.send('EXISTS', 'half'), ':0')
 })
 
+t.test('a transaction is limited in its arguments, its bytes and its scripts', async (t) => {
+  const client = await open()
+  const cases = [
+    { words: ['MGET', ...Array.from({ length: 511 }, () => 'k')], count: 2, limit: /1024 arguments/ },
+    { words: ['SETNX', 'k', 'v'.repeat(60_000)], count: 2, limit: /131072 bytes/ },
+    { words: ['EVAL', 'return 1', 0], count: 16, limit: /16 scripts/ },
+  ]
+  for (const { words, count, limit } of cases) {
+    await client.send('MULTI')
+    for (let sent = 0; sent < count; sent++) t.equal(await client.send(...words), '+QUEUED')
+    t.match(await client.send(...words), limit)
+    t.match(await client.send('EXEC'), /^-EXECABORT/)
+  }
+})
+
 t.test('EXEC does nothing if another client has changed a watched key', async (t) => {
   const [client, other] = [await open(), await open()]
   await client.send('SETNX', 'w', 'mine')

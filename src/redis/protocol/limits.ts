@@ -5,6 +5,8 @@ export const redisLimits = {
   /** For one command, and for all commands between MULTI and EXEC together. */
   requestBytes: 128 * 1024,
   requestWords: 1024,
+  /** Between MULTI and EXEC. A queued script keeps its compiled code in memory, even after the cache has evicted it. */
+  queuedScripts: 16,
   inlineBytes: 8 * 1024,
   /** The time for sending the rest of a command. */
   requestMs: 30_000,
