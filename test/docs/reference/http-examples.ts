@@ -201,7 +201,7 @@ class Recorder {
     const type = headers['content-type'] === undefined ? '' : `\nContent-Type: ${String(headers['content-type'])}`
     const received = `HTTP/1.1 ${status} ${STATUS_CODES[status]}${type}\n\n${text}`
     const withFixedPorts = this.#cluster.endpoints.reduce(
-      (all, url, index) => all.replaceAll(`${url}"`, `http://127.0.0.1:${7101 + index}"`),
+      (all, url, index) => all.replaceAll(new RegExp(`${url}\\b`, 'g'), `http://127.0.0.1:${7101 + index}`),
       received,
     )
     this.examples.push({
