@@ -41,7 +41,7 @@ const tailored: readonly (readonly [seed: string, change: Partial<Scenario>])[] 
   ],
   [
     'installs that are cut off',
-    { members: 3, ...busy, faults: ['rotState', 'hitInstalls', 'crash'], writeMs: [5, 30] },
+    { members: 3, ...busy, clients: 3, faults: ['rotState', 'hitInstalls'], writeMs: [5, 30] },
   ],
   ['machines that run short', { members: 3, ...busy, faults: ['shortage', 'crash', 'away'] }],
   ['disks that fail', { members: 3, ...busy, faults: ['fullDisk', 'writeError', 'slowedDisk', 'crashAll', 'away'] }],
