@@ -35,9 +35,15 @@ ca='basicConstraints=critical,CA:TRUE'
 leaf='subjectAltName=DNS:n1'
 for name in root other mid sibling n1; do openssl ecparam -name prime256v1 -genkey -out $name.key; done
 request() { openssl req -new -key $1.key -subj /CN=$1; }
+# OpenSSL 3.4 and later reject a negative number of days, and accept dates instead.
+lifetime() {
+  if (($1 < 0)) && openssl x509 -help 2>&1 | grep -q not_after
+  then echo -not_before 20200101000000Z -not_after 20200102000000Z
+  else echo -days $1; fi
+}
 # Arguments: file, subject, days, extensions, issuer.
-root() { request $2 | openssl x509 -req -signkey $2.key -days $3 -extfile <(printf "$4") -out $1.pem; }
-sign() { request $2 | openssl x509 -req -CA $5.pem -CAkey $5.key -days $3 -extfile <(printf "$4") -out $1.pem; }
+root() { request $2 | openssl x509 -req -signkey $2.key $(lifetime $3) -extfile <(printf "$4") -out $1.pem; }
+sign() { request $2 | openssl x509 -req -CA $5.pem -CAkey $5.key $(lifetime $3) -extfile <(printf "$4") -out $1.pem; }
 root root root 3000 $ca
 root other other 3000 $ca
 root expired-root root -1 $ca
