@@ -177,5 +177,5 @@ t.test('without a quorum, commands report that and say that nothing was done', a
   })
   t.match(backup, { code: 115, err: /--stale/ })
   for (const change of changes)
-    t.match(change, { code: 115, err: /the cluster has no leader with a quorum. Nothing was done.*backup/ })
+    t.match(change, { code: 115, err: /the cluster has no leader with a quorum. Nothing was done.*holdfast recover/ })
 })
