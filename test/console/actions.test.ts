@@ -108,15 +108,15 @@ t.test('when two operators break the same lock, the second gets an error and the
   for (const page of [first, second]) await page.getByRole('button', { name: 'Break this lock' }).click()
   t.match(
     await first.getByRole('dialog').innerText(),
-    /hanging loses billing\/stuck immediately.\s+patient is next in the queue/,
+    /admin \(hanging\) loses billing\/stuck immediately.\s+admin \(patient\) is next in the queue/,
   )
   await confirm(first, 'it <b>hangs</b>')
-  await second.getByText('Held by patient').waitFor()
+  await second.getByText('Held by admin (patient)').waitFor()
   await confirm(second, 'me too')
   await second.getByText('the lock was already revoked or broken. Reason: it <b>hangs</b>').waitFor()
   t.same(await findings(second), [])
   await first.reload()
-  t.match(await first.locator('.lead').innerText(), 'Held by patient')
+  t.match(await first.locator('.lead').innerText(), 'Held by admin (patient)')
 })
 
 t.test('a revoked lock and a revoked session stay with their holder, and are shown as revoked', async (t) => {
@@ -127,7 +127,7 @@ t.test('a revoked lock and a revoked session stay with their holder, and are sho
   await confirm(page, 'it <b>hangs</b>')
   await page.getByText('must release the lock within').waitFor()
   await page.locator('.lead').getByText('revoked').waitFor()
-  t.match(await page.locator('main').innerText(), /Held by hanging.*Revocation reason\s+it <b>hangs<\/b>/s)
+  t.match(await page.locator('main').innerText(), /Held by admin \(hanging\).*Revocation reason\s+it <b>hangs<\/b>/s)
   t.same(await page.locator('.lead button:visible').allInnerTexts(), ['Break this lock'])
 
   await visit(page, { place: `session?id=${await take('billing/other', 'leaving')}`, heading: 'leaving' })
@@ -179,7 +179,7 @@ t.test('a key that is revoked while a page is open is discarded, along with the 
   t.notMatch(await page.content(), 'worker')
   t.equal(await page.evaluate('sessionStorage.length'), 0)
   await enterKey(page, keys.admin.key)
-  await t.resolves(page.getByText('Held by worker').waitFor(), 'another key goes on at the same place')
+  await t.resolves(page.getByText('Held by admin (worker)').waitFor(), 'another key goes on at the same place')
 })
 
 t.test('a Redis key without a TTL is shown as never expiring, and can only be broken', async (t) => {
