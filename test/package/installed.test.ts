@@ -8,8 +8,11 @@ import type { Project } from './projects.ts'
 
 const strict = ['--strict', '--target', 'es2022', '--types', 'node']
 
+/** Installing takes most of the time, so later tests add their tools to the project of the first. */
+const npmProject = createProject(t)
+
 t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
-  const project = createProject(t)
+  const project = npmProject
   project.run('npm', 'install', '--engine-strict', '--no-audit', fullTarball)
   runsCluster(t, project)
   t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)
@@ -38,16 +41,9 @@ for (const manager of ['yarn', 'pnpm'])
     runsCluster(t, project)
   })
 
-t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
-  const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', fullTarball, 'jest@30')
-  project.add('import.test.js')
-  project.run('jest')
-})
-
 t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {
-  const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', fullTarball, 'typescript@5.0', '@types/node@20')
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', 'typescript@5.0', '@types/node@20')
   project.add('app.ts')
   for (const [type, module] of [
     ['commonjs', 'node16'],
@@ -58,6 +54,14 @@ t.test('TypeScript 5.0 compiles programs with each module format and resolution'
     project.run('tsc', ...strict, '--module', module, 'app.ts')
     t.equal(project.run('node', 'app.js'), 'lock_held 1\n', `${type}, --module ${module}`)
   }
+})
+
+t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', 'jest@30')
+  project.run('npm', 'pkg', 'delete', 'type')
+  project.add('import.test.js')
+  project.run('jest')
 })
 
 t.test('the client-only package is small, needs no compiler, and has the guards and holdfast run', async (t) => {
