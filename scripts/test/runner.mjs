@@ -11,6 +11,12 @@ const concurrency = Math.min(availableParallelism() * 2, 8)
 const timeoutSeconds = 600
 export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
 
+/**
+ * Most test processes end before optimized code pays for its compilation, so optimizing later saves a fifth of their CPU
+ * time. Later versions of Node.js lack the second flag. Nodes and commands that a test starts run without them.
+ */
+const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '--interrupt-budget=1000000'] : []
+
 const children = new Set()
 // A terminal sends SIGINT to the children, too.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
@@ -45,7 +51,7 @@ export async function runSuites(selected, { required, coverage }) {
   const queue = jobsOf(runnable)
   const work = async () => {
     for (let job = queue.shift(); job !== undefined; job = queue.shift())
-      report(await runJob(job, { log: join(logs, String(queue.length)), coverage }))
+      report(await runJob(job, { log: join(logs, String(queue.length)), cache: join(logs, 'cache'), coverage }))
   }
   await Promise.all(Array.from({ length: concurrency }, work))
 
@@ -89,17 +95,19 @@ function filesOf(suite) {
   return [...new Set(files)].map((file) => `test/${file}`)
 }
 
-async function runJob({ suite, file, failure }, { log, coverage }) {
+async function runJob({ suite, file, failure }, { log, cache, coverage }) {
   const name = `${suite.name}: ${file.replace(/\.js$/, '.ts')}`
   const installError = await failure
   if (installError !== null) return { title: name, passed: 0, failed: 1, output: installError }
 
   const isRecorded = coverage !== null && suite.coverage !== false
   const preload = isRecorded ? [`--import=${new URL('coverage-recorder.mjs', import.meta.url).href}`] : []
-  const env = { ...testEnvironment, ...(isRecorded && { HOLDFAST_COVERAGE: coverage }) }
+  // Node.js 22 and later can reuse compiled modules, which would make coverage imprecise.
+  const env = { ...testEnvironment, ...(isRecorded ? { HOLDFAST_COVERAGE: coverage } : { NODE_COMPILE_CACHE: cache }) }
   const startedAt = performance.now()
   const descriptor = openSync(log, 'w')
-  const { child, status } = run([...preload, `build/${file}`], { node: suite.node, env, output: descriptor })
+  const flags = suite.node === undefined ? [...v8Flags, ...preload] : preload
+  const { child, status } = run([...flags, `build/${file}`], { node: suite.node, env, output: descriptor })
   closeSync(descriptor)
   // Tap's own timeout cannot interrupt a busy loop.
   const timer = suite.tier === 'manual' ? null : setTimeout(() => child.kill('SIGKILL'), timeoutSeconds * 1500)

@@ -145,13 +145,6 @@ export const suites = [
     needs: [debian('prometheus', 'promtool')],
   },
   {
-    name: 'console',
-    tier: 'long',
-    about: 'the console in Chromium',
-    paths: ['console/'],
-    needs: [debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')],
-  },
-  {
     name: 'deploy',
     tier: 'long',
     about: 'the Kubernetes manifests and the Compose file',
@@ -178,6 +171,13 @@ export const suites = [
     program: 'test/chaos/members/main.js',
     needs: namespaces,
     coverage: false,
+  },
+  {
+    name: 'console',
+    tier: 'long',
+    about: 'the console in Chromium',
+    paths: ['console/'],
+    needs: [debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')],
   },
   {
     name: 'secure-guide',
