@@ -61,7 +61,7 @@ t.test('Jest loads the client and the testing kit without any configuration', as
   project.run('npm', 'install', '--no-audit', 'jest@30')
   project.run('npm', 'pkg', 'delete', 'type')
   project.add('import.test.js')
-  project.run('jest')
+  t.doesNotThrow(() => project.run('jest'))
 })
 
 t.test('the client-only package is small, needs no compiler, and has the guards and holdfast run', async (t) => {
