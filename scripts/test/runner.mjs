@@ -106,7 +106,8 @@ async function runJob({ suite, file, failure }, { log, cache, coverage }) {
   const env = { ...testEnvironment, ...(isRecorded ? { HOLDFAST_COVERAGE: coverage } : { NODE_COMPILE_CACHE: cache }) }
   const startedAt = performance.now()
   const descriptor = openSync(log, 'w')
-  const flags = suite.node === undefined ? [...v8Flags, ...preload] : preload
+  // Suites without coverage have busy loops, or run on another Node.js.
+  const flags = suite.coverage === false ? [] : [...v8Flags, ...preload]
   const { child, status } = run([...flags, `build/${file}`], { node: suite.node, env, output: descriptor })
   closeSync(descriptor)
   // Tap's own timeout cannot interrupt a busy loop.
