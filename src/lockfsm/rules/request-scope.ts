@@ -35,13 +35,22 @@ export function storedRequestId(state: LockState, named: NamedRequest): RequestI
 
 function ownRequestId(state: LockState, named: NamedRequest): RequestId {
   const { requestId, by } = named
-  if (by === undefined || by.identity === null) return requestId
+  if (by === undefined) return named.kind === 'cancelRequest' ? requestId : anyRequestId(state, named)
+  if (by.identity === null) return requestId
   const scoped = scopedRequestId(by.identity, requestId)
   const unscoped = findRecord(state, named, requestId)
   // With `--access report`, other nodes may have no access file yet, and would not find a scoped record for a retry.
   const isReportMode = by.mayOperate && by.limit === null
   const prefersUnscoped = unscoped === null ? isReportMode : (unscoped.identity ?? by.identity) === by.identity
   return prefersUnscoped && findRecord(state, named, scoped) === null ? requestId : scoped
+}
+
+/** A node without an access file does not know its callers, so the first attempt may have had any identity. */
+function anyRequestId(state: LockState, named: NamedRequest): RequestId {
+  const { requestId } = named
+  if (state.accounts.size === 0 || findRecord(state, named, requestId) !== null) return requestId
+  const scoped = Array.from(state.accounts.keys(), (identity) => scopedRequestId(identity, requestId))
+  return scoped.filter((id) => findRecord(state, named, id) !== null).sort()[0] ?? requestId
 }
 
 /** An operator may cancel another identity's request. If several have this id, the oldest is meant. */

@@ -94,6 +94,20 @@ t.test('S4 a retry takes effect once while the nodes change from open to report 
   t.equal(table.state.held, 2)
 })
 
+t.test('S4 a retry through a node without an access file finds the scoped request or its tombstone', async (t) => {
+  const table = createTable()
+  const by = { identity: 'ann', mayOperate: false, limit: 9 }
+  const send = (id: string, actor: object) =>
+    table.send({ ...actor, ...table.acquireCommand({ requestId: id, lock: id }) })
+  t.same(send('held', { by }).result, send('held', {}).result)
+  t.equal(table.state.held, 1)
+  table.send({ ...opening, by })
+  t.match(table.send(opening).result, { repeated: true })
+  table.release(1, { lock: 'held' })
+  table.reload()
+  t.match(send('held', {}).result, { code: 'already_released' })
+})
+
 t.test('H19 a node that skipped the entry finds the outcome of a scoped request', async (t) => {
   const table = createTable().as('ann')
   const { commandId, result } = table.acquire({ requestId })
