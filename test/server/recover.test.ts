@@ -1,5 +1,5 @@
 // Tests the offline backup and the recovery on real data directories, which the test writes as a node would.
-import { chownSync, cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
@@ -147,10 +147,11 @@ t.test('a directory that cannot be recovered is named with the cause, and is lef
   t.notOk(existsSync(join(directory, 'log')))
 })
 
-t.test("root does not recover another user's directory", { skip: process.geteuid?.() !== 0 }, async (t) => {
+t.test("another user's directory is not recovered", async (t) => {
   const directory = await survivor(t)
-  chownSync(join(directory, 'founding'), 1234, 1234)
-  await t.rejects(recover(directory, confirmed), { message: /belongs to user 1234/ })
+  const { uid } = statSync(directory)
+  t.intercept(process, 'geteuid', { value: () => uid + 1 })
+  await t.rejects(recover(directory, confirmed), { message: `belongs to user ${uid}.` })
 })
 
 t.test('an interrupted restore is completed only with the same backup and flags', async (t) => {
