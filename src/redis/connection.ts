@@ -78,7 +78,7 @@ export class Connection {
     socket.resume()
   }
 
-  /** Sends a message that answers no command. With `close`, it is the last one. */
+  /** Sends a message that is not a reply to a command. With `close`, it is the last one. */
   push(replies: readonly Reply[], then?: 'close'): void {
     if (!this.#isClosing) this.#complete(this.#addSlot(), replies, then)
   }
