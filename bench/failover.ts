@@ -4,29 +4,22 @@ import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './acquire-release.ts'
+import type { Collector } from './report.ts'
+import type { Settings } from './settings.ts'
 
-export interface FailoverResult {
-  readonly signal: 'SIGKILL' | 'SIGSTOP'
-  /** In milliseconds, one per trial. */
-  readonly outagesMs: readonly number[]
+const clients = 16
+
+export async function measureFailover({ trials }: Settings, collector: Collector): Promise<void> {
+  for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
+    await using cluster = await BenchCluster.start(3)
+    for (let trial = 0; trial < trials; trial++)
+      collector.add(`${signal} of the leader, ${clients} clients at the others`, {
+        'to the next grant': [await measureOne(cluster, signal, trial), 'ms'],
+      })
+  }
 }
 
-export async function measureFailover(
-  signal: FailoverResult['signal'],
-  trials: number,
-  clients: number,
-): Promise<FailoverResult> {
-  await using cluster = await BenchCluster.start(3)
-  const outagesMs: number[] = []
-  for (let trial = 0; trial < trials; trial++) outagesMs.push(await measureOne(cluster, signal, { trial, clients }))
-  return { signal, outagesMs }
-}
-
-async function measureOne(
-  cluster: BenchCluster,
-  signal: FailoverResult['signal'],
-  { trial, clients }: { trial: number; clients: number },
-): Promise<number> {
+async function measureOne(cluster: BenchCluster, signal: 'SIGKILL' | 'SIGSTOP', trial: number): Promise<number> {
   const leader = await cluster.leader()
   const others = cluster.nodes.filter((node) => node !== leader)
   const shared = { signalledAt: Infinity, running: true, granted: (_at: number): void => {} }

@@ -6,8 +6,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runInSandbox, whyNoNamespaces } from '../test/chaos/sandbox.ts'
 import type { Collector } from './report.ts'
+import type { Settings } from './settings.ts'
 
-export async function measureHostLoss(trials: number, collector: Collector): Promise<void> {
+export async function measureHostLoss({ trials }: Settings, collector: Collector): Promise<void> {
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))

@@ -5,11 +5,12 @@ import { LockClient } from '../src/client/index.ts'
 import { seconds } from './acquire-release.ts'
 import { BenchCluster } from './cluster.ts'
 import type { Collector } from './report.ts'
+import type { Settings } from './settings.ts'
 
 const partitionCount = 1000
 const workerCount = 50
 
-export async function measurePartitions(rounds: number, collector: Collector): Promise<void> {
+export async function measurePartitions({ rounds }: Settings, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3)
   const endpoints = cluster.nodes.map(({ http }) => `http://${http.host}:${http.port}`)
   const workers: { readonly client: LockClient; running: number }[] = []

@@ -15,7 +15,7 @@ import { zooKeeper } from './zookeeper.ts'
 export interface PeersLoad {
   readonly rounds: number
   /** Duration of one measurement, excluding the first second, in which the load settles. */
-  readonly turnSeconds: number
+  readonly loadSeconds: number
   isWanted(load: string): boolean
 }
 
@@ -58,7 +58,7 @@ async function interleave(trials: readonly Trial[], load: PeersLoad, collector: 
     for (let round = 0; round < load.rounds; round++)
       for (const turn of turns) {
         const system = running.get(turn.contender)
-        if (system !== undefined) collector.add(nameOf(turn), await measure(system, turn, load.turnSeconds))
+        if (system !== undefined) collector.add(nameOf(turn), await measure(system, turn, load.loadSeconds))
       }
   } finally {
     for (const system of running.values()) await system[Symbol.asyncDispose]()

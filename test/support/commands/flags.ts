@@ -5,13 +5,14 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import type { ParseArgsConfig } from 'node:util'
 
-/** Like `parseArgs`, for the command whose `import.meta.url` is `module`. */
+/** Like `parseArgs`, for the command whose `import.meta.url` is `module`. `--help` ends with `moreHelp`. */
 export function readFlags<Config extends ParseArgsConfig>(
   module: string,
   config: Config,
+  moreHelp: readonly string[] = [],
 ): ReturnType<typeof parseArgs<Config>> {
   if (process.argv.includes('--help') || process.argv.includes('-h')) {
-    process.stdout.write(openingOf(module))
+    process.stdout.write(openingOf(module) + moreHelp.map((line) => `${line}\n`).join(''))
     process.exit(0)
   }
   try {

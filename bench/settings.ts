@@ -1,0 +1,15 @@
+// The command-line options of `npm run bench`, as every benchmark receives them. main.ts describes them.
+
+export interface Settings {
+  readonly rounds: number
+  /** The duration of one load in one round. */
+  readonly loadSeconds: number
+  readonly locks: number
+  readonly sessions: number
+  readonly minutes: number
+  readonly trials: number
+  /** The cluster version whose rules are measured. */
+  readonly version: number
+  /** Whether `--only` selects the load with this name. */
+  readonly isWanted: (load: string) => boolean
+}
