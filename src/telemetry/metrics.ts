@@ -1,11 +1,12 @@
 // The Prometheus metrics of a node. During a call only plain numbers are updated. They become metrics, together with
 // values from the node's state, when the metrics are scraped.
-import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from 'prom-client'
+import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { ErrorCode } from '../api/errors.ts'
 import type { NodeId } from '../base/ids.ts'
 import { LatencyBuckets, latencyBounds } from '../node/host/latency.ts'
 import type { ServedNode, ServedReplica } from '../node/node-interface.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
+import { addProcessMetrics } from './process-metrics.ts'
 import { replicaMetrics } from './replica-metrics.ts'
 
 /** How a call ended: `ok`, `waiting`, or an error code. */
@@ -88,7 +89,7 @@ export class Metrics {
 
   /** Adds the metrics of the process and its event loop. Only one node per process can have them. */
   addProcess(): void {
-    collectDefaultMetrics({ register: this.#registry })
+    addProcessMetrics(this.#registry)
   }
 
   addTlsPorts(ports: readonly TlsPort[]): void {

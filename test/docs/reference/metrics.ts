@@ -45,7 +45,8 @@ export function metricsPage(scrapes: readonly string[]): string {
 [Monitoring](../operations/monitoring.md) for alerts and a dashboard.`,
     table(['Metric', 'Type', 'Labels', 'Description'], rows),
     `A histogram has the series \`_bucket\`, \`_sum\` and \`_count\`. Metrics with the label \`port\` exist only on a node with TLS. A node
-also exports the standard \`process_*\` and \`nodejs_*\` metrics of prom-client, such as CPU time, heap size and event loop lag.`,
+also exports the standard \`process_*\` and \`nodejs_*\` metrics of prom-client, such as CPU time, heap size and event loop lag.
+The lag is sampled every 100 ms, so a shorter pause can be missed. As in prom-client, its baseline is 10 ms.`,
     `The label \`call\` has these values: ${calls.map(code).join(', ')}.`,
   )
 }
