@@ -25,7 +25,7 @@ export type Input = { readonly now: number } & (
 
 /**
  * Ends a turn, after all pending events were passed as inputs. Fires timers, then sends whatever is due, so that one
- * append batches many inputs. A leader gets a tick at least every 50 ms.
+ * append batches many inputs. A leader gets a tick at least every 100 ms.
  */
 export interface Tick {
   readonly kind: 'tick'

@@ -95,7 +95,7 @@ export const timeMutants: readonly Mutant[] = [
   {
     name: 'an idle leader steps once a second',
     breaks: 'H9, L1',
-    edits: [{ file: 'src/node/replica.ts', find: 'const leaderTickMs = 50;', put: 'const leaderTickMs = 1000;' }],
+    edits: [{ file: 'src/node/replica.ts', find: 'const leaderTickMs = 100;', put: 'const leaderTickMs = 1000;' }],
     tests: ['node/node'],
     unseen: 'its heartbeats come every 75 ms, and each is a step',
   },
