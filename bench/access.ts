@@ -1,14 +1,11 @@
 // Measures the CPU overhead of TLS and of access control, by alternating short bursts of acquire/release pairs between
 // three clusters. Access control requires TLS, so its baseline is the TLS-only cluster.
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { createKey } from '../src/access/access-keys.ts'
 import { LockClient } from '../src/client/index.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
-import { authority, certificate } from '../test/support/tls/test-certificates.ts'
 import { add, zeroTotals, run, turnSeconds } from './client.ts'
 import { BenchCluster } from './cluster.ts'
+import { writeCredentials } from './credentials.ts'
 import type { Collector } from './report.ts'
 
 const inFlight = 64
@@ -17,7 +14,8 @@ export async function measureAccess(
   { rounds, loadSeconds }: { rounds: number; loadSeconds: number },
   collector: Collector,
 ): Promise<void> {
-  const { tlsFlags, accessFile, caFile, key } = await writeFiles()
+  const { key, ...hashed } = createKey()
+  const { tlsFlags, accessFile, caFile } = await writeCredentials({ bench: { hold: ['bench/'], keys: [hashed] } })
   // Each of the nine nodes and each data directory registers an exit listener.
   process.setMaxListeners(20)
   // Start new processes each round: the variance between identical processes exceeds the overhead of access control.
@@ -58,25 +56,4 @@ async function startCandidate(flags: readonly string[], options: { caFile?: stri
       await cluster[Symbol.asyncDispose]()
     },
   }
-}
-
-async function writeFiles() {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  const write = (name: string, text: string): string => {
-    writeFileSync(join(directory, name), text)
-    return join(directory, name)
-  }
-  const ca = await authority()
-  const own = await certificate(ca, ['n1', 'n2', 'n3', '127.0.0.1'])
-  const [caFile, cert, privateKey] = [
-    write('ca', ca.certificate),
-    write('cert', own.certificate),
-    write('key', own.key),
-  ]
-  const ports = ['http', 'peer'].flatMap((port) => [`--${port}-cert`, cert, `--${port}-key`, privateKey])
-  const { key, ...hashed } = createKey()
-  const accessFile = write('access', JSON.stringify({ identities: { bench: { hold: ['bench/'], keys: [hashed] } } }))
-  // Plain HTTP stays enabled only for the benchmark's own health checks.
-  return { tlsFlags: [...ports, '--peer-ca', caFile, '--http-tls', 'accept'], accessFile, caFile, key }
 }
