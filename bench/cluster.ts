@@ -16,6 +16,7 @@ export interface Node {
   readonly http: Address
   /** Absent unless the cluster serves Redis clients. */
   readonly redisPort?: number | undefined
+  readonly sentinelPort?: number | undefined
   readonly directory: string
   process: ChildProcess
 }
@@ -26,6 +27,8 @@ export interface ClusterOptions {
   /** Whether the nodes load the probe (pause-probe.ts). */
   readonly isProbed: boolean
   readonly servesRedis: boolean
+  /** Whether the nodes advertise an https URL, without which a client with TLS does not follow the leader. */
+  readonly advertisesHttps: boolean
 }
 
 /** Resource usage since the processes started, summed over all nodes. */
@@ -55,24 +58,27 @@ export class BenchCluster {
   }
 
   static async start(size: number, setup: Partial<ClusterOptions> = {}): Promise<BenchCluster> {
-    const { flags, isProbed, servesRedis } = { flags: [], isProbed: false, servesRedis: false, ...setup }
+    const { flags = [], isProbed = false, servesRedis = false, advertisesHttps = false } = setup
     const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
-    const ports = await freePorts((servesRedis ? 3 : 2) * size)
+    const ports = await freePorts((servesRedis ? 4 : 2) * size)
     const members = ids.map((id, number) => `${id}=127.0.0.1:${ports[number]}`).join(',')
     const httpPort = (id: string) => ports[size + ids.indexOf(id)] ?? 0
     const redisPort = (id: string) => ports[2 * size + ids.indexOf(id)]
+    const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
     const arguments_ = (id: string) => [
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
       main,
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
-      ...(servesRedis ? ['--redis', `127.0.0.1:${redisPort(id)}`] : []),
+      ...(servesRedis ? ['--redis', `127.0.0.1:${redisPort(id)}`, '--sentinel', `127.0.0.1:${sentinelPort(id)}`] : []),
+      ...(advertisesHttps ? ['--http-url', `https://127.0.0.1:${httpPort(id)}`] : []),
       ...['--data', join(directory, id), '--log-level', 'error', ...flags],
     ]
     const nodes = ids.map((id) => ({
       id,
       http: { host: '127.0.0.1', port: httpPort(id) },
       redisPort: redisPort(id),
+      sentinelPort: sentinelPort(id),
       directory: join(directory, id),
       process: startProcess(arguments_(id)),
     }))

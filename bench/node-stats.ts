@@ -1,8 +1,8 @@
-// Reads a node's resident memory, disk usage, event loop pauses and individual metrics.
+// Reads a node's resident memory, disk usage, file descriptors, event loop pauses and individual metrics.
 import { metricIn } from './cluster.ts'
 import type { BenchCluster, Node } from './cluster.ts'
 import type { Collector } from './report.ts'
-import { readFileSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { lstat, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Connection } from './connection.ts'
@@ -27,6 +27,15 @@ export function residentMemory({ process }: Node): ResidentMemory {
     }
   }
   return { nowMiB: read('VmRSS'), peakMiB: read('VmHWM') }
+}
+
+/** Counts the open file descriptors of a process. NaN on systems without /proc. */
+export function openFiles(pid: number | undefined): number {
+  try {
+    return readdirSync(`/proc/${pid}/fd`).length
+  } catch {
+    return NaN
+  }
 }
 
 /** Returns the disk space used by the node's data directory, counted in blocks like `du`. */

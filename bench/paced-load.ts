@@ -21,28 +21,35 @@ export interface LoadStats {
   readonly failed: number
 }
 
+/** Calls `start` at a fixed rate, with the time at which each call was due. Returns a function that stops the calls. */
+export function pace(perSecond: number, start: (dueAt: number) => void): () => void {
+  let dueAt = performance.now()
+  let timer = setTimeout(tick)
+  function tick(): void {
+    for (const now = performance.now(); dueAt <= now; dueAt += 1000 / perSecond) start(dueAt)
+    timer = setTimeout(tick, Math.max(tickMs, Math.ceil(dueAt - performance.now())))
+  }
+  return () => clearTimeout(timer)
+}
+
 export class PacedLoad {
-  readonly #pairsPerSecond: number
   readonly #free: { readonly connection: Connection; readonly lock: string }[]
   readonly #connections: readonly Connection[]
-  readonly #timer: NodeJS.Timeout
-  readonly #beganAt = performance.now()
+  readonly #stopPacing: () => void
   /** Scheduled start times of the pairs that wait for a connection, oldest first. */
   readonly #due: number[] = []
-  #begun = 0
   #latenciesMs: number[] = []
   #failed = 0
   #statsSince = performance.now()
 
   constructor(nodes: readonly Node[], pairsPerSecond: number) {
-    this.#pairsPerSecond = pairsPerSecond
     this.#free = Array.from({ length: connectionsMax }, (_, number) => {
       const node = nodes[number % nodes.length]
       if (node === undefined) throw new Error('no node to talk to')
       return { connection: new Connection(node.http), lock: `/v1/locks/bench%2Fpaced-${number}` }
     })
     this.#connections = this.#free.map(({ connection }) => connection)
-    this.#timer = setInterval(() => this.#tick(), tickMs)
+    this.#stopPacing = pace(pairsPerSecond, (dueAt) => this.#enqueue(dueAt))
   }
 
   /** Returns the statistics since the previous call, and resets them. */
@@ -63,17 +70,14 @@ export class PacedLoad {
   }
 
   stop(): void {
-    clearInterval(this.#timer)
+    this.#stopPacing()
     this.#due.length = 0
     for (const connection of this.#connections) connection.close()
   }
 
-  #tick(): void {
-    const count = Math.floor(((performance.now() - this.#beganAt) * this.#pairsPerSecond) / 1000)
-    for (; this.#begun < count; this.#begun++) {
-      if (this.#due.length < dueMax) this.#due.push(this.#beganAt + (this.#begun * 1000) / this.#pairsPerSecond)
-      else this.#failed++
-    }
+  #enqueue(dueAt: number): void {
+    if (this.#due.length < dueMax) this.#due.push(dueAt)
+    else this.#failed++
     this.#assign()
   }
 

@@ -14,6 +14,8 @@ export interface ProbeReply {
   readonly pauses: Pauses
   /** Heap size after a full garbage collection if the parent sent `memory`, otherwise null. */
   readonly heapBytes: number | null
+  /** The sockets, timers and requests that keep the event loop alive. */
+  readonly handles: number
 }
 
 /** The longest pause, and the 99.9th percentile. */
@@ -30,15 +32,11 @@ const computed = createHistogram()
 const schedstat = openSchedstat()
 const buffer = Buffer.alloc(64)
 let last = sample()
-
-setInterval(() => {
-  const now = sample()
-  record(paused, now.wallMs - last.wallMs - sampleIntervalMs)
-  record(computed, now.computedMs - last.computedMs)
-  last = now
-}, sampleIntervalMs).unref()
+let timer: NodeJS.Timeout | undefined
 
 process.on('message', (question) => {
+  // Sampling costs CPU time, so it starts with the first question about pauses.
+  if (question === 'pauses') timer ??= setInterval(recordPause, sampleIntervalMs).unref()
   const pauses = {
     maxMs: paused.max / 1000,
     p999Ms: paused.percentile(99.9) / 1000,
@@ -50,9 +48,16 @@ process.on('message', (question) => {
   computed.reset()
   // Do not count the requested collection as a pause.
   last = sample()
-  process.send?.({ pauses, heapBytes } satisfies ProbeReply)
+  process.send?.({ pauses, heapBytes, handles: process.getActiveResourcesInfo().length } satisfies ProbeReply)
 })
 process.channel?.unref()
+
+function recordPause(): void {
+  const now = sample()
+  record(paused, now.wallMs - last.wallMs - sampleIntervalMs)
+  record(computed, now.computedMs - last.computedMs)
+  last = now
+}
 
 function sample() {
   return { wallMs: performance.now(), computedMs: computedMs() }

@@ -9,6 +9,8 @@ export interface Measurement {
   readonly load: string
   readonly figure: string
   readonly unit: string
+  /** In the order in which they were measured. */
+  readonly values: readonly number[]
   readonly spread: Spread
 }
 
@@ -33,7 +35,7 @@ export class Collector {
   }
 
   report(at: Date): Report {
-    const figures = [...this.#values.values()].map(({ values, ...name }) => ({ ...name, spread: spread(values) }))
+    const figures = [...this.#values.values()].map((figure) => ({ ...figure, spread: spread(figure.values) }))
     const [cpu] = cpus()
     const machine = `${cpus().length} x ${cpu?.model ?? arch()}, ${Math.round(totalmem() / 2 ** 30)} GiB`
     return { at: at.toISOString(), machine, node: process.version, figures }
