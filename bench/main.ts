@@ -21,6 +21,7 @@ import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
+import { judgeSoak, measureSoak } from './soak/soak.ts'
 import { measureThroughput } from './throughput.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
@@ -47,7 +48,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   partitions: { measure: measurePartitions, about: 'how soon 1,000 partitions on 50 workers settle after a change' },
   million: {
     measure: measureMillion,
-    about: 'a million held locks; --locks N, --sessions N, --minutes N, --only held, member, cost or endless',
+    about: 'a million held locks; --locks N, --sessions N, --only held, member or cost',
+  },
+  soak: {
+    measure: measureSoak,
+    about: 'every feature with leader changes; fails if a resource keeps growing; --minutes N, --rate N',
+    present: judgeSoak,
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
@@ -64,7 +70,7 @@ const { values: flags, positionals } = readFlags(
   {
     allowPositionals: true,
     options: {
-      ...{ rounds: text, seconds: text, locks: text, sessions: text, minutes: text, trials: text },
+      ...{ rounds: text, seconds: text, locks: text, sessions: text, minutes: text, rate: text, trials: text },
       'cluster-version': text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
@@ -79,7 +85,7 @@ const benchmark = benchmarks[name]
 checkFlag(benchmark !== undefined, `There is no benchmark named ${name}`)
 
 const defaults = {
-  ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 10, trials: 10 },
+  ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 60, rate: 40, trials: 10 },
   version: newestClusterVersion,
   ...benchmark.defaults,
 }
@@ -89,6 +95,7 @@ const settings: Settings = {
   locks: numberOf('locks') ?? defaults.locks,
   sessions: numberOf('sessions') ?? defaults.sessions,
   minutes: numberOf('minutes') ?? defaults.minutes,
+  rate: numberOf('rate') ?? defaults.rate,
   trials: numberOf('trials') ?? defaults.trials,
   version: numberOf('cluster-version') ?? defaults.version,
   isWanted: (load) => load.includes(flags.only),

@@ -1,11 +1,9 @@
 // `npm run bench -- million`: measures the cost of a million held locks, and the effect of checkpoints and snapshots on
 // clients. Select a part with --only. `held` fills a cluster and measures memory, pauses, restarts and a snapshot
-// transfer. `member` adds a member to a full cluster. `cost` compares clusters with and without checkpoints. `endless`
-// is a soak test.
+// transfer. `member` adds a member to a full cluster. `cost` compares clusters with and without checkpoints.
 import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'
-import { measureSoak } from './soak.ts'
 import { holdLocks, holdLocksQuickly, openSessions } from './fill-table.ts'
 import { addPauses, diskMiB, metric, probe, resetPauses, residentMemory } from './node-stats.ts'
 import { measurePairs, seconds } from './acquire-release.ts'
@@ -17,8 +15,6 @@ const pairsLoad = { clients: 64, warmUpSeconds: 1 }
 export interface MillionOptions {
   readonly locks: number
   readonly sessions: number
-  /** Duration of the `endless` soak test. */
-  readonly minutes: number
   /** For `cost`: how long each of the two loads lasts, and how often it is repeated. */
   readonly loadSeconds: number
   readonly rounds: number
@@ -29,7 +25,6 @@ export async function measureMillion(options: MillionOptions, collector: Collect
   if (options.isWanted('held')) await measureHeld(options, collector)
   if (options.isWanted('member')) await measureMember(options, collector)
   if (options.isWanted('cost')) await measureCheckpointCost(options, collector)
-  if (options.isWanted('endless')) await measureSoak(options.minutes, collector)
 }
 
 async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, collector: Collector): Promise<void> {

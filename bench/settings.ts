@@ -7,6 +7,8 @@ export interface Settings {
   readonly locks: number
   readonly sessions: number
   readonly minutes: number
+  /** Scenarios per second in the soak test. */
+  readonly rate: number
   readonly trials: number
   /** The cluster version whose rules are measured. */
   readonly version: number
