@@ -7,7 +7,8 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
+import { compiledFile, thisBuild } from './builds.ts'
+import type { Build } from './builds.ts'
 import { Connection } from './connection.ts'
 import type { Address } from './connection.ts'
 
@@ -22,6 +23,7 @@ export interface Node {
 }
 
 export interface ClusterOptions {
+  readonly build: Build
   /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
@@ -39,7 +41,6 @@ export interface ResourceUsage {
   readonly commands: number
 }
 
-const main = fileURLToPath(new URL('../src/main.js', import.meta.url))
 const probe = new URL('pause-probe.js', import.meta.url).href
 const startTimeoutMs = 120_000
 
@@ -58,7 +59,7 @@ export class BenchCluster {
   }
 
   static async start(size: number, setup: Partial<ClusterOptions> = {}): Promise<BenchCluster> {
-    const { flags = [], isProbed = false, servesRedis = false, advertisesHttps = false } = setup
+    const { build = thisBuild, flags = [], isProbed = false, servesRedis = false, advertisesHttps = false } = setup
     const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
     const ports = await freePorts((servesRedis ? 4 : 2) * size)
@@ -68,7 +69,7 @@ export class BenchCluster {
     const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
     const arguments_ = (id: string) => [
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
-      main,
+      compiledFile(build, 'main.js'),
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
       ...(servesRedis ? ['--redis', `127.0.0.1:${redisPort(id)}`, '--sentinel', `127.0.0.1:${sentinelPort(id)}`] : []),
       ...(advertisesHttps ? ['--http-url', `https://127.0.0.1:${httpPort(id)}`] : []),

@@ -1,27 +1,36 @@
 // `npm run bench -- [BENCHMARK] [OPTIONS]` runs one benchmark and reports the medians of its rounds. bench/README.md
 // describes the methods.
 //
-//   --rounds N           how often each load is measured (3)
-//   --seconds N          the duration of one load in one round (5)
+//   --rounds N           how often each load is measured
+//   --seconds N          the duration of one load in one round
 //   --only TEXT          run only the loads whose name contains TEXT
 //   --json FILE          where the results are saved (.bench.json)
 //   --compare FILE       show the change from the results of an earlier run
+//   --from FILE          show saved results instead of measuring
+//   --build DIR          also measure the built checkout in DIR (peers, idle, restart and cli); may be repeated
+//   --chart FILE         draw the results as an SVG chart (peers)
 //
+import { writeFileSync } from 'node:fs'
 import { measureAccess } from './access.ts'
 import { measureBounds } from './bounds.ts'
+import { buildIn, thisBuild } from './builds.ts'
+import { measureCli } from './cli.ts'
 import { measureClient } from './client.ts'
 import { measureFailover } from './failover.ts'
 import { measureHostLoss } from './host-loss.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePartitions } from './partitions.ts'
+import { chartOf } from './peers/chart.ts'
+import { measureIdle } from './peers/idle.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
-import { tableOf } from './peers/table.ts'
+import { measureRestart } from './peers/restart.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
+import { tableOf } from './table.ts'
 import { measureThroughput } from './throughput.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
@@ -60,7 +69,26 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   peers: {
     measure: measurePeers,
     about: "throughput and latency beside etcd, ZooKeeper and Redis; --only 'C = 64,', 'one lock' or a system",
-    present: (report) => console.log(`\n${tableOf(report)}`),
+    defaults: { rounds: 5, loadSeconds: 2 },
+    present: printTable('Clients', 'System', 'Connection'),
+  },
+  idle: {
+    measure: measureIdle,
+    about: 'CPU time and wakeups of an idle cluster, beside etcd and ZooKeeper',
+    defaults: { rounds: 5, loadSeconds: 10 },
+    present: printTable('System'),
+  },
+  restart: {
+    measure: measureRestart,
+    about: "a follower's time to ready and its memory, beside etcd and ZooKeeper; --locks N",
+    defaults: { rounds: 5, locks: 100_000 },
+    present: printTable('System'),
+  },
+  cli: {
+    measure: measureCli,
+    about: 'the wall time of the `holdfast` command, beside `node -e 0`; --trials N (runs per round)',
+    defaults: { rounds: 5, trials: 5 },
+    present: printTable('Command', 'Program'),
   },
 }
 
@@ -74,7 +102,8 @@ const { values: flags, positionals } = readFlags(
       'cluster-version': text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
-      compare: text,
+      ...{ compare: text, from: text, chart: text },
+      build: { type: 'string', multiple: true },
     },
   },
   Object.entries(benchmarks).map(([name, { about }]) => `  ${name.padEnd(12)} ${about}`),
@@ -83,6 +112,7 @@ const { values: flags, positionals } = readFlags(
 const [name = 'throughput'] = positionals
 const benchmark = benchmarks[name]
 checkFlag(benchmark !== undefined, `There is no benchmark named ${name}`)
+checkFlag(flags.chart === undefined || name === 'peers', 'Only the benchmark named peers draws a chart')
 
 const defaults = {
   ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 60, rate: 40, trials: 10 },
@@ -90,6 +120,7 @@ const defaults = {
   ...benchmark.defaults,
 }
 const settings: Settings = {
+  builds: [thisBuild, ...(flags.build ?? []).map(buildIn)],
   rounds: numberOf('rounds') ?? defaults.rounds,
   loadSeconds: numberOf('seconds') ?? defaults.loadSeconds,
   locks: numberOf('locks') ?? defaults.locks,
@@ -105,13 +136,25 @@ const earlier = flags.compare === undefined ? null : readReport(flags.compare)
 // The exit handlers kill all child processes and remove their directories.
 whenInterrupted(() => process.exit(1))
 
-const collector = new Collector()
-await benchmark.measure(settings, collector)
-const report = collector.report(new Date())
+const report = flags.from === undefined ? await run(benchmark) : readReport(flags.from)
 print(report, earlier)
-writeReport(flags.json, report)
 benchmark.present?.(report)
-console.log(`\nThese figures are in ${flags.json}. To compare a later run with them, pass a copy of it to --compare.`)
+if (flags.chart !== undefined) writeFileSync(flags.chart, chartOf(report))
+console.log(
+  `\nThese figures are in ${flags.from ?? flags.json}. To compare a later run with them, pass a copy of it to --compare.`,
+)
+
+async function run({ measure }: Benchmark): Promise<Report> {
+  const collector = new Collector()
+  await measure(settings, collector)
+  const results = collector.report(new Date())
+  writeReport(flags.json, results)
+  return results
+}
+
+function printTable(...labels: readonly string[]): (report: Report) => void {
+  return (results) => console.log(`\n${tableOf(results, labels)}`)
+}
 
 function numberOf(flag: keyof typeof flags): number | null {
   if (flags[flag] === undefined) return null

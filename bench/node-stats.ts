@@ -18,9 +18,13 @@ export interface ResidentMemory {
 
 /** Reads the node's resident set size from /proc. Values are NaN on systems without /proc. */
 export function residentMemory({ process }: Node): ResidentMemory {
+  return residentMemoryOf(process.pid)
+}
+
+export function residentMemoryOf(pid: number | undefined): ResidentMemory {
   const read = (field: string): number => {
     try {
-      const status = readFileSync(`/proc/${process.pid}/status`, 'utf8')
+      const status = readFileSync(`/proc/${pid}/status`, 'utf8')
       return Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) / 1024
     } catch {
       return NaN

@@ -21,16 +21,34 @@ export interface Report {
   readonly figures: readonly Measurement[]
 }
 
+export type Figures = Readonly<Record<string, readonly [value: number, unit: string]>>
+
 /** Collects the measured values of all rounds. */
 export class Collector {
   readonly #values = new Map<string, { load: string; figure: string; unit: string; values: number[] }>()
 
-  add(load: string, figures: Readonly<Record<string, readonly [value: number, unit: string]>>): void {
+  add(load: string, figures: Figures): void {
     for (const [figure, [value, unit]] of Object.entries(figures)) {
       const key = `${load}/${figure}`
       const known = this.#values.get(key)
       if (known === undefined) this.#values.set(key, { load, figure, unit, values: [value] })
       else known.values.push(value)
+    }
+  }
+
+  /**
+   * Adds one round of a comparison. Each load also gets the ratio of its `figure` to that of the load with `baseline`
+   * as a part of its name. A ratio within one round is less affected by the machine's drift than a ratio of medians.
+   */
+  addRound(
+    results: readonly { readonly load: string; readonly figures: Figures }[],
+    { figure, baseline }: { figure: string; baseline: string },
+  ): void {
+    const base = results.find(({ load }) => load.split(', ').includes(baseline))?.figures[figure]
+    for (const { load, figures } of results) {
+      const own = figures[figure]
+      if (own === undefined || base === undefined) this.add(load, figures)
+      else this.add(load, { [figure]: own, [`ratio to ${baseline}`]: [own[0] / base[0], ''], ...figures })
     }
   }
 

@@ -1,6 +1,9 @@
 // The command-line options of `npm run bench`, as every benchmark receives them. main.ts describes them.
+import type { Build } from './builds.ts'
 
 export interface Settings {
+  /** This checkout, followed by those that `--build` names. */
+  readonly builds: readonly Build[]
   readonly rounds: number
   /** The duration of one load in one round. */
   readonly loadSeconds: number

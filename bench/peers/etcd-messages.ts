@@ -14,6 +14,16 @@ export function releaseRequest(key: string, lease: number): Buffer {
   return Buffer.concat([message(1, isOwn), message(2, [deletion])])
 }
 
+/** Builds a read of one key, which is linearizable by default. */
+export function rangeRequest(key: string): Buffer {
+  return bytes(1, key)
+}
+
+/** Whether a read found its key. The field follows the response header. */
+export function hasKey(response: Buffer): boolean {
+  return response[2 + (response[1] ?? 0)] === 0x12
+}
+
 export function grantLease(lease: number, ttlSeconds: number): Buffer {
   return Buffer.concat([varint(1, ttlSeconds), varint(2, lease)])
 }

@@ -2,31 +2,45 @@
 // attached to the client's lease, and the release deletes it. Each pair takes two log entries.
 import { join } from 'node:path'
 import type { Address } from '../connection.ts'
-import { freePorts } from '../cluster.ts'
-import { metricIn } from '../cluster.ts'
-import { releaseRequest, grantLease, hasSucceeded, lock, lockKeyIn, acquireRequest, unlock } from './etcd-messages.ts'
+import { freePorts, metricIn } from '../cluster.ts'
+import {
+  releaseRequest,
+  grantLease,
+  hasKey,
+  hasSucceeded,
+  lock,
+  lockKeyIn,
+  acquireRequest,
+  rangeRequest,
+  unlock,
+} from './etcd-messages.ts'
 import { GrpcConnection } from './grpc.ts'
 import { Servers } from './servers.ts'
-import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
-import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
+import { connectionEach, host, locksOfClient, sessionSeconds } from './system.ts'
+import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
 
 /** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
 
-const shared = 'at the leader by 16 connections'
+const shared = 'up to 16 connections'
 const connectionsWhenShared = 16
 
-export const etcd: Contender = {
+export const etcd: Contender<ReplicatedSystem> = {
   name: 'etcd',
-  modes: [atLeader, spread, shared],
+  modes: [shared],
   // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
-  queueModes: [atLeader, spread],
+  queueModes: [connectionEach],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
-  needsWarmUp: false,
+  isJitCompiled: false,
   start: () => EtcdCluster.start(),
 }
 
-class EtcdCluster implements System {
+interface LeasedConnection {
+  readonly grpc: GrpcConnection
+  readonly lease: number
+}
+
+class EtcdCluster implements ReplicatedSystem {
   readonly #servers: Servers
   readonly #addresses: readonly Address[]
   #lastLease = 0
@@ -62,17 +76,8 @@ class EtcdCluster implements System {
   }
 
   async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const at = { servers: this.#addresses, leader: await this.#leader() }
     const count = mode === shared ? Math.min(clients, connectionsWhenShared) : clients
-    const connections = await Promise.all(
-      Array.from({ length: count }, async (_, number) => {
-        const address = serverOf(number, mode, at)
-        const grpc = new GrpcConnection(address)
-        const lease = ++this.#lastLease
-        await grpc.call('/etcdserverpb.Lease/LeaseGrant', grantLease(lease, leaseSeconds))
-        return { grpc, lease }
-      }),
-    )
+    const connections = await this.#leases({ count, ttlSeconds: leaseSeconds })
     return {
       clients: Array.from({ length: clients }, (_, number) => {
         const connection = connections[number % count]
@@ -81,6 +86,27 @@ class EtcdCluster implements System {
       }),
       async [Symbol.asyncDispose]() {
         for (const { grpc } of connections) grpc.close()
+      },
+    }
+  }
+
+  async openSessions(count: number): Promise<readonly Session[]> {
+    return (await this.#leases({ count, ttlSeconds: sessionSeconds })).map(({ grpc, lease }) => ({
+      async acquire(key) {
+        if (!(await transact(grpc, acquireRequest(key, lease)))) throw new Error('etcd: the lock was not free')
+      },
+      disconnect: () => grpc.close(),
+    }))
+  }
+
+  async follower(): Promise<Follower> {
+    const leader = await this.#leader()
+    const address = this.#addresses.find((other) => other !== leader) ?? leader
+    return {
+      ...this.#servers.control(this.#addresses.indexOf(address)),
+      async isHeld(key) {
+        const grpc = new GrpcConnection(address)
+        return hasKey(await grpc.call('/etcdserverpb.KV/Range', rangeRequest(key)).finally(() => grpc.close()))
       },
     }
   }
@@ -99,6 +125,19 @@ class EtcdCluster implements System {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#servers[Symbol.asyncDispose]()
+  }
+
+  /** Opens connections to the leader, each with its own lease. */
+  async #leases({ count, ttlSeconds }: { count: number; ttlSeconds: number }): Promise<readonly LeasedConnection[]> {
+    const leader = await this.#leader()
+    return Promise.all(
+      Array.from({ length: count }, async () => {
+        const grpc = new GrpcConnection(leader)
+        const lease = ++this.#lastLease
+        await grpc.call('/etcdserverpb.Lease/LeaseGrant', grantLease(lease, ttlSeconds))
+        return { grpc, lease }
+      }),
+    )
   }
 
   #leader(): Promise<Address> {
@@ -120,7 +159,7 @@ class EtcdClient implements LockingClient {
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
   readonly #lockRequest: Buffer
 
-  constructor(index: number, { grpc, lease }: { grpc: GrpcConnection; lease: number }) {
+  constructor(index: number, { grpc, lease }: LeasedConnection) {
     this.#connection = grpc
     this.#lockRequest = lock('bench/one', lease)
     this.#requests = Array.from({ length: locksOfClient }, (_, job) => {
@@ -132,8 +171,8 @@ class EtcdClient implements LockingClient {
   async pair(turn: number): Promise<void> {
     const requests = this.#requests[turn % locksOfClient]
     if (requests === undefined) throw new Error('no such lock')
-    if (!(await this.#transact(requests.take))) throw new Error('etcd: the lock was not free')
-    if (!(await this.#transact(requests.giveBack))) throw new Error('etcd: the lock was not ours')
+    if (!(await transact(this.#connection, requests.take))) throw new Error('etcd: the lock was not free')
+    if (!(await transact(this.#connection, requests.giveBack))) throw new Error('etcd: the lock was not ours')
   }
 
   /** Uses etcd's lock service: one blocking Lock call and one Unlock call. */
@@ -141,8 +180,8 @@ class EtcdClient implements LockingClient {
     const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#lockRequest))
     await this.#connection.call('/v3lockpb.Lock/Unlock', unlock(key))
   }
+}
 
-  async #transact(request: Buffer): Promise<boolean> {
-    return hasSucceeded(await this.#connection.call('/etcdserverpb.KV/Txn', request))
-  }
+async function transact(grpc: GrpcConnection, request: Buffer): Promise<boolean> {
+  return hasSucceeded(await grpc.call('/etcdserverpb.KV/Txn', request))
 }

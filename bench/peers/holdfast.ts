@@ -1,42 +1,49 @@
 // The Holdfast driver. It acquires and releases sessionless locks over plain HTTP, with `LockClient`, or with
 // node-redlock through the Redis port. Each pair takes two commands.
 import { randomUUID } from 'node:crypto'
-import { LockClient } from '../../src/client/index.ts'
+import { pathToFileURL } from 'node:url'
+import type * as clientLibrary from '../../src/client/index.ts'
+import { compiledFile, thisBuild } from '../builds.ts'
+import type { Build } from '../builds.ts'
 import { BenchCluster } from '../cluster.ts'
-import type { ClusterOptions, Node } from '../cluster.ts'
+import type { Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
 import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
-import { atLeader, locksOfClient, serverOf, spread } from './system.ts'
-import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
+import { locksOfClient, sessionSeconds } from './system.ts'
+import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
 
 /** The connection mode in which all callers share one `LockClient`. */
-const oneProgram = 'by `LockClient`'
+export const byLockClient = '`LockClient`'
+/** The connection mode in which each caller has its own HTTP connection. */
+const byPlainHttp = 'plain HTTP'
 
-export const holdfast: Contender = {
-  name: 'Holdfast',
-  modes: [atLeader, spread, oneProgram],
-  queueModes: [atLeader, spread, oneProgram],
-  needs: null,
-  needsWarmUp: true,
-  start: () => HoldfastCluster.start({}),
+export function holdfastOf(build: Build): Contender<ReplicatedSystem> {
+  // Other builds are measured in one mode only, to keep the run short.
+  const modes = build === thisBuild ? ([byPlainHttp, byLockClient] as const) : ([byLockClient] as const)
+  return {
+    name: build.name,
+    modes,
+    queueModes: modes,
+    needs: null,
+    isJitCompiled: true,
+    start: async () => new HoldfastCluster(await BenchCluster.start(3, { build }), build),
+  }
 }
 
 export const holdfastWithRedisPort: Contender = {
-  ...holdfast,
-  modes: [oneProgram, byNodeRedlock],
+  ...holdfastOf(thisBuild),
+  modes: [byLockClient, byNodeRedlock],
   queueModes: [],
-  start: () => HoldfastCluster.start({ servesRedis: true }),
+  start: async () => new HoldfastCluster(await BenchCluster.start(3, { servesRedis: true }), thisBuild),
 }
 
-class HoldfastCluster implements System {
+class HoldfastCluster implements ReplicatedSystem {
   readonly #cluster: BenchCluster
+  readonly #build: Build
 
-  private constructor(cluster: BenchCluster) {
+  constructor(cluster: BenchCluster, build: Build) {
     this.#cluster = cluster
-  }
-
-  static async start(options: Partial<ClusterOptions>): Promise<HoldfastCluster> {
-    return new HoldfastCluster(await BenchCluster.start(3, options))
+    this.#build = build
   }
 
   get pids(): readonly number[] {
@@ -44,14 +51,35 @@ class HoldfastCluster implements System {
   }
 
   async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const at = { servers: this.#cluster.nodes, leader: await this.#cluster.leader() }
-    if (mode === oneProgram) return connectProgram(clients, at.leader)
-    if (mode === byNodeRedlock) return connectNodeRedlock(clients, [at.leader.redisPort ?? 0])
-    const connections = Array.from({ length: clients }, (_, number) => new Connection(serverOf(number, mode, at).http))
+    const leader = await this.#cluster.leader()
+    if (mode === byLockClient) return connectLockClient(clients, leader, this.#build)
+    if (mode === byNodeRedlock) return connectNodeRedlock(clients, [leader.redisPort ?? 0])
+    const connections = Array.from({ length: clients }, () => new Connection(leader.http))
     return {
       clients: connections.map((connection, number) => new HoldfastClient(connection, number)),
       async [Symbol.asyncDispose]() {
         for (const connection of connections) connection.close()
+      },
+    }
+  }
+
+  async openSessions(count: number): Promise<readonly Session[]> {
+    const leader = await this.#cluster.leader()
+    return Promise.all(Array.from({ length: count }, () => openSession(leader)))
+  }
+
+  async follower(): Promise<Follower> {
+    const leader = await this.#cluster.leader()
+    const node = this.#cluster.nodes.find((other) => other !== leader) ?? leader
+    return {
+      pid: () => node.process.pid ?? NaN,
+      stop: () => this.#cluster.end(node, 'SIGTERM'),
+      start: () => this.#cluster.restart(node),
+      async isHeld(lock) {
+        const connection = new Connection(node.http)
+        const { status, body } = await connection.get(pathOf(lock)).finally(() => connection.close())
+        if (status !== 200) throw new Error(`read: ${status} ${body}`)
+        return body.includes('"token":')
       },
     }
   }
@@ -66,7 +94,31 @@ class HoldfastCluster implements System {
   }
 }
 
-function connectProgram(clients: number, { http: { host, port } }: Node): ClientGroup {
+async function openSession({ http }: Node): Promise<Session> {
+  const connection = new Connection(http)
+  const request = JSON.stringify({ requestId: randomUUID(), ttlMs: sessionSeconds * 1000 })
+  const opened = await connection.post('/v1/sessions', request)
+  const session = /"session":"([^"]+)"/.exec(opened.body)?.[1]
+  if (session === undefined) throw new Error(`open a session: ${opened.status} ${opened.body}`)
+  return {
+    async acquire(lock) {
+      const granted = await connection.post(
+        `${pathOf(lock)}/acquire`,
+        JSON.stringify({ session, requestId: randomUUID() }),
+      )
+      if (granted.status !== 200) throw new Error(`acquire: ${granted.status} ${granted.body}`)
+    },
+    disconnect: () => connection.close(),
+  }
+}
+
+function pathOf(lock: string): string {
+  return `/v1/locks/${encodeURIComponent(lock)}`
+}
+
+/** Each build is called through its own client library. */
+async function connectLockClient(clients: number, { http: { host, port } }: Node, build: Build): Promise<ClientGroup> {
+  const { LockClient }: typeof clientLibrary = await import(pathToFileURL(compiledFile(build, 'client/index.js')).href)
   const client = new LockClient({ endpoints: [`http://${host}:${port}`] })
   const turn = async (lock: string): Promise<void> => {
     const held = await client.acquire(lock)

@@ -8,7 +8,7 @@ import type { Contender } from './system.ts'
 const installer = fileURLToPath(new URL('../../../scripts/system-packages.mjs', import.meta.url))
 
 /** Returns the systems that can be measured, and prints why the others are skipped. */
-export function installMissing(contenders: readonly Contender[]): readonly Contender[] {
+export function installMissing<Kind extends Contender>(contenders: readonly Kind[]): readonly Kind[] {
   const missing = new Set(
     contenders.flatMap(({ needs }) => (needs === null || isInstalled(needs) ? [] : [needs.package])),
   )

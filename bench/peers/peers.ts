@@ -3,21 +3,14 @@
 // bench/README.md explains how the comparison is kept fair.
 import { cpuSecondsOf } from '../cluster.ts'
 import { seconds } from '../acquire-release.ts'
-import type { Collector } from '../report.ts'
+import type { Collector, Figures } from '../report.ts'
+import type { Settings } from '../settings.ts'
 import { percentile } from '../statistics.ts'
-import { etcd } from './etcd.ts'
-import { holdfast, holdfastWithRedisPort } from './holdfast.ts'
+import { replicatedContenders, Running } from './contenders.ts'
+import { holdfastWithRedisPort } from './holdfast.ts'
 import { installMissing } from './packages.ts'
 import { nodeRedlocks, redlocks } from './redlock.ts'
 import type { Contender, System } from './system.ts'
-import { zooKeeper } from './zookeeper.ts'
-
-export interface PeersLoad {
-  readonly rounds: number
-  /** Duration of one measurement, excluding the first second, in which the load settles. */
-  readonly loadSeconds: number
-  isWanted(load: string): boolean
-}
 
 interface Trial {
   readonly clients: number
@@ -27,20 +20,26 @@ interface Trial {
   readonly mode: string
 }
 
-const settlingSeconds = 1
-const warmUpSeconds = 40
+/** The start of each turn, in which the load settles, is not measured. */
+const settlingSeconds = 0.5
+/** The warm-up, as a multiple of one turn. The short one is for the benchmark's own clients, which are JIT-compiled. */
+const warmUpTurns = { jitCompiled: 15, native: 1 }
 
-export async function measurePeers(load: PeersLoad, collector: Collector): Promise<void> {
-  const contenders = installMissing([holdfast, etcd, zooKeeper, ...redlocks])
-  const ownLocks = [1, 16, 64, 256].flatMap((clients) => onOwnLocks(clients, contenders))
+export async function measurePeers(settings: Settings, collector: Collector): Promise<void> {
+  // `--only` selects loads here, not systems.
+  const contenders = [...replicatedContenders({ ...settings, isWanted: () => true }), ...installMissing(redlocks)]
   const oneLock = contenders.flatMap((contender) =>
     contender.queueModes.map((mode) => ({ clients: 64, isQueue: true, contender, mode })),
   )
-  await interleave([...ownLocks, ...oneLock], load, collector)
+  await interleave(
+    [...[1, 16, 64, 256].map((clients) => onOwnLocks(clients, contenders)), oneLock],
+    settings,
+    collector,
+  )
 }
 
-export async function measureRedisPort(load: PeersLoad, collector: Collector): Promise<void> {
-  await interleave(onOwnLocks(64, installMissing([holdfastWithRedisPort, ...nodeRedlocks])), load, collector)
+export async function measureRedisPort(settings: Settings, collector: Collector): Promise<void> {
+  await interleave([onOwnLocks(64, installMissing([holdfastWithRedisPort, ...nodeRedlocks]))], settings, collector)
 }
 
 function onOwnLocks(clients: number, contenders: readonly Contender[]): readonly Trial[] {
@@ -49,41 +48,47 @@ function onOwnLocks(clients: number, contenders: readonly Contender[]): readonly
   )
 }
 
-async function interleave(trials: readonly Trial[], load: PeersLoad, collector: Collector): Promise<void> {
-  const turns = trials.filter((turn) => load.isWanted(nameOf(turn)))
-  const running = new Map<Contender, System>()
-  try {
-    for (const contender of new Set(turns.map((turn) => turn.contender)))
-      running.set(contender, await startWarm(contender))
-    for (let round = 0; round < load.rounds; round++)
-      for (const turn of turns) {
-        const system = running.get(turn.contender)
-        if (system !== undefined) collector.add(nameOf(turn), await measure(system, turn, load.loadSeconds))
+/** Each group holds the trials that are compared with each other. */
+async function interleave(
+  groups: readonly (readonly Trial[])[],
+  { rounds, loadSeconds, isWanted }: Settings,
+  collector: Collector,
+): Promise<void> {
+  const wanted = groups.map((group) => group.filter((trial) => isWanted(nameOf(trial))))
+  await using running = await Running.start(new Set(wanted.flat().map(({ contender }) => contender)))
+  for (const [contender, system] of running.systems) await warmUp(contender, system, loadSeconds)
+  for (let round = 0; round < rounds; round++)
+    for (const group of wanted) {
+      const results = []
+      // A system may still be flushing or compacting when the next turn begins, so the order alternates.
+      for (const trial of round % 2 === 0 ? group : group.toReversed()) {
+        const system = running.systems.get(trial.contender)
+        if (system !== undefined)
+          results.push({ load: nameOf(trial), figures: await measure(system, trial, loadSeconds) })
       }
-  } finally {
-    for (const system of running.values()) await system[Symbol.asyncDispose]()
-  }
+      collector.addRound(results, { figure: 'pairs', baseline: 'ZooKeeper' })
+    }
 }
 
 function nameOf({ clients, isQueue, contender, mode }: Trial): string {
   return `${isQueue ? `${clients} for one lock` : `C = ${clients}`}, ${contender.name}, ${mode}`
 }
 
-async function startWarm(contender: Contender): Promise<System> {
-  const system = await contender.start()
-  if (contender.needsWarmUp)
-    for (const mode of contender.modes)
-      await measure(system, { clients: 64, isQueue: false, mode }, warmUpSeconds / contender.modes.length)
-  return system
+async function warmUp(
+  { isJitCompiled, modes, queueModes }: Contender,
+  system: System,
+  turnSeconds: number,
+): Promise<void> {
+  const totalSeconds = turnSeconds * (isJitCompiled ? warmUpTurns.jitCompiled : warmUpTurns.native)
+  for (const mode of queueModes) await measure(system, { clients: 64, isQueue: true, mode }, turnSeconds / 2)
+  for (const mode of modes) await measure(system, { clients: 64, isQueue: false, mode }, totalSeconds / modes.length)
 }
-
-type Measurements = Parameters<Collector['add']>[1]
 
 async function measure(
   system: System,
   turn: Pick<Trial, 'clients' | 'isQueue' | 'mode'>,
   forSeconds: number,
-): Promise<Measurements> {
+): Promise<Figures> {
   await using connected = await system.connect(turn.clients, turn.mode)
   const shared = { isRunning: true, isCounting: false, latenciesMs: [] as number[] }
   const loops = connected.clients.map(async (client) => {
@@ -108,11 +113,11 @@ async function measure(
   const pairs = shared.latenciesMs.length
   return {
     pairs: [pairs / elapsedSeconds, '/s'],
-    'pair, p50': [percentile(shared.latenciesMs, 0.5), 'ms'],
-    'pair, p99': [percentile(shared.latenciesMs, 0.99), 'ms'],
-    'CPU of all servers per pair': [((after.servers - before.servers) * 1e6) / pairs, 'us'],
-    'CPU of the clients per pair': [((after.clients - before.clients) * 1e6) / pairs, 'us'],
-    ...(Number.isNaN(syncs) ? {} : { 'fsyncs per pair, all servers': [syncs / pairs, ''] }),
+    p50: [percentile(shared.latenciesMs, 0.5), 'ms'],
+    p99: [percentile(shared.latenciesMs, 0.99), 'ms'],
+    'server CPU/pair': [((after.servers - before.servers) * 1e6) / pairs, 'µs'],
+    'client CPU/pair': [((after.clients - before.clients) * 1e6) / pairs, 'µs'],
+    ...(Number.isNaN(syncs) ? {} : { 'fsyncs/pair': [syncs / pairs, ''] }),
   }
 }
 

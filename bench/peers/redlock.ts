@@ -22,11 +22,11 @@ const scriptHash = createHash('sha1').update(deleteIfOurs).digest('hex')
 
 /** `always` fsyncs before each reply. The more common `everysec` loses the last second of writes on power failure. */
 export const redlocks: readonly Contender[] = (['always', 'everysec'] as const).map((appendfsync) => ({
-  name: `Redlock with appendfsync ${appendfsync}`,
-  modes: ['by shared connections'],
+  name: `Redlock (${appendfsync})`,
+  modes: ['shared connections'],
   queueModes: [],
   needs,
-  needsWarmUp: false,
+  isJitCompiled: false,
   start: () => RedlockServers.start(appendfsync, serverCount),
 }))
 
@@ -36,7 +36,7 @@ export const nodeRedlocks: readonly Contender[] = [1, serverCount].map((count) =
   modes: [byNodeRedlock],
   queueModes: [],
   needs,
-  needsWarmUp: false,
+  isJitCompiled: false,
   start: () => RedlockServers.start('always', count),
 }))
 

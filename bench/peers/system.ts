@@ -1,17 +1,17 @@
 // The interface that each system in the comparison implements: a running cluster, and clients that acquire and release
 // locks.
 
-export interface Contender {
+export interface Contender<Cluster extends System = System> {
   readonly name: string
-  /** The supported connection modes. The comparison reports the fastest. */
-  readonly modes: readonly string[]
-  /** The connection modes in which clients can also queue for one lock. */
+  /** The ways to connect that are measured. bench/README.md names those that are left out because they are slower. */
+  readonly modes: readonly [string, ...string[]]
+  /** The ways to connect that are measured with all clients queued for one lock. */
   readonly queueModes: readonly string[]
   /** The Debian package to install, and a file that shows that it is installed; null if nothing is needed. */
   readonly needs: { readonly package: string; readonly file: string } | null
-  /** Whether the system is JIT-compiled, and so needs a warm-up to reach its normal speed. */
-  readonly needsWarmUp: boolean
-  start(): Promise<System>
+  /** Whether the system is JIT-compiled, and so needs a long warm-up to reach its normal speed. */
+  readonly isJitCompiled: boolean
+  start(): Promise<Cluster>
 }
 
 export interface System extends AsyncDisposable {
@@ -20,6 +20,30 @@ export interface System extends AsyncDisposable {
   connect(clients: number, mode: string): Promise<ClientGroup>
   /** Returns the total number of fsyncs that the servers report, or NaN if they do not count them. */
   syncs(): Promise<number>
+}
+
+/** A system that replicates its locks from a leader to followers. */
+export interface ReplicatedSystem extends System {
+  /** Opens sessions at the leader, each on its own connection. They last for `sessionSeconds` without renewal. */
+  openSessions(count: number): Promise<readonly Session[]>
+  follower(): Promise<Follower>
+}
+
+export interface Session {
+  /** Acquires a free lock and keeps it. Throws if that fails. */
+  acquire(lock: string): Promise<void>
+  /** Closes the connection. The session keeps its locks. */
+  disconnect(): void
+}
+
+export interface Follower {
+  /** Returns the ID of the current process. */
+  pid(): number
+  /** Sends SIGTERM and waits until the process has exited. */
+  stop(): Promise<void>
+  start(): void
+  /** Reads a lock linearizably over a new connection to this server. Throws if it cannot serve the read yet. */
+  isHeld(lock: string): Promise<boolean>
 }
 
 export interface ClientGroup extends AsyncDisposable {
@@ -35,17 +59,6 @@ export interface LockingClient {
 
 export const locksOfClient = 16
 export const host = '127.0.0.1'
+export const sessionSeconds = 3600
 
-export const atLeader = 'at the leader'
-export const spread = 'spread'
-
-/** Picks the server for a client: the leader, or round-robin starting with the followers. */
-export function serverOf<Server>(
-  index: number,
-  mode: string,
-  { servers, leader }: { servers: readonly Server[]; leader: Server },
-): Server {
-  if (mode !== spread) return leader
-  const followersFirst = [...servers.filter((server) => server !== leader), leader]
-  return followersFirst[index % servers.length] ?? leader
-}
+export const connectionEach = 'a connection each'

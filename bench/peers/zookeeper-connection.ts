@@ -3,7 +3,7 @@
 import type { Address } from '../connection.ts'
 import { FramedSocket } from './frames.ts'
 
-const operation = { create: 1, delete: 2, exists: 3, getChildren: 8, closeSession: -11 } as const
+const operation = { create: 1, delete: 2, exists: 3, getChildren: 8, sync: 9, closeSession: -11 } as const
 /** The values of ZooKeeper's `CreateMode`. */
 const modes = { persistent: 0, ephemeral: 1, numbered: 3 } as const
 const allPermissions = 31
@@ -69,6 +69,13 @@ export class ZooKeeperConnection {
     return names
   }
 
+  /** Whether the node exists, after the server has caught up with the leader. */
+  async existsAfterSync(path: string): Promise<boolean> {
+    const error = errorIn(await this.#call(operation.sync, buffer(Buffer.from(path))))
+    if (error !== 0) throw new Error(`ZooKeeper: sync failed (${error})`)
+    return errorIn(await this.#call(operation.exists, Buffer.concat([buffer(Buffer.from(path)), byte(0)]))) === 0
+  }
+
   /** Resolves when the node is deleted, or at once if there is none. */
   async whenGone(path: string): Promise<void> {
     const gone = new Promise<void>((resolve) => this.#watches.set(path, resolve))
@@ -80,6 +87,11 @@ export class ZooKeeperConnection {
   /** Closes the session and the socket. Otherwise the servers would keep the session until it times out. */
   async close(): Promise<void> {
     await this.#call(operation.closeSession, Buffer.alloc(0))
+    this.#socket.close()
+  }
+
+  /** Closes only the socket. The session keeps its ephemeral znodes until it times out. */
+  disconnect(): void {
     this.#socket.close()
   }
 

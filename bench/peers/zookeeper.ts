@@ -8,8 +8,8 @@ import { text } from 'node:stream/consumers'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
 import { Servers } from './servers.ts'
-import { atLeader, host, locksOfClient, serverOf, spread } from './system.ts'
-import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
+import { connectionEach, host, locksOfClient, sessionSeconds } from './system.ts'
+import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
 import { createRequest, deleteRequest, ZooKeeperConnection } from './zookeeper-connection.ts'
 
 const jar = '/usr/share/java/zookeeper.jar'
@@ -17,17 +17,17 @@ const sessionTimeoutMs = 30_000
 const parent = '/bench'
 const queue = '/bench-queue'
 
-export const zooKeeper: Contender = {
+export const zooKeeper: Contender<ReplicatedSystem> = {
   name: 'ZooKeeper',
   // Clients that share a session are slower, because its requests are processed one after the other.
-  modes: [atLeader, spread],
-  queueModes: [atLeader, spread],
+  modes: [connectionEach],
+  queueModes: [connectionEach],
   needs: { package: 'zookeeper', file: jar },
-  needsWarmUp: true,
+  isJitCompiled: true,
   start: () => ZooKeeperCluster.start(),
 }
 
-class ZooKeeperCluster implements System {
+class ZooKeeperCluster implements ReplicatedSystem {
   readonly #servers: Servers
   readonly #addresses: readonly Address[]
 
@@ -62,17 +62,34 @@ class ZooKeeperCluster implements System {
     return this.#servers.pids
   }
 
-  async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const at = { servers: this.#addresses, leader: await this.#leader() }
-    const connections = await Promise.all(
-      Array.from({ length: clients }, (_, number) =>
-        ZooKeeperConnection.open(serverOf(number, mode, at), sessionTimeoutMs),
-      ),
-    )
+  async connect(clients: number): Promise<ClientGroup> {
+    const connections = await this.#sessions({ count: clients, timeoutMs: sessionTimeoutMs })
     return {
       clients: connections.map((connection, number) => new ZooKeeperClient(connection, number)),
       async [Symbol.asyncDispose]() {
         await Promise.all(connections.map((connection) => connection.close()))
+      },
+    }
+  }
+
+  async openSessions(count: number): Promise<readonly Session[]> {
+    return (await this.#sessions({ count, timeoutMs: sessionSeconds * 1000 })).map((connection) => ({
+      async acquire(lock) {
+        const error = await connection.create(createRequest(`/${lock}`, 'ephemeral'))
+        if (error !== 0) throw new Error(`ZooKeeper: the lock was not free (${error})`)
+      },
+      disconnect: () => connection.disconnect(),
+    }))
+  }
+
+  async follower(): Promise<Follower> {
+    const leader = await this.#leader()
+    const address = this.#addresses.find((other) => other !== leader) ?? leader
+    return {
+      ...this.#servers.control(this.#addresses.indexOf(address)),
+      async isHeld(lock) {
+        const connection = await ZooKeeperConnection.open(address, sessionTimeoutMs)
+        return connection.existsAfterSync(`/${lock}`).finally(() => connection.disconnect())
       },
     }
   }
@@ -96,6 +113,11 @@ class ZooKeeperCluster implements System {
       if (error !== 0) throw new Error(`ZooKeeper: ${path} cannot be created (${error})`)
     }
     await connection.close()
+  }
+
+  async #sessions({ count, timeoutMs }: { count: number; timeoutMs: number }): Promise<ZooKeeperConnection[]> {
+    const leader = await this.#leader()
+    return Promise.all(Array.from({ length: count }, () => ZooKeeperConnection.open(leader, timeoutMs)))
   }
 
   #leader(): Promise<Address> {
@@ -122,6 +144,7 @@ function settingsOf({
     ...[`clientPort=${port}`, `clientPortAddress=${host}`, ...members],
     // Allow more than the default of 60 connections per address, because all clients have the same address.
     ...['maxClientCnxns=0', 'admin.enableServer=false', '4lw.commands.whitelist=mntr'],
+    `maxSessionTimeout=${sessionSeconds * 1000}`,
   ]
 }
 
