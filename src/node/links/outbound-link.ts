@@ -125,7 +125,7 @@ export class OutboundLink {
     this.#monitor = monitors.add(link)
   }
 
-  /** Skips the backoff and redials immediately, because there is a new address to try. */
+  /** Skips the backoff and redials immediately, because the peer has just started or has a new address. */
   redialNow(): void {
     this.#failures = 0
     if (this.#timer === null) return

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Frame } from '../../../src/codec/frame.ts'
-import { asNodeId } from '../../../src/base/ids.ts'
+import { asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import type { FakeLink } from '../../support/node/fake-wire.ts'
 import { handshakeFrom } from '../membership/handshakes.ts'
 import { PeersHarness, n2, n3, self } from './peers-harness.ts'
@@ -135,6 +135,16 @@ t.test('links that close early are redialed after pauses that grow to a second',
   }
   t.ok((pauses[0] ?? 0) >= 25 && (pauses[0] ?? 0) <= 50, String(pauses))
   t.ok((pauses.at(-1) ?? 0) >= 500 && (pauses.at(-1) ?? 0) <= 1000, String(pauses))
+})
+
+t.test('the hello of a restarted peer ends the backoff, but another hello of the same process does not', async (t) => {
+  const harness = new PeersHarness()
+  const dials = () => harness.wire.dialed.get(n2)?.length
+  harness.connect().closed('closed')
+  harness.acceptInbound()
+  t.equal(dials(), 1)
+  harness.acceptInbound({ epoch: asProcessEpoch(2) })
+  t.equal(dials(), 2)
 })
 
 t.test('H34 a closed link proves nothing about the process of the peer, whichever end closed it', async (t) => {
