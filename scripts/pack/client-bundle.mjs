@@ -1,28 +1,21 @@
-// Bundles the code, dependencies and types of `holdfast-client`. Identifiers are not minified, and lines kept short for readable
-// stack traces.
-import { mkdirSync, writeFileSync } from 'node:fs'
+// Bundles the code, dependencies and types of `holdfast-client`.
+import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
+import { bundleCli, bundling, cliDirectory } from './cli-bundle.mjs'
 import { asCommonJs, copyDeclarations, renewalWorker } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
 const libraries = ['client', 'guard']
-const bundling = {
-  bundle: true,
-  platform: 'node',
-  target: 'node20',
-  minifyWhitespace: true,
-  minifySyntax: true,
-  lineLimit: 120,
-  logLevel: 'warning',
-}
 
 export async function bundleClient(directory) {
   await writeWorkerText(join(source, 'client'))
-  const inputs = [...(await bundleShared(join(directory, 'cjs'))), ...(await bundleModules(join(directory, 'src')))]
+  const inputs = [...(await bundleCli()), ...(await bundleShared(join(directory, 'cjs')))]
+  await bundleModules(join(directory, 'src'))
   await bundleCommonJs(join(directory, 'cjs'))
+  copyCli(directory)
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
@@ -51,64 +44,34 @@ function useShared(path) {
 }
 
 /**
- * Bundles the ES modules and returns their input files. The code locates the watchdog, the renewal worker and
- * package.json relative to its own file, so all chunks go into one directory at the depth of the compiled modules,
- * and the entry points only re-export them.
+ * Bundles the ES modules. The code locates the renewal worker relative to its own file, so all chunks go into one
+ * directory, and the entry points only re-export them.
  */
 async function bundleModules(outdir) {
   const entries = {
     ...Object.fromEntries(libraries.map((name) => [name, `${name}/index.js`])),
-    cli: 'cli/main.js',
-    watchdog: 'cli/supervise/watchdog.js',
     'renewal-worker': renewalWorker,
   }
-  const { metafile } = await build({
+  await build({
     ...bundling,
     entryPoints: Object.entries(entries).map(([out, file]) => ({ in: join(source, file), out })),
     outdir: join(outdir, 'chunks'),
     format: 'esm',
     splitting: true,
-    metafile: true,
-    plugins: [
-      useShared('../../cjs/shared.js'),
-      ...[leaveOutServer, importBuiltins].map((setup) => ({ name: setup.name, setup })),
-    ],
+    plugins: [useShared('../../cjs/shared.js')],
   })
   for (const name of libraries) write(join(outdir, entries[name]), `export * from '../chunks/${name}.js'\n`)
-  write(join(outdir, entries.cli), `#!/usr/bin/env node\nimport '../chunks/cli.js'\n`)
-  return Object.keys(metafile.inputs)
 }
 
 /**
- * An esbuild plugin that excludes the server. CLI commands load it with `import()`, and say what to install if it is
- * missing.
- */
-function leaveOutServer(bundler) {
-  bundler.onResolve({ filter: /^\./ }, ({ kind, path }) =>
-    kind === 'dynamic-import' && !path.startsWith('./commands/')
-      ? { path: './server-not-installed.js', external: true }
-      : undefined,
-  )
-}
-
-/**
- * An esbuild plugin that turns Commander's `require` of Node.js built-ins into imports, because ESM has no `require`.
- */
-function importBuiltins(bundler) {
-  const filter = /^node:/
-  bundler.onResolve({ filter }, ({ kind, path }) =>
-    kind === 'require-call' ? { path, namespace: 'builtin' } : undefined,
-  )
-  bundler.onLoad({ filter, namespace: 'builtin' }, ({ path }) => ({
-    contents: `import builtin from '${path}'; module.exports = builtin`,
-  }))
-}
-
-/**
- * CommonJS cannot be split into chunks, so one file has both libraries. The renewal worker starts from embedded source.
+ * CommonJS cannot be split into chunks, so one file has both libraries and the CLI's interface to the client. The
+ * renewal worker starts from embedded source.
  */
 async function bundleCommonJs(outdir) {
-  const contents = libraries.map((name) => `export * as ${name} from './${name}/index.js'`).join('\n')
+  const contents = [
+    ...libraries.map((name) => `export * as ${name} from './${name}/index.js'`),
+    `export * as internal from './client/internal.js'`,
+  ].join('\n')
   await build({
     ...bundling,
     ...asCommonJs,
@@ -122,6 +85,14 @@ async function bundleCommonJs(outdir) {
       `Object.defineProperty(exports, '__esModule', { value: true })\nObject.assign(exports, require('../libraries.js').${name})\n`,
     )
   write(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
+}
+
+/** Copies the bundled CLI, but lets it use the client of `bundleCommonJs` instead of a third copy. */
+function copyCli(directory) {
+  const filter = (path) => !/\/(client\.js|renewal-worker\.js|LICENSES\.txt)$/.test(path)
+  cpSync(cliDirectory, join(directory, 'bundled/cli'), { recursive: true, filter })
+  write(join(directory, 'bundled/cli/client.js'), `module.exports = require('../../cjs/libraries.js').internal\n`)
+  cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))
 }
 
 /** Ships one set of type declarations, as CommonJS, because ES modules can import CommonJS but not vice versa. */

@@ -4,7 +4,7 @@ import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-const own = ['package.json', 'LICENSE', 'build/src', 'src/console']
+const own = ['package.json', 'LICENSE', 'build/src', 'build/bundled', 'src/console']
 const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
   /^build\/src\/testing$/,

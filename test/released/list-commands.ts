@@ -1,6 +1,8 @@
 // A script that prints the commands and flags that a CLI accepts, hidden ones and aliases included, one per line. Its
-// argument is the CLI's main file. It intercepts commander's parser, so it depends on neither help texts nor file names.
+// argument is the CLI's main file. It intercepts commander's parser, so it does not depend on help texts.
+import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 
 function namesOf(command: Command, path: string): readonly string[] {
@@ -25,4 +27,7 @@ commander.Command.prototype.parseAsync = function () {
   const names = namesOf(this, 'holdfast')
   return new Promise(() => process.stdout.write(names.join('\n'), () => process.exit()))
 }
-await import(main)
+// Where the main file runs a bundle with its own copy of commander, run the module from which the bundle is made.
+const unbundled = join(dirname(main), 'start.js')
+if (existsSync(unbundled)) await (await import(unbundled)).start()
+else await import(main)

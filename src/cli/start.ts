@@ -1,0 +1,71 @@
+// Parses the command line, runs one command, and exits with the matching code (common/exit-codes.ts). A failure is
+// reported as one line on stderr.
+import { CommanderError } from 'commander'
+import { printableJson } from '../base/printable-json.ts'
+import { exitCodes } from './common/exit-codes.ts'
+import { Failure, failureAsJson, failureOf } from './common/failures.ts'
+import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
+import { writeErr } from './output/output.ts'
+import { exitWithNpx } from './supervise/parent-exit.ts'
+import { isServe, serve } from './commands/serve.ts'
+import { printable } from './output/table.ts'
+import { createProgram } from './program.ts'
+
+export async function start(): Promise<void> {
+  exitOnSignalsAsPid1()
+  exitWithNpx()
+  if (isServe(process.argv)) await serve().catch(exitWithFailure)
+  else await runCommand()
+}
+
+async function runCommand(): Promise<never> {
+  process.on('uncaughtException', exitAsBug)
+  process.on('unhandledRejection', exitAsBug)
+  try {
+    const program = await createProgram(process.argv[2])
+    await program.parseAsync()
+  } catch (error) {
+    exitWithFailure(error)
+  }
+  // Exit explicitly, so that idle connections do not keep the process alive.
+  process.exit()
+}
+
+function exitWithFailure(error: unknown): never {
+  let failure: Failure
+  try {
+    failure = error instanceof CommanderError ? usageFailure(error) : failureOf(error)
+  } catch (bug) {
+    exitAsBug(bug)
+  }
+  const ownArguments = process.argv.slice(2, process.argv.includes('--') ? process.argv.indexOf('--') : undefined)
+  const text = ownArguments.includes('--json') ? printableJson(failureAsJson(failure)) : `holdfast: ${failure.message}`
+  writeErr(`${text.replaceAll('\n', ' ')}\n`)
+  process.exit(exitCodes[failure.ending].code)
+}
+
+/** Converts a commander parse error to a usage failure. Exits directly if commander has printed the help. */
+function usageFailure({ exitCode, message }: CommanderError): Failure {
+  if (exitCode === 0) process.exit(0)
+  // No command was given, and commander has printed the help.
+  if (message === '(outputHelp)') process.exit(exitCodes.usage.code)
+  // Redact URL passwords and access keys from the echoed arguments, because the message may end up in a log.
+  const [, mistake = '', suggestion = ''] = /^(?:error: )?(.*?)(?:\n\((Did you mean [^\n]*\?)\))?$/s.exec(message) ?? []
+  const redacted = mistake
+    .replace(/\.$/, '')
+    .replaceAll(/(hf_\w{12})_\w+/g, '$1_..')
+    .replaceAll(/[^/\s'",]*@/g, '...@')
+  return new Failure(
+    'usage',
+    `${printable(`${redacted}. ${suggestion}`).trimEnd()} Nothing was done. Run \`holdfast --help\` or \`holdfast COMMAND --help\` for usage`,
+  )
+}
+
+/** Reports an unexpected error with its stack trace, and exits. */
+function exitAsBug(error: unknown): never {
+  const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
+  writeErr(
+    `${text}\nholdfast: internal error. This is a bug in Holdfast; please report it with the stack trace above\n`,
+  )
+  process.exit(exitCodes.bug.code)
+}
