@@ -28,7 +28,8 @@ export class StateLoader {
   readonly #loading: LoadContext
   readonly #digestBuilder = createDigestBuilder()
 
-  constructor(host: Host, limits: Limits, oldestBucket: number) {
+  constructor(host: Host, limits: Limits, { oldestBucket, records }: Pick<Checkpoint, 'oldestBucket' | 'records'>) {
+    host.expectRecords?.(records)
     this.#host = host
     this.#loading = beginLoading(limits, oldestBucket)
   }
@@ -94,7 +95,7 @@ export function loadState(
 ): void {
   const { checkpoint } = store.stored
   if (checkpoint === null) return done(null, null)
-  const loading = new StateLoader(host, limits, checkpoint.oldestBucket)
+  const loading = new StateLoader(host, limits, checkpoint)
   let unreadable: FormatError | null = null
   store.load(
     (records) => {

@@ -3,9 +3,9 @@
 import { randomBytes } from 'node:crypto'
 import { statfs } from 'node:fs'
 import type { Volume } from './free-space.ts'
-import type { Failure, Host, Report, Timer } from './host.ts'
+import type { Host, Timer } from './host.ts'
 
-export function createProcessHost(reporter: { report(report: Report): void; fatal(failure: Failure): void }): Host {
+export function createProcessHost(hooks: Pick<Host, 'report' | 'fatal' | 'expectRecords'>): Host {
   return {
     // CLOCK_MONOTONIC stands still while the machine is suspended, which only slows cluster time down.
     now: () => performance.now(),
@@ -19,8 +19,7 @@ export function createProcessHost(reporter: { report(report: Report): void; fata
     },
     random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
     newDiskId,
-    report: (report) => reporter.report(report),
-    fatal: (failure) => reporter.fatal(failure),
+    ...hooks,
   }
 }
 

@@ -97,7 +97,7 @@ class Harness {
 }
 
 function loaded(host: ManualHost, records: readonly RecordBytes[]): LoadedState {
-  const loading = new StateLoader(host, defaultLimits, 0)
+  const loading = new StateLoader(host, defaultLimits, { oldestBucket: 0, records: records.length })
   for (const record of records) loading.add(record)
   const states: LoadedState[] = []
   loading.finish(checkpointOf(records), (problem, state) => {

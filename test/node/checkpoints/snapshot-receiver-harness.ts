@@ -49,7 +49,7 @@ export class ReceiverHarness {
       state: this.#withVerdict(this.state),
       clusterId: cluster,
       isNeeded: ({ index }) => index > this.commitIndex,
-      newLoader: ({ oldestBucket }) => new StateLoader(this.host, defaultLimits, oldestBucket),
+      newLoader: (checkpoint) => new StateLoader(this.host, defaultLimits, checkpoint),
       storeInstalling: (installing, stored) =>
         this.#pending.push(() => {
           this.marks.push(installing)

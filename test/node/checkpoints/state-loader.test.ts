@@ -23,7 +23,7 @@ interface Loaded {
 
 function load(sent: readonly RecordBytes[], checkpoint: Checkpoint): Loaded | null {
   const host = new ManualHost()
-  const loading = new StateLoader(host, defaultLimits, checkpoint.oldestBucket)
+  const loading = new StateLoader(host, defaultLimits, checkpoint)
   for (const bytes of sent) loading.add(bytes)
   let result: Loaded | null = null
   loading.finish(checkpoint, (problem, loaded) => {
@@ -95,7 +95,7 @@ t.test('finishing a large state takes several turns', async (t) => {
   // In reverse order, requests precede their sessions, so they are resolved only after the last record.
   const many = [...recordsOf(lockTable(5000))].reverse()
   const host = new ManualHost()
-  const loading = new StateLoader(host, defaultLimits, 0)
+  const loading = new StateLoader(host, defaultLimits, { oldestBucket: 0, records: many.length })
   for (const bytes of many) loading.add(bytes)
   let turns = 0
   let isDone = false
