@@ -51,11 +51,11 @@ export async function deploy(rate: number): Promise<Deployment> {
   const endpoints = cluster.nodes.map(urlOf)
   const connect = (key = appKey) => new LockClient({ endpoints, caFile, key })
 
-  const connectRedis = () =>
+  const connectRedis = (failoverDetector = false) =>
     new Redis({
       name: 'holdfast',
       sentinels: cluster.nodes.map(({ http, sentinelPort = 0 }) => ({ host: http.host, port: sentinelPort })),
-      failoverDetector: true,
+      failoverDetector,
       password: appKey,
       sentinelPassword: appKey,
       tls,
@@ -72,7 +72,7 @@ export async function deploy(rate: number): Promise<Deployment> {
     return response
   }
 
-  const [app, operator, redis] = [connect(), connect(operatorKey), connectRedis()]
+  const [app, operator, redis] = [connect(), connect(operatorKey), connectRedis(true)]
   async function close(): Promise<void> {
     redis.disconnect()
     await Promise.all([app.close(), operator.close()])

@@ -31,8 +31,8 @@ type Sample = Readonly<Record<string, Figures>>
 /** Prints every sample, and collects those after the warm-up. */
 export async function measureSoak({ minutes, rate }: Settings, collector: Collector): Promise<void> {
   checkFlag(rate > 0, '--rate must be greater than 0')
-  // The slowest buffer to fill is a node's history of 50,000 events.
-  const warmUpMinutes = Math.ceil(Math.max(10, 400 / rate))
+  // It takes about 18,000 scenarios to fill the histories of events, job runs and expired grants.
+  const warmUpMinutes = Math.ceil(Math.max(10, 300 / rate))
   console.log(`${rate} scenarios per second for ${minutes} minutes, of which ${warmUpMinutes} are the warm-up.\n`)
   await using deployment = await deploy(rate)
   const changes = leaderChanges(deployment)
@@ -53,7 +53,7 @@ export async function measureSoak({ minutes, rate }: Settings, collector: Collec
 /** Prints a verdict for each series, and sets the exit code. */
 export function judgeSoak({ figures }: Report): void {
   const verdicts = figures.flatMap(({ load, figure, values }) => {
-    const growth = growthOf(values, tolerances[figure] ?? 0)
+    const growth = growthOf(values.filter(Number.isFinite), tolerances[figure] ?? 0)
     return growth === null ? [] : [{ series: `${load} ${figure}`, ...growth }]
   })
   console.log(verdicts.length > 0 ? '\nThe minimum in each third:' : '\nThe run was too short to detect growth.')
