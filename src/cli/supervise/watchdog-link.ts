@@ -66,7 +66,13 @@ export class WatchdogLink {
   }
 
   #start(): ChildProcess {
-    const { NODE_OPTIONS: _ours, [markVariable]: _outer, ...env } = environmentWithoutKey()
+    // Node.js 20 parses the extra CA certificates at startup, which can take longer than the rest of the start.
+    const {
+      NODE_OPTIONS: _ours,
+      NODE_EXTRA_CA_CERTS: _unused,
+      [markVariable]: _outer,
+      ...env
+    } = environmentWithoutKey()
     const started = spawn(process.execPath, [...flags, program], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
