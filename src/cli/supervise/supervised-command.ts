@@ -162,7 +162,8 @@ export class SupervisedCommand {
   async #terminateLeftovers(): Promise<void> {
     const grace = { at: systemClock.now(), remainingMs: this.#options.graceMs }
     const terminated = new Set<number>()
-    for (;;) {
+    // Usually the scan at the command's exit has already shown that nothing is left.
+    while (!this.#tree.isGone) {
       const left = this.#tree.scan()
       if (this.#tree.isGone) return
       if (
