@@ -7,7 +7,7 @@
 //   --json FILE          where the results are saved (.bench.json)
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
-//   --build DIR          also measure the built checkout in DIR (peers, idle, restart and cli); may be repeated
+//   --build DIR          also measure the built checkout in DIR (peers, idle, restart, cli and waiting); repeatable
 //   --chart FILE         draw the results as an SVG chart (peers)
 //
 import { writeFileSync } from 'node:fs'
@@ -32,6 +32,7 @@ import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
 import { tableOf } from './table.ts'
 import { measureThroughput } from './throughput.ts'
+import { measureWaiting } from './waiting.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
 import { checkFlag, readFlags } from '../test/support/commands/flags.ts'
@@ -89,6 +90,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: 'the wall time of the `holdfast` command, beside `node -e 0`; --trials N (runs per round)',
     defaults: { rounds: 5, trials: 5 },
     present: printTable('Command', 'Program'),
+  },
+  waiting: {
+    measure: measureWaiting,
+    about: 'the memory of a waiting request; --only multiplexed or HTTP',
+    present: printTable('Connection', 'System'),
   },
 }
 

@@ -6,14 +6,13 @@ import type { Socket } from 'node:net'
 import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { seconds } from './acquire-release.ts'
+import { upgradeRequest } from './connection.ts'
 import type { Collector } from './report.ts'
 
 const ttlMs = 10_000
 const connectionsMax = 10_000
 /** Maximum number of connections that start at the same time. */
 const startingMax = 100
-const upgradeRequest =
-  'GET /v1/calls HTTP/1.1\r\nHost: bench\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'
 
 interface Counts {
   renewals: number
