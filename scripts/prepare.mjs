@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { existsSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bundleCli } from './pack/cli-bundle.mjs'
+import { bundlePrograms } from './pack/program-bundles.mjs'
 import { makeCommonJs } from './pack/commonjs.mjs'
 import { hashOfLock, installedMark } from './installed.mjs'
 
@@ -17,7 +17,7 @@ if (existsSync(compiler) && !isOnlyRun) {
   const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(status ?? 1)
   await makeCommonJs()
-  await bundleCli()
+  await bundlePrograms()
   // Record the installation, so that ./cluster.sh up does not repeat it.
   if (process.env.npm_command === 'ci') writeFileSync(installedMark, hashOfLock())
 }

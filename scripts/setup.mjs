@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { hashOfLock, installedMark } from './installed.mjs'
-import { bundleCli } from './pack/cli-bundle.mjs'
+import { bundlePrograms } from './pack/program-bundles.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 
@@ -24,7 +24,7 @@ if (!process.argv.includes('--no-compile')) {
   run('node_modules/.bin/tsc', ['-p', '.'])
   // Remove stale output after compiling, because incremental tsc does not rewrite a file that it believes exists.
   for (const directory of ['src', 'test', 'bench']) removeStaleOutput(directory)
-  await bundleCli()
+  await bundlePrograms()
   // npx sets the executable bit only on first use of this directory, not after every compilation.
   chmodSync(program, 0o755)
 }

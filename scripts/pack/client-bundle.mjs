@@ -2,7 +2,7 @@
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { build } from 'esbuild'
-import { bundleCli, bundling, cliDirectory } from './cli-bundle.mjs'
+import { bundleCli, bundling, cliDirectory } from './program-bundles.mjs'
 import { asCommonJs, copyDeclarations, renewalWorker } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { writeWorkerText } from './worker-text.mjs'

@@ -28,8 +28,8 @@ t.test('dev runs one node and prints a command that takes the first lock', async
 
 t.test('dev --redis serves Redis clients, and only then loads the Redis front end and Lua', async (t) => {
   const [port, redisPort] = [await freePort(), await freePort()]
-  /** Runs a node until `use` is done. V8's coverage report lists every script that the process has loaded. */
-  async function scriptsOf(flags: readonly string[], use: (out: string) => Promise<void>): Promise<string> {
+  /** Runs a node until `use` is done. V8's coverage report lists every module of the bundle that has run, as a function. */
+  async function modulesOf(flags: readonly string[], use: (out: string) => Promise<void>): Promise<string> {
     const reports = temporaryDirectory(t)
     const words = ['dev', '--port', String(port), '--data', temporaryDirectory(t), ...flags]
     const node = start(t, words, { NODE_V8_COVERAGE: reports })
@@ -39,10 +39,12 @@ t.test('dev --redis serves Redis clients, and only then loads the Redis front en
     t.match(await node.ended, { code: 0, err: '' })
     return readdirSync(reports)
       .flatMap((file) => JSON.parse(readFileSync(join(reports, file), 'utf8')).result)
-      .map(({ url }) => url)
+      .flatMap(({ functions }) => functions)
+      .filter(({ ranges }) => ranges[0].count > 0)
+      .map(({ functionName }) => functionName)
       .join('\n')
   }
-  const withRedis = await scriptsOf(['--redis', String(redisPort)], async (out) => {
+  const withRedis = await modulesOf(['--redis', String(redisPort)], async (out) => {
     t.match(out, `redis-cli -p ${redisPort} SET `)
     const redis = new Redis({ host: '127.0.0.1', port: redisPort, retryStrategy: null })
     t.equal(await redis.eval(`return redis.call('SET', 'hello', 'mine', 'PX', 30000)`, 0), 'OK')
@@ -50,9 +52,9 @@ t.test('dev --redis serves Redis clients, and only then loads the Redis front en
     const second = await holdfast(t, ['dev', '--port', String(await freePort()), '--redis', String(redisPort)])
     t.match(second, { code: 112, err: /^holdfast: port \d+ is in use.*--redis PORT/ })
   })
-  const without = await scriptsOf([], async (out) => void t.notMatch(out, 'redis-cli'))
-  t.ok(withRedis.includes('/build/src/redis/scripts/lua.js'))
-  t.same(without.match(/.*(\/build\/src\/redis\/|wasmoon).*/g), null)
+  const without = await modulesOf([], async (out) => void t.notMatch(out, 'redis-cli'))
+  t.ok(withRedis.includes('src/redis/scripts/lua.ts'))
+  t.same(without.match(/^src\/redis\/.*/gm), null)
 })
 
 t.test('tokens keep increasing after a restart of dev, and git ignores its data directory', async (t) => {

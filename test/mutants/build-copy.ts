@@ -26,8 +26,9 @@ export class BuildCopy {
       const from = join(repository, 'build', part)
       cpSync(from, join(this.root, 'build', part), { recursive: true, filter: isCode })
     }
-    // The CLI normally runs from a bundle, which would not contain the mutant.
-    writeFileSync(join(this.root, 'build/src/cli/main.js'), `import { start } from './start.js'\nawait start()\n`)
+    // The node and the CLI normally run from bundles, which would not contain the mutant.
+    for (const main of ['main.js', 'cli/main.js'])
+      writeFileSync(join(this.root, 'build/src', main), `import { start } from './start.js'\nawait start()\n`)
   }
 
   apply(edits: readonly Edit[]): void {

@@ -44,7 +44,8 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     types: ['api', 'node/node-interface.ts', 'codec/status-frame.ts', 'tls'],
   },
   server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'codec', 'raft', 'lockfsm', 'node'] },
-  'main.ts': {
+  'main.ts': { types: ['start.ts'] },
+  'start.ts': {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
     types: ['redis/server.ts'],
   },

@@ -16,7 +16,7 @@ import type { CommandBatch, CommandInfo } from './intake.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
- * (main.ts), or resending everything over a new link would overflow the queue and close that link.
+ * (start.ts), or resending everything over a new link would overflow the queue and close that link.
  */
 const windowBytes = 4 * 1024 * 1024
 

@@ -157,7 +157,7 @@ export class Machine {
     this.#deps.events.stateStored(this)
   }
 
-  /** Starts the node as src/main.ts does: a damaged state is discarded, and any other damage ends the process. */
+  /** Starts the node as src/start.ts does: a damaged state is discarded, and any other damage ends the process. */
   #boot(process: SimProcess, isResumed: boolean): void {
     const { timeline, network, events, peerVersions } = this.#deps
     try {

@@ -1,0 +1,89 @@
+// Bundles the node and the CLI, so that they start quickly. Node.js 20 takes over a millisecond for each ES module, and
+// an `import` of a built-in module also loads all of its lazy parts. The bundles are therefore CommonJS. They are at the
+// depth of the compiled modules, so the relative path of package.json holds. The inputs are the sources, because the
+// compiler repeats its support code for `using` in every module.
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { asCommonJs } from './commonjs.mjs'
+import { licensesOf } from './licenses.mjs'
+
+export const cliDirectory = 'build/bundled/cli'
+
+/** Options of esbuild. Identifiers are not minified, and lines are kept short, for readable stack traces. */
+export const bundling = {
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  minifyWhitespace: true,
+  minifySyntax: true,
+  lineLimit: 120,
+  logLevel: 'warning',
+}
+
+export async function bundlePrograms() {
+  await Promise.all([bundleNode(), bundleCli()])
+}
+
+/** Returns the input files. */
+export function bundleCli() {
+  // The code finds the watchdog and the renewal worker by these names, beside its own file.
+  const entryPoints = {
+    start: 'src/cli/start.ts',
+    client: 'src/client/internal.ts',
+    watchdog: 'src/cli/supervise/watchdog.ts',
+    'renewal-worker': 'src/client/renewal/renewal-worker.ts',
+  }
+  return bundle(cliDirectory, { entryPoints }, loadOnDemand)
+}
+
+function bundleNode() {
+  const options = { entryPoints: ['src/start.ts'], sourcemap: true, sourcesContent: false }
+  return bundle('build/bundled/node', options, leaveOutPackages)
+}
+
+async function bundle(outdir, options, plugin) {
+  const { build } = await import('esbuild')
+  const { outputFiles, metafile } = await build({
+    ...bundling,
+    ...asCommonJs,
+    ...options,
+    outdir,
+    plugins: [{ name: plugin.name, setup: plugin }],
+    write: false,
+    metafile: true,
+  })
+  mkdirSync(outdir, { recursive: true })
+  for (const { path, text } of outputFiles) update(path, text)
+  update(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
+  const inputs = Object.keys(metafile.inputs)
+  update(join(outdir, 'LICENSES.txt'), licensesOf(inputs))
+  return inputs
+}
+
+/**
+ * An esbuild plugin that keeps the client and the server out of the CLI's start.js, because not every command needs
+ * them. A command says what to install if the server is missing.
+ */
+function loadOnDemand(bundler) {
+  bundler.onResolve({ filter: /^\.\.\/.*\/client\/internal\.ts$/ }, () => ({ path: './client.js', external: true }))
+  bundler.onResolve({ filter: /^\.\.\/\.\.\// }, ({ kind, path }) =>
+    kind === 'dynamic-import'
+      ? { path: path.replace(/^\.\.\/\.\.\/(.*)\.ts$/, '../../src/$1.js'), external: true }
+      : undefined,
+  )
+}
+
+/**
+ * An esbuild plugin that leaves the node's dependencies to npm, where users can audit and override them. The exception
+ * is msgpackr, because `require` would load it with the native extractor that src/codec/msgpack.ts avoids.
+ */
+function leaveOutPackages(bundler) {
+  bundler.onResolve({ filter: /^[^.]/ }, ({ kind, path }) =>
+    kind === 'entry-point' || path === 'msgpackr/pack' ? undefined : { path, external: true },
+  )
+}
+
+/** Leaves an unchanged file alone, because another process may be loading it. */
+function update(path, text) {
+  if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text)
+}

@@ -1,0 +1,410 @@
+// The process of a node. It reads the configuration, then assembles and starts the stores, the node, the service
+// and the HTTP server. The client port opens before the node contacts its peers, and reports that it is not ready until
+// then. Unless the process is stopped gracefully, it exits with one explanatory line on stderr and an exit code from
+// server/exit-codes.ts.
+import { existsSync, writeSync } from 'node:fs'
+import { join } from 'node:path'
+import { AccessFileError } from './access/access-file.ts'
+import { ReloadingAccess } from './access/reloading-access.ts'
+import { formatAddress } from './base/address.ts'
+import { asError } from './base/assert.ts'
+import type { ConfigSource } from './base/config-source.ts'
+import { resolveListenAddress } from './base/dns-lookup.ts'
+import { ownRelease } from './base/version.ts'
+import { hashRecord, expiredKeyRanges } from './codec/record.ts'
+import { buildServer } from './http/server.ts'
+import type { App } from './http/server.ts'
+import { defaultLimits } from './lockfsm/state/state.ts'
+import { newestClusterVersion, since } from './lockfsm/state/version.ts'
+import { createProcessHost, createVolume } from './node/host/process-host.ts'
+import { createMemory, tableBytesMax } from './node/host/process-memory.ts'
+import { createTcpWire } from './node/links/tcp.ts'
+import type { TcpWire } from './node/links/tcp.ts'
+import type { Restorable } from './node/membership/restore.ts'
+import { HoldfastNode } from './node/node.ts'
+import type { NodeDeps, NodeOptions } from './node/node.ts'
+import { defaultRaftOptions } from './raft/options.ts'
+import type { RedisServer } from './redis/server.ts'
+import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
+import type { Config } from './server/config.ts'
+import { exitCodes } from './server/exit-codes.ts'
+import type { ExitReason } from './server/exit-codes.ts'
+import { usage } from './server/flags.ts'
+import {
+  connectionsMax,
+  disablePretenuring,
+  expectRecords,
+  limitHeapGrowth,
+  notifySystemdWhenReady,
+} from './server/process-setup.ts'
+import type { RedisPorts } from './server/redis-flags.ts'
+import { unknownVariableWarnings } from './server/unknown-variables.ts'
+import { readRestorable, resumeRestore, summaryOf } from './server/restore-file.ts'
+import { auditSink } from './service/auth/audit.ts'
+import type { AuditSink } from './service/auth/audit.ts'
+import { whyNotReady } from './service/core/node-status.ts'
+import { Service } from './service/service.ts'
+import { BackupError } from './storage/backup-format.ts'
+import { FormatVersionError, LockedError } from './storage/damage.ts'
+import { BootstrapFile } from './storage/bootstrap-store.ts'
+import type { BootstrapRecord } from './storage/bootstrap-store.ts'
+import { openLevelLogStore } from './storage/level-log-store.ts'
+import { openLevelStateStore, wipeState } from './storage/level-state-store.ts'
+import { DamagedError } from './storage/log-store.ts'
+import { keepDataPrivate } from './storage/private-directory.ts'
+import { DamagedStateError } from './storage/state-store.ts'
+import type { StateStore } from './storage/state-store.ts'
+import { createLog, writeReport } from './telemetry/log.ts'
+import type { Log } from './telemetry/log.ts'
+import { CredentialsError } from './tls/certificates.ts'
+import type { TlsPortName } from './tls/flags.ts'
+import { ReloadingCredentials } from './tls/reloading-credentials.ts'
+import { TlsPort } from './tls/tls-port.ts'
+
+/** Larger than any frame that a node makes. */
+const frameBytesMax = 16 * 1024 * 1024
+/** The limit on data queued for a peer that does not read. A working link stays far below it. */
+const peerQueueBytesMax = 32 * 1024 * 1024
+const dialTimeoutMs = 2000
+const stopMs = 5000
+const sameSignalMs = 200
+/**
+ * Limits on connections that have not completed a TLS handshake. Peers start theirs at once. Clients and load balancers
+ * may open connections before they need them, and the connection limit already counts those.
+ */
+const handshakeLimits = {
+  peer: { firstByteTimeoutMs: 2000, pendingMax: 16 },
+  http: { firstByteTimeoutMs: 60_000, pendingMax: Infinity },
+}
+/** During shutdown, the time for sending the last responses before all connections are closed. */
+const drainMs = 1000
+
+interface Process {
+  readonly log: Log
+  readonly node: HoldfastNode
+  readonly server: App
+  readonly redis: RedisServer | null
+  readonly wire: TcpWire
+}
+
+/** Null until everything is built. */
+let running: Process | null = null
+let stoppingSince = -Infinity
+
+export function start(): void {
+  if (process.argv.includes('--help') || process.argv.includes('-h')) return void process.stdout.write(`${usage()}\n`)
+  if (process.argv.includes('--version')) return void process.stdout.write(`${ownRelease}\n`)
+  process.on('uncaughtException', exitWithBug)
+  process.on('unhandledRejection', exitWithBug)
+  // Write errors are ignored, so that the node survives a restart of the process that reads its log.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
+  process.on('SIGTERM', onSignal)
+  process.on('SIGINT', onSignal)
+  // A process cannot exit while a DNS lookup is pending. A short timeout limits that delay if a name server is down.
+  process.env['RES_OPTIONS'] ??= 'timeout:1'
+  limitHeapGrowth()
+  assemble().then((parts) => {
+    running = parts
+    if (stoppingSince > -Infinity) stop(parts)
+  }, exitWithError)
+}
+
+async function assemble(): Promise<Process> {
+  const config = readConfig(process.argv.slice(2), process.env)
+  // An unexpanded `~` is a mistake, unless such a directory already exists and may hold data.
+  if (/^~(\/|$)/.test(config.dataDirectory) && !existsSync(config.dataDirectory))
+    throw new ConfigError(`--data: ${config.dataDirectory} would create a directory named ~. Use the full path`)
+  const log = createLog(config.id, config.logLevel, config.logFormat)
+  for (const warning of unknownVariableWarnings(process.env)) log.warn(warning)
+  const memory = createMemory(tableBytes(config))
+  const clientsMax = connectionsMax()
+  const bootstrapStore = new BootstrapFile(join(config.dataDirectory, 'founding'))
+  // The backup is read before anything is written, so that a wrong file leaves the data directory unchanged.
+  const record = bootstrapStore.read()
+  const backup = record === null ? await readRestore(config, log) : null
+  const peerTls = await openTls('peer', config, log)
+  const httpTls = await openTls('http', config, log)
+  keepDataPrivate(config.dataDirectory, (message) => log.warn(message))
+  const store = await openLevelLogStore(join(config.dataDirectory, 'log'))
+  checkOwner(config, store.stored.meta?.node ?? config.id)
+  const restored = record === null ? backup : await resumeRestore(config, record, store.stored.meta)
+  checkInitialMembers(config, record)
+  const isUpgrading = bootstrapStore.read() !== null && store.version < since.requireAccess
+  const { accessFile, audit } = await openAccess(config, log, isUpgrading)
+  const { state, resetState } = await openResettableState(join(config.dataDirectory, 'state'), log)
+  const wire = await createTcpWire({
+    listen: await peerListenAddress(config, log),
+    frameBytesMax,
+    queueBytesMax: peerQueueBytesMax,
+    dialTimeoutMs,
+    tls: peerTls === null ? undefined : { port: peerTls, report: (report) => writeReport(log, report) },
+  })
+  const host = createProcessHost({
+    expectRecords,
+    report: (report) => writeReport(log, report),
+    fatal: ({ code, message, advice }) => end(code, `${message}. ${advice}`),
+  })
+  const volume = createVolume(config.dataDirectory)
+  const tlsPorts = [httpTls, peerTls].filter((port) => port !== null)
+  const certificates = () =>
+    tlsPorts.map(({ setup }) => ({ port: setup.name, expiresAt: Math.max(0, setup.credentials.current.expiresAt) }))
+  const configSources = (): readonly ConfigSource[] => [
+    ...(accessFile?.sources ?? [service.authorizer.enforcement.source]),
+    ...tlsPorts.map(({ setup }) => setup.credentials.source),
+  ]
+  const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
+  const node = new HoldfastNode(nodeSetup(config, restored), parts)
+  const service: Service = new Service(node, {
+    log,
+    access: accessFile?.access,
+    failsClosed: config.failsClosed,
+    audit,
+    clientsMax,
+    requiresKeyTtl: config.requiresKeyTtl,
+  })
+  service.metrics.addProcess()
+  service.metrics.addTlsPorts(tlsPorts)
+  const server = await serveHttp(service, config, httpTls)
+  const redis = config.redis === null ? null : await serveRedis(config.redis, service, httpTls)
+  if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
+  node.start(disablePretenuring)
+  notifySystemdWhenReady(
+    () => node.replica?.readiness().ready === true,
+    (error) => log.warn({ err: error }, 'failed to notify systemd that this node is ready'),
+  )
+  return { log, node, server, redis, wire }
+}
+
+async function serveHttp(service: Service, config: Config, tls: TlsPort | null): Promise<App> {
+  const server = await buildServer(service, { allowedOrigins: config.allowedOrigins, tls: tls ?? undefined })
+  const listens = await resolveListenAddress(config.http)
+  await server.listen(listens)
+  const [http, peers] = [config.httpUrl, formatAddress(config.peerListen)]
+  service.log.info({ http, listens: formatAddress(listens), peers, data: config.dataDirectory }, 'started')
+  return server
+}
+
+/** The transport and Lua are loaded only here, so that a node without these ports does not pay for them. */
+async function serveRedis(
+  { redis, sentinel }: RedisPorts,
+  service: Service,
+  tls: TlsPort | null,
+): Promise<RedisServer> {
+  const { RedisServer } = await import('./redis/server.ts')
+  const server = new RedisServer(service, tls)
+  await server.serveLocks(await resolveListenAddress(redis.listen))
+  if (sentinel !== null) await server.serveSentinel(await resolveListenAddress(sentinel.listen))
+  const addresses = { redis: formatAddress(redis.listen), sentinel: sentinel && formatAddress(sentinel.listen) }
+  service.log.info(addresses, 'serving the Redis protocol')
+  return server
+}
+
+/** Warns about Debian's default of resolving the machine's own host name to 127.0.1.1, which peers cannot reach. */
+async function peerListenAddress({ peerListen }: Config, log: Log): Promise<Config['peerListen']> {
+  const address = await resolveListenAddress(peerListen)
+  if (isLoopback(address) && !isLoopback(peerListen)) {
+    const advice = `If there are members on other machines, add --peer-listen 0.0.0.0:${address.port}`
+    log.warn(
+      `${peerListen.host} resolves to ${address.host} here, so only this machine can reach the peer port. ${advice}`,
+    )
+  }
+  return address
+}
+
+async function openAccess(
+  config: Config,
+  log: Log,
+  isUpgrading: boolean,
+): Promise<{ accessFile: ReloadingAccess | null; audit: AuditSink }> {
+  const exposure = exposureWarning(config)
+  if (exposure !== null) log.warn(exposure)
+  const report = (level: 'info' | 'warn', message: string): void => log[level](message)
+  const accessFile =
+    config.access === null ? null : await ReloadingAccess.open({ ...config.access, isUpgrading, now: Date.now, report })
+  accessFile?.start()
+  return { accessFile, audit: auditSink(config.auditFile, (message) => log.warn(message)) }
+}
+
+/** Null if the port has no TLS. */
+async function openTls(name: TlsPortName, config: Config, log: Log): Promise<TlsPort | null> {
+  const { files, isRequired } = (name === 'peer' ? config.peerTls : config.httpTls) ?? {
+    files: null,
+    isRequired: false,
+  }
+  if (files === null) return null
+  const member = name === 'peer' ? config.id : null
+  const report = (level: 'info' | 'warn' | 'error', message: string): void => log[level](message)
+  const url = name === 'http' ? config.httpUrl : undefined
+  const credentials = await ReloadingCredentials.open({ files, member, isRequired, url, now: Date.now, report })
+  credentials.start()
+  return new TlsPort({ name, credentials, isRequired, ...handshakeLimits[name] })
+}
+
+function checkOwner({ id, dataDirectory }: Config, owner: string): void {
+  if (owner !== id) throw new ConfigError(`--data: ${dataDirectory} belongs to node ${owner}, not to ${id}`)
+}
+
+/** After bootstrap the log defines the membership. Rejects a different `--members`, which would have no effect. */
+function checkInitialMembers({ members, join }: Config, bootstrap: BootstrapRecord | null): void {
+  if (join.length > 0) return
+  const initial = bootstrap?.members.map(({ id }) => id).sort()
+  const configured = [...members.keys()].sort()
+  if (initial === undefined || initial.join() === configured.join()) return
+  throw new ConfigError(
+    `--members: this node belongs to a cluster whose initial members are ${initial.join()}, not ` +
+      `${configured.join()}. List the initial members, or use --join. To change the membership, use \`holdfast ` +
+      'members add` and `remove`',
+  )
+}
+
+function tableBytes({ memoryBytes }: Config): number {
+  const max = tableBytesMax()
+  if (memoryBytes === null || memoryBytes <= max) return memoryBytes ?? max
+  throw new ConfigError(
+    `--memory-bytes: this process supports at most ${max}. A higher value needs a heap of three times the value ` +
+      'plus 128 MiB (NODE_OPTIONS=--max-old-space-size=<MiB>), and a machine with twice as much memory as that heap',
+  )
+}
+
+function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
+  const { id, members, httpUrl, heartbeatMs, electionTimeoutMinMs, electionTimeoutMaxMs, diskLowBytes } = config
+  return {
+    self: id,
+    members: config.join.length > 0 ? [] : [...members.keys()],
+    addresses: new Map([...members].map(([member, address]) => [member, formatAddress(address)])),
+    join: config.join.map(formatAddress),
+    noBootstrap: config.noBootstrap,
+    httpUrl,
+    redisAddresses: {
+      redis: config.redis?.redis.advertised ?? null,
+      sentinel: config.redis?.sentinel?.advertised ?? null,
+    },
+    limits: defaultLimits,
+    raft: { ...defaultRaftOptions, heartbeatMs, electionTimeoutMinMs, electionTimeoutMaxMs },
+    compaction: config.compaction,
+    diskLowBytes,
+    releaseInfo: { release: ownRelease, maxVersion: newestClusterVersion },
+    finalizeAfterMs: config.finalizeAfterMs,
+    restored,
+  }
+}
+
+async function openResettableState(directory: string, log: Log): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
+  let state = await openState(directory, log)
+  const resetState: NodeDeps['resetState'] = (done) => {
+    const reopen = (): Promise<StateStore> => emptyState(directory)
+    state
+      .close()
+      .then(reopen)
+      .then(
+        (opened) => {
+          state = opened
+          process.nextTick(done, null, opened)
+        },
+        (error: unknown) => process.nextTick(done, asError(error), null),
+      )
+  }
+  return { state, resetState }
+}
+
+/** A damaged state store is wiped. The log is intact, and the node recovers from a snapshot (DESIGN 6). */
+async function openState(directory: string, log: Log): Promise<StateStore> {
+  try {
+    return await openLevelStateStore(directory, { rules: { hashRecord, expiredKeyRanges } })
+  } catch (error) {
+    if (!(error instanceof DamagedStateError)) throw error
+    log.error(error.message)
+    return emptyState(directory)
+  }
+}
+
+async function emptyState(directory: string): Promise<StateStore> {
+  await wipeState(directory)
+  return openLevelStateStore(directory, { rules: { hashRecord, expiredKeyRanges } })
+}
+
+/** Reads the backup for a new cluster, and logs what the cluster takes over from it. */
+async function readRestore({ restore, restorePolicy }: Config, log: Log): Promise<Restorable | null> {
+  if (restore === null) return null
+  const restored = await readRestorable(restore, restorePolicy)
+  const { keptRuns, quarantineMs, warnings } = summaryOf(restored)
+  log.info({ keptRuns, quarantineMs }, `restoring a backup of cluster ${restored.from}`)
+  for (const warning of warnings) log.warn(warning)
+  return restored
+}
+
+/** The first signal starts a graceful shutdown. A second one ends the process at once. */
+function onSignal(): void {
+  const now = performance.now()
+  // A terminal or a supervisor may signal both the process and its group; that counts as one signal.
+  if (now - stoppingSince < sameSignalMs) return
+  if (stoppingSince > -Infinity)
+    end('stop_cut_short', 'a second signal ended the process before its graceful shutdown was complete')
+  stoppingSince = now
+  setTimeout(() => end('stop_cut_short', `the graceful shutdown took longer than ${stopMs} ms`), stopMs)
+  if (running !== null) stop(running)
+}
+
+/** The node first responds to every open call. The server then only has to close idle connections. */
+function stop({ log, node, server, redis, wire }: Process): void {
+  log.info('stopping')
+  node.stop(() => {
+    setInterval(() => server.server.closeIdleConnections(), 50)
+    setTimeout(() => server.server.closeAllConnections(), drainMs)
+    Promise.all([server.close(), redis?.close(), wire.close()]).then(() => {
+      log.info('stopped')
+      process.exit(0)
+    }, exitWithError)
+  })
+}
+
+/** Exits with the code for an error during startup or shutdown. */
+function exitWithError(error: unknown): never {
+  const code = error instanceof Error && 'code' in error ? String(error.code) : ''
+  if (error instanceof ConfigError)
+    end('config', [error.message, ...unknownVariableWarnings(process.env), '--help lists all flags'].join('. '))
+  if (error instanceof CredentialsError || error instanceof AccessFileError) end('config', error.message)
+  if (error instanceof LockedError) end('locked', error.message)
+  if (error instanceof FormatVersionError) end(error.code, error.message)
+  if (error instanceof BackupError) end('backup_damaged', `${textOf(error)}. Nothing was changed`)
+  if (error instanceof DamagedError) end('damaged', error.message)
+  if (code === 'EADDRINUSE')
+    end('address_in_use', `${textOf(error)}. Stop the process that listens there, or give this node another address`)
+  // These are error codes of the operating system and of LevelDB. Any other error is a bug.
+  if (/^(E[A-Z]+|LEVEL_[A-Z_]+)$/.test(code))
+    end('cannot_start', `${textOf(error)}. Remove the cause, then start the node again`)
+  exitWithBug(error)
+}
+
+/** The stack trace comes before the last line. */
+function exitWithBug(error: unknown): never {
+  if (error instanceof Error) writeLast(`${error.stack}\n`)
+  end('bug', `${textOf(error)}. This is a bug in Holdfast: please report it with the lines above`)
+}
+
+/** Writes the last line of the process. */
+function end(ending: ExitReason, message: string): never {
+  writeLast(`holdfast: ${ending}: ${message.replaceAll('\n', ' ')}\n`)
+  process.exit(exitCodes[ending].code)
+}
+
+/**
+ * Writes to stderr synchronously, and retries for up to a second. A stream would lose the text if the pipe is full at
+ * exit.
+ */
+function writeLast(text: string): void {
+  let rest = Buffer.from(text)
+  for (let attempt = 0; attempt < 100 && rest.length > 0; attempt++) {
+    try {
+      rest = rest.subarray(writeSync(2, rest))
+    } catch (error) {
+      if (!(error instanceof Error && 'code' in error && error.code === 'EAGAIN')) return
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+    }
+  }
+}
+
+function textOf(error: unknown): string {
+  if (!(error instanceof Error)) return String(error)
+  return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message
+}
