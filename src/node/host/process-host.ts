@@ -1,6 +1,6 @@
 // The production implementation of Host and Volume, using the monotonic clock, timers, random numbers and file system
 // of Node.js.
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomInt } from 'node:crypto'
 import { statfs } from 'node:fs'
 import type { Volume } from './free-space.ts'
 import type { Host, Timer } from './host.ts'
@@ -17,7 +17,8 @@ export function createProcessHost(hooks: Pick<Host, 'report' | 'fatal' | 'expect
     defer: (run) => {
       setImmediate(run)
     },
-    random: () => randomBytes(6).readUIntBE(0, 6) / 2 ** 48,
+    // A follower draws a timeout for every append. Unlike `randomBytes`, `randomInt` draws from a cache.
+    random: () => randomInt(2 ** 48 - 1) / 2 ** 48,
     newDiskId,
     ...hooks,
   }
