@@ -51,11 +51,12 @@ export async function deploy(rate: number): Promise<Deployment> {
   const endpoints = cluster.nodes.map(urlOf)
   const connect = (key = appKey) => new LockClient({ endpoints, caFile, key })
 
-  const connectRedis = (failoverDetector = false) =>
+  const connectRedis = () =>
     new Redis({
       name: 'holdfast',
       sentinels: cluster.nodes.map(({ http, sentinelPort = 0 }) => ({ host: http.host, port: sentinelPort })),
-      failoverDetector,
+      sentinelCommandTimeout: 1000,
+      socketTimeout: 2000,
       password: appKey,
       sentinelPassword: appKey,
       tls,
@@ -72,7 +73,7 @@ export async function deploy(rate: number): Promise<Deployment> {
     return response
   }
 
-  const [app, operator, redis] = [connect(), connect(operatorKey), connectRedis(true)]
+  const [app, operator, redis] = [connect(), connect(operatorKey), connectRedis()]
   async function close(): Promise<void> {
     redis.disconnect()
     await Promise.all([app.close(), operator.close()])
