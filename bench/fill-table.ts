@@ -69,7 +69,7 @@ async function inParallel(
 }
 
 /** Retries a request until it succeeds, and returns the response body. */
-async function until2xx(connection: Connection, path: string, body: string): Promise<string> {
+export async function until2xx(connection: Connection, path: string, body: string): Promise<string> {
   for (let trial = 1; ; trial++) {
     const response = await connection.post(path, body)
     if (response.status >= 200 && response.status < 300) return response.body

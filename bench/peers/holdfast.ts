@@ -8,6 +8,7 @@ import type { Build } from '../builds.ts'
 import { BenchCluster } from '../cluster.ts'
 import type { Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
+import { until2xx } from '../fill-table.ts'
 import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
 import { locksOfClient, sessionSeconds } from './system.ts'
 import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
@@ -97,16 +98,12 @@ class HoldfastCluster implements ReplicatedSystem {
 async function openSession({ http }: Node): Promise<Session> {
   const connection = new Connection(http)
   const request = JSON.stringify({ requestId: randomUUID(), ttlMs: sessionSeconds * 1000 })
-  const opened = await connection.post('/v1/sessions', request)
-  const session = /"session":"([^"]+)"/.exec(opened.body)?.[1]
-  if (session === undefined) throw new Error(`open a session: ${opened.status} ${opened.body}`)
+  const opened = await until2xx(connection, '/v1/sessions', request)
+  const session = /"session":"([^"]+)"/.exec(opened)?.[1]
+  if (session === undefined) throw new Error(`open a session: ${opened}`)
   return {
     async acquire(lock) {
-      const granted = await connection.post(
-        `${pathOf(lock)}/acquire`,
-        JSON.stringify({ session, requestId: randomUUID() }),
-      )
-      if (granted.status !== 200) throw new Error(`acquire: ${granted.status} ${granted.body}`)
+      await until2xx(connection, `${pathOf(lock)}/acquire`, JSON.stringify({ session, requestId: randomUUID() }))
     },
     disconnect: () => connection.close(),
   }
