@@ -70,7 +70,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   peers: {
     measure: measurePeers,
     about: "throughput and latency beside etcd, ZooKeeper and Redis; --only 'C = 64,', 'one lock' or a system",
-    defaults: { rounds: 5, loadSeconds: 2 },
+    defaults: { rounds: 5, loadSeconds: 1.5 },
     present: printTable('Clients', 'System', 'Connection'),
   },
   idle: {
@@ -139,8 +139,9 @@ const settings: Settings = {
 }
 const earlier = flags.compare === undefined ? null : readReport(flags.compare)
 
-// The exit handlers kill all child processes and remove their directories.
+// The exit handlers kill all child processes and remove their directories. Each process has its own handler.
 whenInterrupted(() => process.exit(1))
+process.setMaxListeners(100)
 
 const report = flags.from === undefined ? await run(benchmark) : readReport(flags.from)
 print(report, earlier)

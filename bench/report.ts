@@ -37,18 +37,20 @@ export class Collector {
   }
 
   /**
-   * Adds one round of a comparison. Each load also gets the ratio of its `figure` to that of the load with `baseline`
-   * as a part of its name. A ratio within one round is less affected by the machine's drift than a ratio of medians.
+   * Adds one round of a comparison. Each load also gets the ratio of its `figure` to the highest among the loads with
+   * `baseline` as a part of their name. The machine's drift affects such a ratio less than a ratio of medians.
    */
   addRound(
     results: readonly { readonly load: string; readonly figures: Figures }[],
     { figure, baseline }: { figure: string; baseline: string },
   ): void {
-    const base = results.find(({ load }) => load.split(', ').includes(baseline))?.figures[figure]
+    const bases = results.flatMap(({ load, figures }) =>
+      load.split(', ').includes(baseline) ? (figures[figure]?.[0] ?? []) : [],
+    )
     for (const { load, figures } of results) {
       const own = figures[figure]
-      if (own === undefined || base === undefined) this.add(load, figures)
-      else this.add(load, { [figure]: own, [`ratio to ${baseline}`]: [own[0] / base[0], ''], ...figures })
+      if (own === undefined || bases.length === 0) this.add(load, figures)
+      else this.add(load, { [figure]: own, [`ratio to ${baseline}`]: [own[0] / Math.max(...bases), ''], ...figures })
     }
   }
 

@@ -26,8 +26,8 @@ const systems = {
 
 // The layout, in pixels.
 const width = 800
-const column = { title: 16, system: 104, throughput: 184, latency: 484 }
-const longestBar = 210
+const column = { title: 16, system: 114, throughput: 196, latency: 484 }
+const longestBar = 200
 const rowHeight = 20
 const groupGap = 18
 const top = 58
@@ -44,7 +44,7 @@ path { stroke: var(--line) }
 .page { fill: var(--page) }
 .heading, .ours text { font-weight: 600 }
 .ours rect { fill: var(--ours) }
-.tail { opacity: 0.4 }
+.tail { opacity: 0.5 }
 .note { font-size: 12px; fill: var(--note) }
 `
 
@@ -74,14 +74,19 @@ ${text('Redlock uses five Redis servers, and has no consensus log, queue or fenc
 `
 }
 
+/** A system that was measured in several connection modes is shown in the one with the highest throughput. */
 function groupsOf({ figures }: Report): readonly Group[] {
   const counts = new Set(figures.flatMap(({ load }) => /^C = (\d+),/.exec(load)?.[1] ?? []))
   const groups = [...counts].map((clients) => ({
     title: clients === '1' ? '1 client' : `${clients} clients`,
     rows: Object.entries(systems).flatMap(([system, name]) => {
-      const own = figures.filter(({ load }) => load.startsWith(`C = ${clients}, ${name}`))
-      const median = (wanted: string): number => own.find(({ figure }) => figure === wanted)?.spread.median ?? NaN
-      return own.length === 0 ? [] : { system, pairs: median('pairs'), p50: median('p50'), p99: median('p99') }
+      const [fastest] = figures
+        .filter(({ load, figure }) => figure === 'pairs' && load.startsWith(`C = ${clients}, ${name}`))
+        .sort((a, b) => b.spread.median - a.spread.median)
+      if (fastest === undefined) return []
+      const median = (wanted: string): number =>
+        figures.find(({ load, figure }) => load === fastest.load && figure === wanted)?.spread.median ?? NaN
+      return { system, pairs: median('pairs'), p50: median('p50'), p99: median('p99') }
     }),
   }))
   return groups.filter(({ rows }) => rows.length > 0)

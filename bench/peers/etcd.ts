@@ -16,18 +16,15 @@ import {
 } from './etcd-messages.ts'
 import { GrpcConnection } from './grpc.ts'
 import { Servers } from './servers.ts'
-import { connectionEach, host, locksOfClient, sessionSeconds } from './system.ts'
+import { connectionCount, connectionEach, host, locksOfClient, sessionSeconds, sharedConnections } from './system.ts'
 import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
 
 /** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
 
-const shared = 'up to 16 connections'
-const connectionsWhenShared = 16
-
 export const etcd: Contender<ReplicatedSystem> = {
   name: 'etcd',
-  modes: [shared],
+  modes: [sharedConnections],
   // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
   queueModes: [connectionEach],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
@@ -76,7 +73,7 @@ class EtcdCluster implements ReplicatedSystem {
   }
 
   async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const count = mode === shared ? Math.min(clients, connectionsWhenShared) : clients
+    const count = connectionCount(clients, mode)
     const connections = await this.#leases({ count, ttlSeconds: leaseSeconds })
     return {
       clients: Array.from({ length: clients }, (_, number) => {

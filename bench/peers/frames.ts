@@ -25,7 +25,12 @@ export class FramedSocket {
     this.#socket.on('close', () => framing.onBroken(new Error(`${host}:${port} closed the connection`)))
   }
 
+  /** Frames that are written in the same tick share one system call, as the requests of a `LockClient` do. */
   write(bytes: Buffer): void {
+    if (this.#socket.writableCorked === 0) {
+      this.#socket.cork()
+      process.nextTick(() => this.#socket.uncork())
+    }
     this.#socket.write(bytes)
   }
 

@@ -10,6 +10,7 @@ import { replicatedContenders, Running } from './contenders.ts'
 import { holdfastWithRedisPort } from './holdfast.ts'
 import { installMissing } from './packages.ts'
 import { nodeRedlocks, redlocks } from './redlock.ts'
+import { connectionEach, sharedConnectionCount } from './system.ts'
 import type { Contender, System } from './system.ts'
 
 interface Trial {
@@ -23,7 +24,7 @@ interface Trial {
 /** The start of each turn, in which the load settles, is not measured. */
 const settlingSeconds = 0.5
 /** The warm-up, as a multiple of one turn. The short one is for the benchmark's own clients, which are JIT-compiled. */
-const warmUpTurns = { jitCompiled: 15, native: 1 }
+const warmUpTurns = { jitCompiled: 24, native: 1 }
 
 export async function measurePeers(settings: Settings, collector: Collector): Promise<void> {
   // `--only` selects loads here, not systems.
@@ -43,8 +44,10 @@ export async function measureRedisPort(settings: Settings, collector: Collector)
 }
 
 function onOwnLocks(clients: number, contenders: readonly Contender[]): readonly Trial[] {
+  // A few clients have a connection each in the shared mode too.
+  const isDistinct = (mode: string): boolean => mode !== connectionEach || clients > sharedConnectionCount
   return contenders.flatMap((contender) =>
-    contender.modes.map((mode) => ({ clients, isQueue: false, contender, mode })),
+    contender.modes.filter(isDistinct).map((mode) => ({ clients, isQueue: false, contender, mode })),
   )
 }
 

@@ -62,3 +62,10 @@ export const host = '127.0.0.1'
 export const sessionSeconds = 3600
 
 export const connectionEach = 'a connection each'
+export const sharedConnectionCount = 16
+export const sharedConnections = `up to ${sharedConnectionCount} connections`
+
+/** Returns the number of connections that the clients use in this mode. */
+export function connectionCount(clients: number, mode: string): number {
+  return mode === sharedConnections ? Math.min(clients, sharedConnectionCount) : clients
+}

@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers'
 import type { Address } from '../connection.ts'
 import { freePorts } from '../cluster.ts'
 import { Servers } from './servers.ts'
-import { connectionEach, host, locksOfClient, sessionSeconds } from './system.ts'
+import { connectionCount, connectionEach, host, locksOfClient, sessionSeconds, sharedConnections } from './system.ts'
 import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
 import { createRequest, deleteRequest, ZooKeeperConnection } from './zookeeper-connection.ts'
 
@@ -19,8 +19,7 @@ const queue = '/bench-queue'
 
 export const zooKeeper: Contender<ReplicatedSystem> = {
   name: 'ZooKeeper',
-  // Clients that share a session are slower, because its requests are processed one after the other.
-  modes: [connectionEach],
+  modes: [sharedConnections, connectionEach],
   queueModes: [connectionEach],
   needs: { package: 'zookeeper', file: jar },
   isJitCompiled: true,
@@ -62,10 +61,14 @@ class ZooKeeperCluster implements ReplicatedSystem {
     return this.#servers.pids
   }
 
-  async connect(clients: number): Promise<ClientGroup> {
-    const connections = await this.#sessions({ count: clients, timeoutMs: sessionTimeoutMs })
+  async connect(clients: number, mode: string): Promise<ClientGroup> {
+    const connections = await this.#sessions({ count: connectionCount(clients, mode), timeoutMs: sessionTimeoutMs })
     return {
-      clients: connections.map((connection, number) => new ZooKeeperClient(connection, number)),
+      clients: Array.from({ length: clients }, (_, number) => {
+        const connection = connections[number % connections.length]
+        if (connection === undefined) throw new Error('no connection')
+        return new ZooKeeperClient(connection, number)
+      }),
       async [Symbol.asyncDispose]() {
         await Promise.all(connections.map((connection) => connection.close()))
       },
