@@ -121,7 +121,7 @@ checkFlag(benchmark !== undefined, `There is no benchmark named ${name}`)
 checkFlag(flags.chart === undefined || name === 'peers', 'Only the benchmark named peers draws a chart')
 
 const defaults = {
-  ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 60, rate: 40, trials: 10 },
+  ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 60, rate: 20, trials: 10 },
   version: newestClusterVersion,
   ...benchmark.defaults,
 }

@@ -62,7 +62,8 @@ export async function runInBackground(
   for (const client of [app, operator]) client.schedule('app/schedule', '*/5 * * * * *', () => {}, { signal, onError })
   app.partitions('app/partitions', 8, holdUntilAborted, { signal, onError })
   const leading = app.lead('app/leader', holdUntilAborted, { signal, onError })
-  for await (const event of operator.watch({ prefix: 'app/' }, { signal })) assert.ok(event.type)
+  for await (const event of operator.watch({ prefix: 'app/' }, { signal }))
+    if ('lock' in event) assert.match(event.lock, /^app\//)
   await leading
 }
 
@@ -159,6 +160,7 @@ async function watchLock({ app, name, signal }: Context): Promise<void> {
   for await (const { type } of app.watch(name, { signal, state: true })) {
     if (type === 'synced') return lock.release()
   }
+  assert.fail('the stream ended early')
 }
 
 async function inspectAndList({ app, name, signal }: Context): Promise<void> {
