@@ -34,20 +34,23 @@ export class CommandCall implements CallRequest {
   }
 
   begin(): void {
-    const { replica } = this.#call.backend.node
+    const { auth, backend } = this.#call
+    const { replica } = backend.node
     if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
     if (!this.#responder.isOpen) return
     const overQuota = this.#checkQuotas()
     if (overQuota !== null) return this.#reject(overQuota)
     this.#count(1)
     const cancel = replica.call(this)
-    const abandon = (): void => {
-      // The node gives an abandoned acquire or session opening no result. Other commands continue.
-      if (createsRequest(this.command) && this.#isCounted) this.#count(-1)
-      cancel()
-    }
     // An overloaded node responds before `call` returns.
-    if (!this.#isAnswered) this.#responder.whenGone(this.waitMs > 0 ? this.#watchPermission(abandon) : abandon)
+    if (this.#isAnswered) return
+    this.#responder.whenGone(() => this.#abandon(cancel))
+    if (this.waitMs === 0) return
+    // End the wait if its caller loses the permission for it.
+    backend.reauthorizer?.watchWait(auth, (problem) => {
+      this.#abandon(cancel)
+      this.#reject(problem)
+    })
   }
 
   queued(): void {
@@ -107,19 +110,12 @@ export class CommandCall implements CallRequest {
     if (this.#responder.isOpen) this.#responder.respond({ problem }, null)
   }
 
-  /** Ends the wait if its caller loses the permission for it. Returns the handler for a disconnect. */
-  #watchPermission(abandon: () => void): () => void {
+  #abandon(cancel: () => void): void {
     const { auth, backend } = this.#call
-    const { reauthorizer } = backend
-    if (reauthorizer === null) return abandon
-    reauthorizer.watchWait(auth, (problem) => {
-      abandon()
-      this.#reject(problem)
-    })
-    return () => {
-      reauthorizer.forget(auth)
-      abandon()
-    }
+    if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
+    // The node gives an abandoned acquire or session opening no result. Other commands continue.
+    if (createsRequest(this.command) && this.#isCounted) this.#count(-1)
+    cancel()
   }
 
   #respond(commandResult: CommandResult): ResultCode {

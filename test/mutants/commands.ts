@@ -53,8 +53,8 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/calls/calls.ts',
-        find: 'queued: () => this.#onQueued(call),',
-        put: 'queued: (index) => { call.queuedAt = index; this.#onQueued(call); },',
+        find: 'queued() {',
+        put: 'queued(index) { this.queuedAt = index;',
       },
       {
         file: 'src/node/calls/calls.ts',

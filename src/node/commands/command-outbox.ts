@@ -138,7 +138,7 @@ export class CommandOutbox implements Submitter {
     const command = this.#takeApplied(to.number)
     if (command === undefined) return
     if (result.kind === 'queued') {
-      this.#queued.set(to.number, command)
+      this.#keepQueued(to.number, command)
       command.submission.queued?.(index)
     } else {
       command.submission.settled({ kind: 'outcome', index, result })
@@ -165,7 +165,7 @@ export class CommandOutbox implements Submitter {
       } else if (result.kind !== 'queued') {
         command.submission.settled({ kind: 'outcome', index, result })
       } else {
-        this.#queued.set(ownNumber, command)
+        this.#keepQueued(ownNumber, command)
         if (!wasQueued) command.submission.queued?.(index)
       }
     }
@@ -192,6 +192,12 @@ export class CommandOutbox implements Submitter {
   /** The number of commands without a result. Used for metrics and during shutdown. */
   get size(): number {
     return this.#unsent.length - this.#canceled + this.#sent.length + this.#queued.size
+  }
+
+  /** A queued command is never sent again, so its bytes are dropped. */
+  #keepQueued(number: number, command: OutboxCommand): void {
+    command.bytes = noBytes
+    this.#queued.set(number, command)
   }
 
   #putUnsent(ready: boolean, batch: OpenBatch): void {
@@ -293,7 +299,7 @@ const noBatches: readonly number[] = []
 export class OutboxCommand implements CommandHandle {
   readonly submission: Submission
   number: number | null = null
-  /** Empty until the command is numbered. */
+  /** Empty until the command is numbered, and once it is queued. */
   bytes: Uint8Array = noBytes
   /** The batches containing this command that have not been rejected. The array is replaced, never mutated. */
   batches = noBatches
