@@ -11,8 +11,9 @@ import type { WatchdogMessage } from './watchdog-messages.ts'
 const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
 /**
  * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
+ * A V8 flag, such as a heap limit, would invalidate the code cache of Node.js and slow the start by a quarter.
  */
-const flags = ['--max-old-space-size=16', '--v8-pool-size=0']
+const flags = ['--v8-pool-size=0']
 const restartDelayMs = 200
 
 export class WatchdogLink {
