@@ -68,7 +68,7 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: 'grants of a session end in the order of a Map',
     breaks: 'H25, S7',
-    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'yield* sortGrantsOfSessions(state);', put: '' }],
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'requests.sort(byToken)', put: 'requests' }],
   },
   {
     name: 'a lock goes to the last in its queue',
