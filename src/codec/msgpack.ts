@@ -21,9 +21,25 @@ export function pack(value: readonly unknown[]): Uint8Array {
 
 /** Decodes exactly one value; throws FormatError if the bytes are not MessagePack or not an array. */
 export function unpack(bytes: Uint8Array): Reader {
+  return unpackPrefix(bytes, bytes.length)
+}
+
+const scratch = Buffer.alloc(1024)
+
+/**
+ * Like `unpack`, but the reader's `bytes` are valid only until the next call. msgpackr creates a DataView for every new
+ * input buffer, which costs more than copying a small value into one that it knows.
+ */
+export function unpackTransient(bytes: Uint8Array): Reader {
+  if (bytes.length > scratch.length) return unpack(bytes)
+  scratch.set(bytes)
+  return unpackPrefix(scratch, bytes.length)
+}
+
+function unpackPrefix(bytes: Uint8Array, length: number): Reader {
   let value: unknown
   try {
-    value = packr.unpack(bytes)
+    value = packr.unpack(bytes, length)
   } catch (cause) {
     throw new FormatError('not MessagePack', { cause })
   }
