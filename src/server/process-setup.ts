@@ -1,8 +1,7 @@
 // Adapts the server process to its environment: tunes V8's garbage collector, derives the connection limit from the
 // file descriptor limit, and notifies systemd of readiness.
 import { execFile } from 'node:child_process'
-import { constants, PerformanceObserver } from 'node:perf_hooks'
-import type { PerformanceEntry } from 'node:perf_hooks'
+import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 /**
@@ -14,35 +13,28 @@ const growthBytes = 96 * 2 ** 20
 /** Twice the size of a held lock, which leaves room for the garbage of loading it. */
 const loadedRecordBytes = 1000
 
-/** The growth that the next full collection allows. */
-let nextGrowthBytes = growthBytes
+/** The heap may reach this size without a full collection, because a lock table is being loaded. */
+let expectedHeapBytes = 0
 
 /** Makes V8 run a full collection whenever the heap has grown by `growthBytes`. Call at startup. */
 export function limitHeapGrowth(): void {
   planNextCollection()
-  new PerformanceObserver((collections) => {
-    if (collections.getEntries().some(isFullCollection)) nextGrowthBytes = growthBytes
-    planNextCollection()
-  }).observe({ entryTypes: ['gc'] })
+  new PerformanceObserver(planNextCollection).observe({ entryTypes: ['gc'] })
 }
 
 /**
- * Lets the heap grow by a whole lock table once. A collection during the load finds little garbage, and a million
- * records would cause seven of them, at a quarter of the load's CPU time. V8 still collects before the heap is full.
+ * Lets the heap grow by a whole lock table. A collection during the load finds little garbage, and a million records
+ * would cause seven of them, at a quarter of the load's CPU time. V8 still collects before the heap is full.
  */
 export function expectRecords(count: number): void {
-  nextGrowthBytes = Math.max(growthBytes, count * loadedRecordBytes)
+  expectedHeapBytes = count === 0 ? 0 : getHeapStatistics().used_heap_size + count * loadedRecordBytes
   planNextCollection()
-}
-
-function isFullCollection(entry: PerformanceEntry): boolean {
-  const { detail }: { readonly detail?: { readonly kind?: number } } = entry.toJSON()
-  return detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR
 }
 
 /** V8 reads this flag after a full collection. Those are unpredictable, so every collection updates it. */
 function planNextCollection(): void {
-  const percent = Math.ceil((100 * nextGrowthBytes) / getHeapStatistics().used_heap_size)
+  const usedBytes = getHeapStatistics().used_heap_size
+  const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
 }
 

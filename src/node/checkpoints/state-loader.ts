@@ -50,6 +50,7 @@ export class StateLoader {
    * Call it after the last record. If the records do not match the checkpoint, `problem` says why and `loaded` is null.
    */
   finish(checkpoint: Checkpoint, done: (problem: string, loaded: LoadedState | null) => void): void {
+    this.#host.expectRecords?.(0)
     const { digest, records } = this.#digestBuilder
     if (records !== checkpoint.records) return done(`${records} records, not ${checkpoint.records}`, null)
     if (digest !== checkpoint.digest) return done('the digest of the records does not match', null)

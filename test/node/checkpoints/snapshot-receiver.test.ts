@@ -5,7 +5,7 @@ import { asClusterId, asDigest } from '../../../src/base/ids.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import type { Checkpoint, RecordBytes } from '../../../src/storage/state-store.ts'
 import { checkpointOf, hold, lockTable, textOf } from '../lock-tables.ts'
-import { ReceiverHarness, n3, records, table, whole } from './snapshot-receiver-harness.ts'
+import { ReceiverHarness, n2, n3, records, table, whole } from './snapshot-receiver-harness.ts'
 
 t.test('a snapshot is recorded in the log, written and verified, and then the core decides', async (t) => {
   const harness = new ReceiverHarness()
@@ -48,6 +48,19 @@ t.test('a snapshot that the core does not need is discarded, and the sender cont
   t.equal(harness.marks.at(-1), null)
   t.equal(harness.receiver.isBusy, false)
   t.equal(harness.receiver.installed, 0)
+})
+
+t.test('the host expects the records of a snapshot until they are loaded or the transfer is aborted', async (t) => {
+  const aborted = new ReceiverHarness()
+  aborted.offer()
+  aborted.settle()
+  t.equal(aborted.host.expectedRecords, whole.records)
+  aborted.receiver.linkChanged(n2)
+  t.equal(aborted.host.expectedRecords, 0)
+
+  const loaded = new ReceiverHarness()
+  loaded.receiveAll(records, whole)
+  t.equal(loaded.host.expectedRecords, 0)
 })
 
 t.test('a snapshot of another cluster, or one without anything new, is not accepted', async (t) => {

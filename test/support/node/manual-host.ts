@@ -11,6 +11,7 @@ export class ManualHost implements Host {
   time = 0
   readonly reports: Report[] = []
   readonly failures: Failure[] = []
+  expectedRecords = 0
   #timers: { readonly at: number; readonly fire: () => void }[] = []
   #deferred: (() => void)[] = []
   #ids = 0
@@ -31,6 +32,10 @@ export class ManualHost implements Host {
 
   defer(run: () => void): void {
     this.#deferred.push(run)
+  }
+
+  expectRecords(count: number): void {
+    this.expectedRecords = count
   }
 
   random(): number {
