@@ -35,7 +35,8 @@ export function storedRequestId(state: LockState, named: NamedRequest): RequestI
 
 function ownRequestId(state: LockState, named: NamedRequest): RequestId {
   const { requestId, by } = named
-  if (by === undefined) return named.kind === 'cancelRequest' ? requestId : anyRequestId(state, named)
+  if (by === undefined || (by.identity === null && by.mayOperate))
+    return named.kind === 'cancelRequest' ? requestId : anyRequestId(state, named)
   if (by.identity === null) return requestId
   const scoped = scopedRequestId(by.identity, requestId)
   const unscoped = findRecord(state, named, requestId)
@@ -45,7 +46,10 @@ function ownRequestId(state: LockState, named: NamedRequest): RequestId {
   return prefersUnscoped && findRecord(state, named, scoped) === null ? requestId : scoped
 }
 
-/** A node without an access file does not know its callers, so the first attempt may have had any identity. */
+/**
+ * A node that does not enforce permissions also serves callers that it does not know, so the first attempt may have had
+ * any identity.
+ */
 function anyRequestId(state: LockState, named: NamedRequest): RequestId {
   const { requestId } = named
   if (state.accounts.size === 0 || findRecord(state, named, requestId) !== null) return requestId

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { asClusterVersion, asRequestId } from '../../../src/base/ids.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
+import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import { viewRequest } from '../../../src/lockfsm/views/queries.ts'
 import { lockNamed, openSession, Table } from '../table.ts'
 
@@ -106,6 +107,21 @@ t.test('S4 a retry through a node without an access file finds the scoped reques
   table.release(1, { lock: 'held' })
   table.reload()
   t.match(send('held', {}).result, { code: 'already_released' })
+})
+
+t.test('S4 a retry finds the scoped request through a node that only reports and does not know the key', async (t) => {
+  const table = createTable()
+  const send = (by: Actor) => table.send({ by, ...table.acquireCommand({ requestId }) }).result
+  const held = send({ identity: 'ann', mayOperate: false, limit: 9 })
+  t.match(
+    send({ identity: null, mayOperate: false, limit: null }),
+    { kind: 'refused' },
+    'not through one that enforces',
+  )
+  const unknown = { identity: null, mayOperate: true, limit: null }
+  t.match([held, send(unknown)], [{ token: 1 }, { kind: 'granted', token: 1 }])
+  table.release(1)
+  t.match(send(unknown), { code: 'already_released' })
 })
 
 t.test('H19 a node that skipped the entry finds the outcome of a scoped request', async (t) => {
