@@ -76,7 +76,7 @@ export class Session implements Handler {
   constructor(deps: SessionDeps) {
     this.#deps = deps
     this.caller = { credential: noCredential, address: deps.address }
-    this.#subscriptions = new Subscriptions(deps.subscribers, deps.connection)
+    this.#subscriptions = new Subscriptions(deps.subscribers, { push: (messages) => this.#deliver(messages) })
     this.#port = deps.createCommands(this)
   }
 
@@ -115,6 +115,13 @@ export class Session implements Handler {
     if (!authorizer.isEnforced || command?.isPublic === true || this.caller.credential.kind === 'none') return null
     // The key may have been removed, or the token may have expired, since the client sent it.
     return loginDenial(authorizer, this.caller)
+  }
+
+  /** A subscriber may never send another command, so its access is also checked for each message. */
+  #deliver(messages: readonly Reply[]): void {
+    const dismissal = this.#dismissal(undefined)
+    if (dismissal === null) this.#deps.connection.push(messages)
+    else this.#deps.connection.push([errorOf(dismissal)], 'close')
   }
 
   #planOwn(words: Words): Plan {

@@ -21,7 +21,7 @@ export async function startRedis(t: Test, options: Partial<ServiceOptions> = {})
     await server.close()
     service.close()
   })
-  return { app: member.app, node: member.node, service, port, open: () => openRaw(t, port) }
+  return { app: member.app, node: member.node, service, server, port, open: () => openRaw(t, port) }
 }
 
 export type Word = string | number

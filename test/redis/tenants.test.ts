@@ -4,6 +4,7 @@ import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import type { Test } from 'tap'
 import { checkAccessFile } from '../../src/access/access-file.ts'
+import type { HoldfastNode } from '../../src/node/node.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
 import { frame, startRedis } from './in-process.ts'
 import type { RawClient, Word } from './in-process.ts'
@@ -20,6 +21,11 @@ async function start(t: Test, clientsMax: number | null = null) {
 }
 
 const load = async (client: RawClient, source: string) => (await client.send('SCRIPT', 'LOAD', source)).slice(4)
+
+const requireAccess = ({ replica }: HoldfastNode) =>
+  new Promise((resolve) =>
+    replica?.call({ command: { kind: 'requireAccess' }, waitMs: 0, respond: (result) => (resolve(result), true) }),
+  )
 
 // This test comes first, because the garbage of other tests would hide the growth of the heap.
 t.test('the names that a client leaves behind do not retain the input that they arrived in', async (t) => {
@@ -50,13 +56,31 @@ t.test('the names that a client leaves behind do not retain the input that they 
 
 t.test('a node without its access file rejects every command, and closes the connection', async (t) => {
   const { node, open } = await startRedis(t, { failsClosed: true })
-  await new Promise((resolve) =>
-    node.replica?.call({ command: { kind: 'requireAccess' }, waitMs: 0, respond: (result) => (resolve(result), true) }),
-  )
+  await requireAccess(node)
   for (const words of [['PING'], ['ROLE'], ['AUTH', 'any'], ['SCRIPT', 'LOAD', 'return 1']]) {
     const client = await open()
     client.write(frame(...words) + frame('QUIT'))
     t.match(await client.next(), /^-TRYAGAIN .*has no access file/)
+    t.equal(await client.next(), 'closed')
+  }
+})
+
+t.test('a subscriber that has lost its access is dismissed instead of being told the next leader', async (t) => {
+  const keyring = new Keyring({ ann: { hold: ['ann:*'] } }, Date.now)
+  for (const access of [keyring.access, undefined]) {
+    const { node, server, open } = await startRedis(t, { access, failsClosed: true })
+    const client = await open()
+    await client.send('AUTH', keyring.keyOf('ann'))
+    t.match(await client.send('SUBSCRIBE', '+switch-master'), /subscribe/)
+    if (access === undefined) await requireAccess(node)
+    else access.update(checkAccessFile({ identities: {} }))
+    // The leader's address changes all the time, so that the sentinel has something to announce.
+    let port = 0
+    Object.defineProperty(node.setup, 'redisAddresses', {
+      get: () => ({ redis: { host: '127.0.0.1', port: ++port }, sentinel: null }),
+    })
+    await server.serveSentinel({ host: '127.0.0.1', port: 0 })
+    t.match(await client.next(), access === undefined ? /^-TRYAGAIN .*no access file/ : /^-NOAUTH/)
     t.equal(await client.next(), 'closed')
   }
 })
