@@ -48,6 +48,13 @@ t.test('a script that exceeds a limit ends with its name, even inside pcall, and
   t.match(run(' '.repeat(redisLimits.scriptBytes + 1)), /16384 bytes of source/)
 })
 
+t.test('a chain of logical operators, which compiles in quadratic time, is limited', async (t) => {
+  for (const operator of ['1 and ', '(1)or']) {
+    t.equal(run(`return ${operator.repeat(1000)}(1)`), 1)
+    t.match(run(`return ${operator.repeat(1001)}(1)`), /limit of 1000 logical operators/)
+  }
+})
+
 t.test('a script whose few steps are slow runs out of time', async (t) => {
   const budget = Object.assign(new Budget(), { steps: Infinity })
   t.match(run(`${large} while true do local t = s:upper() end`, budget), /limit of 3 ms/)

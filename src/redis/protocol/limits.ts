@@ -18,6 +18,8 @@ export const redisLimits = {
   overQuotaMs: 2000,
   databases: 16,
   scriptBytes: 16 * 1024,
+  /** The words `and` and `or`. Lua compiles a chain of them in quadratic time, and cannot be interrupted meanwhile. */
+  scriptOperators: 1000,
   /** The memory of compiled scripts. Clients load an evicted script again after NOSCRIPT. */
   scriptCacheBytes: 16 * 1024 * 1024,
   /** The limits on steps, time and replies are for all scripts of a transaction together. */

@@ -75,6 +75,8 @@ export class Sandbox {
   /** Throws an ErrorReply. */
   compile(source: string): CompiledScript {
     if (source.length > redisLimits.scriptBytes) throw exceeded(`${redisLimits.scriptBytes} bytes of source`)
+    if ((source.match(/\b(?:and|or)\b/g)?.length ?? 0) > redisLimits.scriptOperators)
+      throw exceeded(`${redisLimits.scriptOperators} logical operators`)
     // Lua would load this as bytecode, which it does not verify.
     if (source.startsWith('\x1b')) throw new ErrorReply('ERR Error compiling script: precompiled code is not allowed')
     this.#restore(this.#empty)
