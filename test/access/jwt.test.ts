@@ -178,3 +178,15 @@ t.test('a JWT whose expiry is in milliseconds is accepted with one warning', asy
     t.has(await jwts.verifyCached(await sign({ exp })), { kind: 'token' })
   t.match(warnings.join('\n'), /^a token of the issuer k8s never expires.*$/)
 })
+
+t.test('at most 1,000 JWTs wait for their verification', async (t) => {
+  const { keySet, sign } = await signer('one')
+  const jwts = new JwtVerifier({ directory: t.testdir({ keySet }), now: () => startS * 1000, report: () => {} })
+  jwts.trust({ k8s: { issuer: claims.iss, audience: 'holdfast', keys: 'keySet' } })
+  const [valid, forged] = [await sign(), new UnsecuredJWT(claims).encode()]
+  await jwts.refreshKeys()
+  const flood = Array.from({ length: 1000 }, async () => jwts.verifyCached(forged))
+  t.has(await jwts.verifyCached(valid), { kind: 'unchecked' })
+  await Promise.all(flood)
+  t.has(await jwts.verifyCached(valid), { kind: 'token' })
+})

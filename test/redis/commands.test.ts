@@ -1,10 +1,19 @@
 // The commands of the Redis port, where they differ from Redis or meet the rest of Holdfast. differential.test.ts
 // compares everything else with a real Redis.
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
+import type { Test } from 'tap'
+import { noCredential } from '../../src/access/access.ts'
+import { assert } from '../../src/base/assert.ts'
+import type { CallRequest } from '../../src/node/calls/calls.ts'
+import type { CommandResult } from '../../src/node/commands/submission.ts'
+import { Service } from '../../src/service/service.ts'
+import { createLog } from '../../src/telemetry/log.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
 import { frame, startRedis } from './in-process.ts'
 
 const { app, open } = await startRedis(t)
+const anonymous = { credential: noCredential, address: null }
 const inspect = async (lock: string) => (await app.inject({ url: `/v1/locks/${encodeURIComponent(lock)}` })).json()
 const acquire = (lock: string) => app.inject({ method: 'POST', url: `/v1/locks/${lock}/acquire`, payload: {} })
 
@@ -65,6 +74,21 @@ t.test('the conditional commands of newer Redis versions compare the value', asy
   t.same([await client.send('DELIFEQ', 'eq', 'b'), await client.send('DELIFEQ', 'eq', 'c')], [':0', ':1'])
 })
 
+t.test('XX needs an existing key, EX counts seconds, and KEEPTTL keeps the deadline', async (t) => {
+  const client = await open()
+  t.same([await client.send('SET', 'xx', 'a', 'XX'), await client.send('EXISTS', 'xx')], ['$-1', ':0'])
+  await client.send('SET', 'xx', 'a', 'NX', 'EX', 9999)
+  t.equal(await client.send('SET', 'xx', 'b', 'XX', 'KEEPTTL'), '+OK')
+  t.match(await client.send('TTL', 'xx'), /^:9\d{3}$/)
+})
+
+t.test('MSETNX sets no key if one of them exists', async (t) => {
+  const client = await open()
+  await client.send('SETNX', 'taken', 'theirs')
+  t.equal(await client.send('EVAL', 'return redis.call("msetnx", "spare", "mine", "taken", "mine")', 0), ':0')
+  t.equal(await client.send('MGET', 'spare', 'taken'), '*2 $-1 $6 theirs')
+})
+
 t.test('EXPIRE with GT or LT compares with the remaining TTL, which is infinite for a key without one', async (t) => {
   const client = await open()
   await client.send('SETNX', 'gt', 'v')
@@ -86,6 +110,8 @@ t.test('D4: a second SET with the same value fails, unless it is in another data
   await client.send('SELECT', 3)
   t.equal(await client.send('SETNX', 'd', 'v'), ':1')
   t.equal((await inspect('db3/d')).holders.length, 1)
+  t.same([await client.send('DEL', 'd'), await client.send('EXISTS', 'd')], [':1', ':0'])
+  t.equal((await inspect('d')).holders.length, 1)
   t.match(await client.send('SELECT', 16), /out of range/)
 })
 
@@ -145,6 +171,90 @@ t.test('EXEC does nothing if another client has changed a watched key', async (t
   await client.send('DEL', 'w')
   t.equal(await client.send('EXEC'), '*-1')
   t.equal(await client.send('EXISTS', 'w'), ':1')
+})
+
+t.test('each WATCH adds to the watched keys, up to a limit', async (t) => {
+  const [client, other] = [await open(), await open()]
+  await client.send('WATCH', 'first')
+  t.equal(await client.send('WATCH', ...Array.from({ length: 127 }, (_, n) => n)), '+OK')
+  t.match(await client.send('WATCH', 'extra'), /at most 128 keys/)
+  await other.send('SETNX', 'first', 'theirs')
+  await client.send('MULTI')
+  t.equal(await client.send('EXEC'), '*-1')
+})
+
+t.test('a script waits for the earlier commands of its connection on the keys that it names', async (t) => {
+  const client = await open()
+  const read = 'return redis.call("get", KEYS[1])'
+  const write = 'redis.call("set", KEYS[1], (redis.call("get", KEYS[1]) or "") .. "x")'
+  client.write(frame('EVAL', write, 1, 'piped').repeat(5) + frame('EVAL', read, 1, 'piped'))
+  for (let count = 0; count < 5; count++) await client.next()
+  t.equal(await client.next(), '$5 xxxxx')
+})
+
+/** Starts a node whose commands for the log pass through `intercept`. */
+async function startIntercepted(t: Test, intercept: (request: CallRequest, submit: () => void) => void) {
+  const redis = await startRedis(t)
+  const { replica } = redis.node
+  assert(replica !== null, 'the node is bootstrapped')
+  const call = replica.call.bind(replica)
+  replica.call = (request) => (intercept(request, () => void call(request)), () => {})
+  return redis
+}
+
+t.test('D8: a write without a definite result closes the connection, and only a rejection gets a reply', async (t) => {
+  let result: CommandResult = { kind: 'unknown' }
+  const { node, open } = await startIntercepted(t, (request) => request.respond(result))
+  const replies = async () => {
+    const client = await open()
+    client.write(frame('SETNX', 'k', 'v') + frame('QUIT'))
+    return [await client.next(), await client.next()]
+  }
+  t.same(await replies(), ['closed', 'closed'])
+  result = { kind: 'notDone', code: 'no_leader' }
+  t.match(await replies(), [/^-TRYAGAIN/, 'closed'])
+  Object.defineProperty(node, 'isLeaving', { value: true, configurable: true })
+  t.same(await replies(), ['closed', 'closed'], 'during a shutdown, the client sends the command to another node')
+  Reflect.deleteProperty(node, 'isLeaving')
+})
+
+t.test('a write that waits for its turn is dropped when its client disconnects', async (t) => {
+  const submits: (() => void)[] = []
+  const { service, open } = await startIntercepted(t, (_, submit) => submits.push(submit))
+  const { calls } = service.quotas.pools
+  const [first, second] = [await open(), await open()]
+  for (const [index, client] of [first, second].entries()) {
+    client.write(frame('SETNX', 'k', 'v'))
+    while (calls.total <= index) await setImmediate()
+  }
+  second.socket.resetAndDestroy()
+  while (service.connections.count > 1) await setImmediate()
+  t.equal(calls.total, 1)
+  submits[0]?.()
+  t.equal(await first.next(), ':1')
+})
+
+t.test('DEL spares a key that another client created while it was in progress', async (t) => {
+  let overtakes = 0
+  const { node, open } = await startIntercepted(t, ({ command }, submit) => {
+    const isDelete = command.kind === 'changeLocks' && command.keys[0]?.change?.kind === 'delete'
+    if (isDelete && overtakes-- > 0) replaceKey(submit)
+    else submit()
+  })
+  // Another service has its own queues, as another node would.
+  const other = new Service(node, { log: createLog('n2', 'silent') })
+  t.teardown(() => other.close())
+  const replaceKey = (done: () => void) =>
+    other.transact(anonymous, { owner: null }, (keys) => keys.delete('k') && keys.set('k', 'theirs', 60_000), done)
+  const client = await open()
+  await client.send('SETNX', 'k', 'mine')
+  // The first run may have seen a stale table, so the second one determines which key is meant.
+  overtakes = 2
+  t.equal(await client.send('DEL', 'k'), ':0')
+  overtakes = 2
+  await client.send('MULTI')
+  await client.send('DEL', 'k')
+  t.equal(await client.send('EXEC'), '*1 :0')
 })
 
 t.test('D12: a script that this node does not know gets the exact error that clients look for', async (t) => {

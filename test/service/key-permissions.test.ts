@@ -16,6 +16,7 @@ const start = (t: Test) =>
       bob: { hold: ['app/'] },
       outsider: { hold: ['other/'] },
       viewer: { read: ['*'] },
+      auditor: { read: ['*'], hold: ['own/'] },
       operator: { operate: ['app/'] },
     },
   })
@@ -47,6 +48,21 @@ t.test('only the owner and operators see the value of a key, and only they can c
   t.equal(await follower.transact(release('app/a', 'secret'), { as: 'operator' }), true)
   t.match(audited, [{ outcome: 'not_owner' }, { outcome: 'not_owner' }, { identity: 'operator', owners: ['ann'] }])
   t.notMatch(JSON.stringify(audited), 'secret')
+})
+
+t.test('a key without an owner cannot be changed by a reader, nor overwritten by an anonymous caller', async (t) => {
+  const { follower, keyring } = await start(t)
+  Object.assign(keyring?.access ?? {}, { mode: 'report' })
+  await follower.transact(acquire('app/a', 'mine'))
+  Object.assign(keyring?.access ?? {}, { mode: 'require' })
+  const forbidden = { code: 'forbidden', detail: /auditor may not hold "app\/a"/ }
+  const bodies = [
+    (keys: Keys) => keys.delete('app/a'),
+    (keys: Keys) => keys.expire('app/a', 1),
+    (keys: Keys) => ['own/a', 'app/a'].map((name) => keys.set(name, 'theirs', 1000)),
+  ]
+  for (const body of bodies) t.match(await follower.transact<unknown>(body, { as: 'auditor' }), forbidden)
+  t.match(await follower.transact((keys) => keys.set('app/a', 'theirs', 1000)), { code: 'unauthenticated' })
 })
 
 t.test('a denial reveals nothing about a lock that the caller may not read', async (t) => {
@@ -155,6 +171,9 @@ t.test('an anonymous caller can extend and release a key without an owner, but n
   Object.assign(keyring?.access ?? {}, { mode: 'require' })
   t.match(await follower.transact(acquire('app/b', 'mine')), { code: 'unauthenticated' })
   t.match(await follower.transact(valueOf('app/a')), { code: 'unauthenticated' })
+  await follower.transact(acquire('app/c', 'theirs'), { as: 'ann' })
+  const peek = (keys: Keys) => t.fail(`the body saw a TTL of ${keys.ttlMs('app/c')}`)
+  t.match(await follower.transact(peek), { code: 'unauthenticated' })
   t.equal(await follower.transact((keys) => keys.get('app/a')?.value === 'mine' && keys.expire('app/a', 9000)), true)
   t.equal(await follower.transact(release('app/a', 'mine')), true)
 })

@@ -125,6 +125,7 @@ t.test('files that peers or clients would reject are rejected, with the cause an
     [n1('n1-mid', 'expired-mid'), null, /^the CA certificate "CN=mid" in own\.pem expired at 20/],
   ]
   for (const [own, authorities, message] of cases) t.match(String(await verdict(own, authorities)), message)
+  t.match(await verdict(await issue(['*.locks.example']), ca, 'n1.locks.example'), /does not name n1\.locks\.example/)
 })
 
 t.test('trusting an intermediate CA trusts neither its root nor the other intermediates of that root', async (t) => {
