@@ -64,20 +64,19 @@ export class GrpcConnection {
   }
 
   /**
-   * Encodes the request headers. The first call adds them to the server's HPACK dynamic table (RFC 7541), so later
-   * calls need only six bytes.
+   * Encodes the request headers. A call adds them to the server's HPACK dynamic table (RFC 7541), so further calls
+   * of the same method need only six bytes.
    */
   #headers(path: string): Buffer {
     if (this.#indexedPath === path) return indexedHeaders
-    const isIndexed = this.#indexedPath === null
-    this.#indexedPath ??= path
+    this.#indexedPath = path
     const headers = [
       [':path', path],
       [':authority', this.#authority],
       ['content-type', 'application/grpc'],
       ['te', 'trailers'],
     ] as const
-    const literals = headers.flatMap(([name, value]) => [Buffer.from([isIndexed ? 0x40 : 0]), text(name), text(value)])
+    const literals = headers.flatMap(([name, value]) => [Buffer.from([0x40]), text(name), text(value)])
     return Buffer.concat([methodAndScheme, ...literals])
   }
 
@@ -107,7 +106,7 @@ export class GrpcConnection {
 
 /** `:method: POST` and `:scheme: http`, as indexes into the HPACK static table. */
 const methodAndScheme = Buffer.from([0x83, 0x86])
-/** References to the four headers in the HPACK dynamic table, where the oldest entry has the highest index. */
+/** References to the last four headers in the HPACK dynamic table, where older entries have higher indexes. */
 const indexedHeaders = Buffer.concat([methodAndScheme, Buffer.from([0x80 | 65, 0x80 | 64, 0x80 | 63, 0x80 | 62])])
 
 function text(value: string): Buffer {
