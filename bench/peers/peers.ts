@@ -25,6 +25,7 @@ interface Trial {
 const settlingSeconds = 0.5
 /** The warm-up, as a multiple of one turn. The short one is for the benchmark's own clients, which are JIT-compiled. */
 const warmUpTurns = { jitCompiled: 24, native: 1 }
+const longestWarmUpSeconds = 40
 
 export async function measurePeers(settings: Settings, collector: Collector): Promise<void> {
   // `--only` selects loads here, not systems.
@@ -82,7 +83,8 @@ async function warmUp(
   system: System,
   turnSeconds: number,
 ): Promise<void> {
-  const totalSeconds = turnSeconds * (isJitCompiled ? warmUpTurns.jitCompiled : warmUpTurns.native)
+  const turns = isJitCompiled ? warmUpTurns.jitCompiled : warmUpTurns.native
+  const totalSeconds = Math.min(turns * turnSeconds, longestWarmUpSeconds)
   for (const mode of queueModes) await measure(system, { clients: 64, isQueue: true, mode }, turnSeconds / 2)
   for (const mode of modes) await measure(system, { clients: 64, isQueue: false, mode }, totalSeconds / modes.length)
 }
@@ -93,6 +95,8 @@ async function measure(
   forSeconds: number,
 ): Promise<Figures> {
   await using connected = await system.connect(turn.clients, turn.mode)
+  // A server accepts connections slowly under load, so every client completes one pair before the load begins.
+  await Promise.all(connected.clients.map((client) => client.pair(0)))
   const shared = { isRunning: true, isCounting: false, latenciesMs: [] as number[] }
   const loops = connected.clients.map(async (client) => {
     for (let pair = 0; shared.isRunning; pair++) {
