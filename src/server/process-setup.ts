@@ -10,6 +10,12 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
  * whose objects live just long enough to be promoted.
  */
 const growthBytes = 96 * 2 ** 20
+/**
+ * The V8 of Node.js 20 schedules marking tasks on the main thread so that a full collection takes half a second. With a
+ * larger heap than this it falls behind, and the tasks stall the event loop. Without them background threads do most of
+ * the marking, which shortens the stall with a million locks by more than half.
+ */
+const largeHeapBytes = 192 * 2 ** 20
 /** Twice the size of a held lock, which leaves room for the garbage of loading it. */
 const loadedRecordBytes = 1000
 
@@ -31,11 +37,12 @@ export function expectRecords(count: number): void {
   planNextCollection()
 }
 
-/** V8 reads this flag after a full collection. Those are unpredictable, so every collection updates it. */
+/** V8 reads these flags during a full collection. Those are unpredictable, so every collection updates them. */
 function planNextCollection(): void {
   const usedBytes = getHeapStatistics().used_heap_size
   const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
+  setFlagsFromString(usedBytes > largeHeapBytes ? '--no-incremental-marking-task' : '--incremental-marking-task')
 }
 
 /**
