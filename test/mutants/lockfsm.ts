@@ -98,7 +98,7 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/attempts.ts',
-        find: 'change.attempts = [...request.attempts, attempt];',
+        find: 'change.attempts = request.attempts.concat([attempt]);',
         put: 'change.attempts = [attempt];',
       },
     ],
