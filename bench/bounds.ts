@@ -32,7 +32,8 @@ function acquire(table: TimedTable, fields: Partial<Acquire & Pick<Command, 'by'
   const ttlMs = fields.session === undefined ? hour : null
   const request = { lock, session: null, requestId: asRequestId(`r-${++named}`), ttlMs, waitMs: 0, pollMs: 0 }
   const submittedAt = asClusterTime(table.time)
-  return { kind: 'acquire', ...defaultLockOptions, ...request, owner: null, metadata: null, submittedAt, ...fields }
+  const defaults = { ...defaultLockOptions, owner: null, metadata: null, isMultiplexed: false }
+  return { kind: 'acquire', ...defaults, ...request, submittedAt, ...fields }
 }
 
 function hold(table: TimedTable, count: number, fields: (index: number) => Partial<Acquire>): readonly GrantResult[] {

@@ -1,5 +1,6 @@
 // One command of a client, from its submission to its single response.
 import type { ProblemDetails } from '../api/problem.ts'
+import { since } from '../lockfsm/state/version.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
 import { createsRequest } from '../node/commands/submission.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
@@ -41,6 +42,8 @@ export class CommandCall implements CallRequest {
     const overQuota = this.#checkQuotas()
     if (overQuota !== null) return this.#reject(overQuota)
     this.#count(1)
+    if (this.#mayWait && this.#responder.isMultiplexed && replica.lock.version >= since.multiplexedWaits)
+      Object.assign(this.command, { isMultiplexed: true })
     const cancel = replica.call(this)
     // An overloaded node responds before `call` returns.
     if (this.#isAnswered) return

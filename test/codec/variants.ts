@@ -56,18 +56,23 @@ export const commands: Variants<Command> = {
   acquire: [
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
-      ...{ owner: null, metadata: '{}', submittedAt: time },
+      ...{ owner: null, metadata: '{}', submittedAt: time, isMultiplexed: false },
       ...defaultLockOptions,
     },
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
-      ...{ owner: null, metadata: null, submittedAt: time },
+      ...{ owner: null, metadata: null, submittedAt: time, isMultiplexed: false },
       ...{ ...defaultLockOptions, mode: 'permits', permits: 2, limit: 5 },
     },
     {
       ...{ lock, session, requestId, ttlMs: null, waitMs: 0, pollMs: 50000 },
-      ...{ owner: null, metadata: null, submittedAt: time },
+      ...{ owner: null, metadata: null, submittedAt: time, isMultiplexed: false },
       ...{ ...defaultLockOptions, others: [asLockName('c'), asLockName('a')] },
+    },
+    {
+      ...{ lock, session, requestId, ttlMs: null, waitMs: 1, pollMs: 1 },
+      ...{ owner: null, metadata: null, submittedAt: time, isMultiplexed: true },
+      ...defaultLockOptions,
     },
   ],
   nodeCapacity: [
@@ -228,6 +233,7 @@ export const frames: Variants<LinkFrame> = {
 
 const attempt = { node: member, epoch: asProcessEpoch(1), number: 1 }
 const living = { sequence: asSequence(2 ** 33), requestId, metadata: null, reclaimAt: time }
+const request = { kind: 'request', ...living, isMultiplexed: false } as const
 
 const unrevoked = { supportsRevoke: false, taken: null, revocation: null, closure: null, cleanupAt: null }
 
@@ -240,6 +246,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
   wait: {
     ...{
       kind: 'request',
+      isMultiplexed: false,
       ...defaultStoredOptions,
       ...living,
       lock,
@@ -252,12 +259,17 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ grantedAttempts: [], token: null, since: time, deadline: null, claimed: true },
   },
   waitForSeveral: {
-    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token: null, since: time, deadline: time, claimed: false },
     ...{ ...defaultStoredOptions, others: [asLockName('c')] },
   },
+  multiplexedWait: {
+    ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ grantedAttempts: [], token: null, since: time, deadline: time, claimed: false, isMultiplexed: true },
+    ...defaultStoredOptions,
+  },
   sharedGrant: {
-    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true },
     ...{ ...defaultStoredOptions, mode: 'shared', fence: asToken(2 ** 33) },
   },
@@ -273,7 +285,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ interruptions: 2, retryAt: time, keep: true, jobFailures: 7, jobSucceededAt: 4 },
   },
   proclaimedGrant: {
-    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...defaultStoredOptions, revision: 7 },
   },
   released: { kind: 'rememberedRequest', bucket: 1, session: null, requestId, how: 'released', token },
@@ -337,7 +349,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     ...{ requiresAccess: false, tombstoneCharges: null },
   },
   revokedGrant: {
-    ...{ kind: 'request', ...living, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{
       grantedAttempts: [],
       token,
@@ -349,7 +361,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     },
   },
   key: {
-    ...{ kind: 'request', ...living, lock, session: null, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
+    ...{ ...request, lock, session: null, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...defaultStoredOptions },
     key: { value: '\x00\xff', isOverwritten: true },
   },

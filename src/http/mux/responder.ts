@@ -49,6 +49,10 @@ export class MuxResponder implements Responder {
     return !this.#isDone && this.#channel.isOpen
   }
 
+  get isMultiplexed(): boolean {
+    return true
+  }
+
   whenGone(gone: () => void): void {
     this.#gone = gone
   }

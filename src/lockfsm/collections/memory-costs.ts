@@ -1,6 +1,6 @@
 // The bytes that each kind of record counts toward the memory limit. `apply` must be deterministic, so it uses these
 // estimates instead of the heap size. They are slightly above V8's actual usage including indexes (bench/memory.ts
-// compares them). Changing a value requires a new cluster version.
+// and bench/waiting.ts compare them). Changing a value requires a new cluster version.
 
 export const costs = {
   session: 720,
@@ -12,6 +12,8 @@ export const costs = {
   otherLock: 32,
   /** Extra while a request waits, for the long poll that any one node may have to keep open. */
   call: 8192,
+  /** The same on a multiplexed connection, where a call has no socket, HTTP request or HTTP response of its own. */
+  multiplexedCall: 2048,
   /** Each entry in the list of grants that were taken from a session. */
   takenGrant: 80,
   /** The tombstone of a request or session, regardless of the length of its id. */

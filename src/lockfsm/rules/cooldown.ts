@@ -63,6 +63,7 @@ function createCooldown(state: LockState, { lock, options }: Request, until: Clu
     deadline: until,
     reclaimAt: null,
     claimed: true,
+    isMultiplexed: false,
     heapPosition: null,
     digested: 0,
     changedIndex: 0,

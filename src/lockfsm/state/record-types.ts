@@ -102,6 +102,7 @@ export interface RequestRecord extends StoredOptions {
   readonly deadline: ClusterTime | null
   readonly reclaimAt: ClusterTime | null
   readonly claimed: boolean
+  readonly isMultiplexed: boolean
 }
 
 /** The tombstone of an ended request, keyed by its request id. */

@@ -74,9 +74,18 @@ function countRecord(state: LockState, item: Session | Request, sign: 1 | -1): v
 }
 
 /** Counts the call that a waiter may keep open. */
-export function countWait(state: LockState, { options: { identity } }: Request, sign: 1 | -1): void {
+export function countWait(state: LockState, wait: Request, sign: 1 | -1): void {
+  const bytes = sign * callBytes(wait)
   state.waiting += sign
-  if (identity !== null) addBytes(state, identity, ensureAccount(state, identity), sign * costs.call)
+  state.liveBytes += bytes
+  const identity = identityOf(wait)
+  if (identity !== null) addBytes(state, identity, ensureAccount(state, identity), bytes)
+}
+
+/** The estimated size of the request's open call. A grant has none. */
+export function callBytes({ token, isMultiplexed }: Request): number {
+  if (token !== null) return 0
+  return isMultiplexed ? costs.multiplexedCall : costs.call
 }
 
 /**
@@ -160,9 +169,9 @@ export function countOwnerless({ accounts, sessions, held, waiting, multiLockWai
 }
 
 /** Returns the estimated size of the table, which is compared with the memory limit. */
-export function usedBytes({ liveBytes, waiting, tombstones, endedTokens, jobs }: LockState): number {
+export function usedBytes({ liveBytes, tombstones, endedTokens, jobs }: LockState): number {
   const endedBytes = tombstones.count * costs.tombstone + tombstones.nameBytes + endedTokens.bytes
-  return liveBytes + waiting * costs.call + jobs.byName.size * costs.job + endedBytes
+  return liveBytes + jobs.byName.size * costs.job + endedBytes
 }
 
 /** The estimated size of a record. It is added to `liveBytes` on creation or load, and subtracted at its end. */

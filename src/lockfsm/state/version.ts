@@ -12,6 +12,7 @@
 //   5        0.3.0    revocation; a session renewal lists the grants that were taken from the session; bounded
 //                     work per entry; the quarantine and the kept job runs of a restored cluster; shares of the table per identity; request ids scoped by identity; Redis keys
 //                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
+//                     a waiter on a multiplexed connection counts less toward the memory limit
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -41,4 +42,5 @@ export const since = {
   quarantine: asClusterVersion(5),
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),
+  multiplexedWaits: asClusterVersion(5),
 } as const

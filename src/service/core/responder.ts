@@ -49,6 +49,8 @@ export interface Responder {
   readonly isOpen: boolean
   /** Whether the client received an internal error instead of the result. */
   readonly hasFailed: boolean
+  /** Whether the call shares its connection with other calls. Default: false. */
+  readonly isMultiplexed?: boolean
   /** Calls `gone` if the client disconnects or cancels before the response has begun, or while a stream is open. */
   whenGone(gone: () => void): void
   /** Reports that the request is now in a lock's queue, where it may wait for a long time. */

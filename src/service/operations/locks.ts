@@ -246,6 +246,7 @@ function acquireCommand(lock: string, { body, idempotencyKey, backend }: Acquire
     maxHoldMs,
     lockDelayMs,
     others: null,
+    isMultiplexed: false,
   }
 }
 

@@ -1,5 +1,10 @@
 // Tests multiplexed connections: their responses, the order of the responses, and canceled calls.
 import t from 'tap'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
+import { costs } from '../../../src/lockfsm/collections/memory-costs.ts'
+import { since } from '../../../src/lockfsm/state/version.ts'
+import { until } from '../../support/processes/process-cluster.ts'
 import { get, lockPath, post } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 import { acquire, LineClient, release } from './line-client.ts'
@@ -100,6 +105,36 @@ t.test('H14 a canceled call leaves neither a queued request nor a lock', async (
   await holder.answer(2)
   t.match((await get(app, '/v1/locks/given%20up')).body, { holders: [], queueLength: 0 })
   t.notOk(client.lines.some(({ id }) => id !== undefined))
+})
+
+t.test('a multiplexed waiter counts less toward the memory limit than one over plain HTTP', async (t) => {
+  await using own = await startOneMember()
+  const usedBytes = async () => Object((await get(own.app, '/v1/cluster')).body['memory']).usedBytes
+  const bytesOfWaiter = async (queueLength: number, send: () => unknown) => {
+    const before = await usedBytes()
+    send()
+    await until('the request waits', async () => own.node.replica?.lock.waiting === queueLength)
+    return (await usedBytes()) - before
+  }
+  const client = await LineClient.to(t, own.app)
+  client.send(acquire(1, 'counted'))
+  await client.answer(1)
+  const body = { waitMs: 60_000 }
+  const multiplexed = await bytesOfWaiter(1, () => client.send(acquire(2, 'counted', body)))
+  const plain = await bytesOfWaiter(2, () => post(own.app, lockPath('counted', 'acquire'), body))
+  t.equal(plain - multiplexed, costs.call - costs.multiplexedCall)
+})
+
+t.test('a command is not marked as multiplexed while members of an older release could not decode that', async (t) => {
+  await using own = await startOneMember()
+  const { replica } = own.node
+  assert(replica !== null, 'the member is ready')
+  replica.lock.version = asClusterVersion(since.multiplexedWaits - 1)
+  const call = t.capture(replica, 'call', replica.call.bind(replica))
+  const client = await LineClient.to(t, own.app)
+  client.send(acquire(1, 'older', { waitMs: 60_000 }))
+  await client.answer(1)
+  t.match(call.args(), [[{ command: { kind: 'acquire', isMultiplexed: false } }]])
 })
 
 t.test('calls beyond the concurrency limit are delayed, not rejected', async (t) => {

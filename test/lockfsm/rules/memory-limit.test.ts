@@ -1,8 +1,10 @@
 import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
+import { costs } from '../../../src/lockfsm/collections/memory-costs.ts'
 import { diskReplaced } from '../../../src/lockfsm/rules/admission.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { usedBytes } from '../../../src/lockfsm/state/usage.ts'
+import { since } from '../../../src/lockfsm/state/version.ts'
 import { openSession, Table } from '../table.ts'
 
 const full = { kind: 'refused', code: 'quota_exceeded', limit: 'memory' }
@@ -65,6 +67,27 @@ t.test('a full table rejects new records, while retries, renewals, releases, que
   t.equal(nextDeadline(table.state), 70_000, 'time goes on until ended requests are forgotten')
   table.at(4_000_000)
   t.same([usedBytes(table.state), nextDeadline(table.state)], [0, null])
+})
+
+t.test('a waiter counts less while all its calls are multiplexed, and its grant counts like any other', async (t) => {
+  const table = new Table()
+  table.state.version = since.multiplexedWaits
+  const { token } = table.hold({ requestId: 'r0' })
+  const held = usedBytes(table.state)
+  const wait = { requestId: 'r1', waitMs: 9000 }
+  const extra = () => usedBytes(table.state) - 2 * held
+  table.acquire({ ...wait, isMultiplexed: true })
+  t.equal(extra(), costs.multiplexedCall)
+  table.reload()
+  table.acquire({ ...wait, isMultiplexed: true })
+  t.equal(extra(), costs.multiplexedCall, 'after a reload and a multiplexed retry')
+  table.acquire(wait)
+  table.acquire({ ...wait, isMultiplexed: true })
+  t.equal(extra(), costs.call, 'after a retry over plain HTTP')
+  table.cancel('r1')
+  table.acquire({ requestId: 'r2', waitMs: 9000, isMultiplexed: true })
+  table.release(token)
+  t.equal(table.state.liveBytes, held)
 })
 
 t.test('H25 a loaded table reports the same memory usage as the original', async (t) => {

@@ -9,6 +9,7 @@ const requestId = asRequestId('request-of-somebody')
 const wait = { ttlMs: 1000, waitMs: 0, pollMs: 0, owner: null, metadata: null }
 const acquire: UnstampedCommand = {
   kind: 'acquire',
+  isMultiplexed: false,
   ...defaultLockOptions,
   lock,
   session: null,

@@ -23,6 +23,7 @@ const lock = asLockName('x')
 const content = { lock, requestId, waitMs: 10_000, owner: null, metadata: null }
 const acquire: Command = {
   kind: 'acquire',
+  isMultiplexed: false,
   ...defaultLockOptions,
   ...content,
   session,

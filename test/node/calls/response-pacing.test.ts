@@ -48,6 +48,7 @@ function grantAtOnce(count: number) {
   const command = {
     ...request,
     kind: 'acquire',
+    isMultiplexed: false,
     ...defaultLockOptions,
     waitMs,
     pollMs: waitMs,

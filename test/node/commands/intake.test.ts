@@ -15,6 +15,7 @@ const plenty = { ordinary: 1e9, exempt: 1e9, isDiskLow: false }
 const release: Command = { kind: 'release', lock: asLockName('x'), token: asToken(1), session: null }
 const acquire: Command = {
   kind: 'acquire',
+  isMultiplexed: false,
   ...defaultLockOptions,
   lock: asLockName('x'),
   session: null,

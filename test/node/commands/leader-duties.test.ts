@@ -201,6 +201,7 @@ function acquire(ttlMs: number): Command {
   const times = { ttlMs, waitMs: 0, pollMs: 0, submittedAt: asClusterTime(2 ** 50) }
   return {
     kind: 'acquire',
+    isMultiplexed: false,
     ...defaultLockOptions,
     lock,
     session: null,

@@ -24,6 +24,7 @@ export const release: Command = { kind: 'release', lock: asLockName('x'), token:
 export const close: Command = { kind: 'closeSession', session }
 export const acquire: Acquire = {
   kind: 'acquire',
+  isMultiplexed: false,
   lock: asLockName('x'),
   session,
   requestId: asRequestId('r'),

@@ -56,7 +56,7 @@ function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[]
   const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
   const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
   const attacks: Action[] = [
-    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultLockOptions },
+    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultLockOptions, isMultiplexed: false },
     { kind: 'cancelRequest', lock, session, requestId },
     { kind: 'endWaits', identity: options.identity ?? '' },
   ]

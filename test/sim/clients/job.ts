@@ -154,6 +154,7 @@ export class Job {
     const reply = yield* this.#caller.call({
       build: (submittedAt) => ({
         kind: 'acquire',
+        isMultiplexed: false,
         owner: tag,
         metadata: null,
         submittedAt,

@@ -53,6 +53,7 @@ export class MultiLockJob {
     const waitMs = random.pick(style.waitMs)
     return {
       kind: 'acquire',
+      isMultiplexed: false,
       ...defaultLockOptions,
       lock,
       others: [...new Set([random.pick(rest), random.pick(rest)])],

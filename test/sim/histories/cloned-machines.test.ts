@@ -11,6 +11,7 @@ import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 
 const acquire = {
   kind: 'acquire',
+  isMultiplexed: false,
   ...defaultLockOptions,
   lock: asLockName('cloned'),
   session: null,

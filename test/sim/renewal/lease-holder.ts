@@ -143,6 +143,7 @@ export class LeaseHolder {
       const reply = yield* this.#call({
         build: (submittedAt) => ({
           kind: 'acquire',
+          isMultiplexed: false,
           ...defaultLockOptions,
           lock,
           session: session?.id ?? null,

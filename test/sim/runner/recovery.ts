@@ -91,7 +91,7 @@ function* takeOne(world: World, node: NodeId, lock: LockName): Task {
   const requestId = asRequestId(`probe-${node}-${world.locks.indexOf(lock)}-0000000000`)
   const times = { ttlMs: 30_000, waitMs: 20_000, pollMs: 20_000 }
   const granted = yield* ask(world, node, (submittedAt) => {
-    const shown = { owner: null, metadata: null, submittedAt }
+    const shown = { owner: null, metadata: null, isMultiplexed: false, submittedAt }
     return { kind: 'acquire', ...defaultLockOptions, lock, session: null, requestId, ...times, ...shown }
   })
   assert(

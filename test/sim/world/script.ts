@@ -229,6 +229,7 @@ export class Script {
       node,
       (submittedAt) => ({
         kind: 'acquire',
+        isMultiplexed: false,
         ...defaultLockOptions,
         lock: someLock,
         session: null,
