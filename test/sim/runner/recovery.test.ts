@@ -63,3 +63,11 @@ t.test('32 commands that are kept forever are detected', async (t) => {
     /^32: a member keeps commands whose fate is unknown/,
   )
 })
+
+t.test('a member that has not polled its free space since a shortage ended is given the time', async (t) => {
+  const { script, b } = fixture()
+  b.freeBytes = 0
+  script.until(() => b.node?.space.shortage === 'disk', 'it has noticed the shortage')
+  b.endShortage()
+  t.doesNotThrow(() => checkRecovery(script.world, script.world.machines))
+})

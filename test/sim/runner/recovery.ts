@@ -31,6 +31,9 @@ export function checkRecovery(world: World, members: readonly Machine[]): void {
   facts.dismissed = true
   const free = () => idle() && lockChecks.state.locks.size === 0
   assert(world.run(timeline.now + 40_000, free), 'L1: locks are still held after all clients have left')
+  // A node polls its free space once a second, and rejects new work until it sees that a shortage has ended.
+  const haveSpace = () => members.every(({ node }) => node?.space.shortage === null)
+  assert(world.run(timeline.now + 10_000, haveSpace), '30: a member still reports a shortage')
   converge(world, members)
   let probed = false
   probe(
