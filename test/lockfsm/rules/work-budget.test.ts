@@ -245,6 +245,22 @@ t.test('a waiter that a sweep will cancel is not granted before the sweep reache
   t.equal(table.state.held, 1)
 })
 
+t.test('a retry that finds its waiter canceled by an unfinished sweep queues a new request', async (t) => {
+  const table = bounded().as('ann')
+  const session = table.open()
+  table.hold()
+  table.hold({ lock: 'last', mode: 'shared' })
+  const unattended = { session, waitMs: day, pollMs: 0 }
+  times(99, () => table.acquire(unattended))
+  const last = { ...unattended, lock: 'last', requestId: 'retried' }
+  table.acquire({ ...last, isMultiplexed: true })
+  table.send({ kind: 'endWaits', identity: 'ann' })
+  const retry = table.acquire({ ...last, pollMs: day })
+  drain(t, table)
+  t.equal(table.lastResult(retry).kind, 'queued')
+  t.same(table.queue('last'), ['retried'])
+})
+
 t.test('a break ends all holders at once, and removes them in bounded entries', async (t) => {
   const table = bounded()
   const session = table.open()
