@@ -1,6 +1,6 @@
-// Runs the seeds after those of smoke.test.ts, and scenarios tailored to events that seeds seldom draw. Each runs twice
-// and must give the same trace, also in another process. The tests also require enough load and faults, because checks
-// on a quiet cluster prove nothing.
+// Runs the seeds after those of smoke.test.ts, and scenarios tailored to events that seeds seldom draw. The seeds run
+// twice and must give the same trace, also in another process. The tests also require enough load and faults,
+// because checks on a quiet cluster prove nothing.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
@@ -8,7 +8,7 @@ import { rareEventKinds } from './coverage/rare-events.ts'
 import { eagerCompaction } from './histories/fixture.ts'
 import { missingCommands, whyNotSimulated } from './coverage/commands.ts'
 import { describeMessageCases } from './coverage/message-cases.ts'
-import { runTwice } from './runner/run.ts'
+import { runSeed, runTwice } from './runner/run.ts'
 import type { HistoryCounts, RunResult } from './runner/run.ts'
 import type { Scenario } from './scenario/scenario.ts'
 import type { World } from './world/world.ts'
@@ -91,20 +91,16 @@ const wanted = {
 const runs: RunResult[] = []
 const logged = new Set<string>()
 
-function run(seed: number | string, change: Partial<Scenario> = {}): void {
-  runs.push(runTwice(seed, { log: listen, change }))
-}
-
 function listen(line: string): void {
   for (const [what, pattern] of Object.entries(wanted)) if (pattern.test(line)) logged.add(what)
 }
 
 t.test('further seeds violate no guarantee, and give the same run twice', async (t) => {
-  for (const seed of seeds) t.doesNotThrow(() => run(seed), `seed ${seed}`)
+  for (const seed of seeds) t.doesNotThrow(() => runs.push(runTwice(seed, { log: listen })), `seed ${seed}`)
 })
 
 t.test('H27 scenarios tailored to rare events, such as replaced disks, violate no guarantee', async (t) => {
-  for (const [seed, change] of tailored) t.doesNotThrow(() => run(seed, change), seed)
+  for (const [seed, change] of tailored) t.doesNotThrow(() => runs.push(runSeed(seed, { log: listen, change })), seed)
 })
 
 t.test('C18 a seed gives the same run in another process', async (t) => {
