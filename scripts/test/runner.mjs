@@ -92,7 +92,8 @@ function filesOf(suite) {
     if (matching.length === 0) throw new Error(`suite ${suite.name}: no test file starts with ${path}`)
     return matching.filter((file) => !rivals.some((rival) => rival.length > path.length && file.startsWith(rival)))
   })
-  return [...new Set(files)].map((file) => `test/${file}`)
+  const isLeftOut = (file) => suite.except?.some((path) => file.startsWith(path))
+  return [...new Set(files)].filter((file) => !isLeftOut(file)).map((file) => `test/${file}`)
 }
 
 async function runJob({ suite, file, failure }, { log, cache, coverage }) {
@@ -104,6 +105,8 @@ async function runJob({ suite, file, failure }, { log, cache, coverage }) {
   const preload = isRecorded ? [`--import=${new URL('coverage-recorder.mjs', import.meta.url).href}`] : []
   // Node.js 22 and later can reuse compiled modules, which would make coverage imprecise.
   const env = { ...testEnvironment, ...(isRecorded ? { HOLDFAST_COVERAGE: coverage } : { NODE_COMPILE_CACHE: cache }) }
+  // Loading these certificates can double the start time of every Node.js process.
+  if (!suite.usesRegistry) env.NODE_EXTRA_CA_CERTS = undefined
   const startedAt = performance.now()
   const descriptor = openSync(log, 'w')
   // Suites without coverage have busy loops, or run on another Node.js.

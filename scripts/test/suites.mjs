@@ -10,10 +10,12 @@ import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgres
  * @property {'quick' | 'long' | 'manual'} tier
  * @property {string} about
  * @property {string[]} [paths] Prefixes of test files below `test/`. The longest matching prefix claims a file.
+ * @property {string[]} [except] Prefixes of test files that it leaves out.
  * @property {string} [program] A program with its own flags, instead of test files. It passes if it exits with 0.
  * @property {import('./needs.mjs').Need[]} [needs]
  * @property {() => Promise<void>} [before] Runs before any test starts.
  * @property {string} [node] Repeats the files of other suites on this Node.js.
+ * @property {true} [usesRegistry] Its tests install packages, and so keep the machine's extra CA certificates.
  * @property {false} [coverage] Not recorded, because that slows down busy loops by half.
  */
 
@@ -80,6 +82,8 @@ export const suites = [
     tier: 'long',
     about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 26',
     paths: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
+    // These test only our own logic, on top of the transports that the others cover.
+    except: ['http/routes/', 'client/locks/', 'client/shared/option-table'],
     node: newestNode.path,
     needs: [newestNode],
     coverage: false,
@@ -90,6 +94,7 @@ export const suites = [
     about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, and from a git URL',
     paths: ['package/'],
     before: pack,
+    usesRegistry: true,
   },
   {
     name: 'engines',
@@ -98,6 +103,7 @@ export const suites = [
     paths: ['package/versions'],
     needs: [nodejs(22), nodejs(24), newestNode],
     before: pack,
+    usesRegistry: true,
   },
   {
     name: 'released',
@@ -192,6 +198,7 @@ export const suites = [
     tier: 'manual',
     about: 'the Debian package and the container image on a clean Debian',
     paths: ['install/debian.', 'install/image'],
+    usesRegistry: true,
     needs: [
       root,
       nodejs(24),
