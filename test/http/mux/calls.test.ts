@@ -126,10 +126,9 @@ t.test('a multiplexed waiter counts less toward the memory limit than one over p
 })
 
 t.test('a command is not marked as multiplexed while members of an older release could not decode that', async (t) => {
-  await using own = await startOneMember()
+  await using own = await startOneMember({}, { maxVersion: asClusterVersion(since.multiplexedWaits - 1) })
   const { replica } = own.node
   assert(replica !== null, 'the member is ready')
-  replica.lock.version = asClusterVersion(since.multiplexedWaits - 1)
   const call = t.capture(replica, 'call', replica.call.bind(replica))
   const client = await LineClient.to(t, own.app)
   client.send(acquire(1, 'older', { waitMs: 60_000 }))

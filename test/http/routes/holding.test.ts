@@ -1,5 +1,7 @@
 import t from 'tap'
+import { assert } from '../../../src/base/assert.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
+import { since } from '../../../src/lockfsm/state/version.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 
@@ -52,20 +54,28 @@ t.test('a lock can have a maximum hold time and a lock delay, both validated', a
   isProblem(t, await breakLock('other', { reason: 'x'.repeat(257) }), 'invalid_request', { field: 'reason' })
 })
 
-t.test('a forced session close applies the lock delays, if the cluster version supports it', async (t) => {
-  await using own = await startOneMember()
-  const restsAfter = async (lock: string, query: string, version = 4): Promise<boolean> => {
+t.test('a forced session close applies the lock delays', async (t) => {
+  await using own = await startOneMember({}, { maxVersion: since.holdingRules })
+  const restsAfter = async (lock: string, query: string): Promise<boolean> => {
     const session = await openSession(own.app)
     tokenOf(await acquire(own.app, lock, { session, lockDelayMs: 600_000 }))
-    if (own.node.replica !== null) own.node.replica.lock.version = asClusterVersion(version)
     t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}${query}` }), { status: 204 })
     return (await get(own.app, `/v1/locks/${lock}`)).text.includes('resting')
   }
   t.ok(await restsAfter('a', '?force=true'))
   t.notOk(await restsAfter('b', '?force=false'))
   t.notOk(await restsAfter('c', ''))
-  t.notOk(await restsAfter('d', '?force=true', 3))
   isProblem(t, await ask(app, { method: 'DELETE', url: '/v1/sessions/s-1?force=yes' }), 'invalid_request', {
     field: 'force',
   })
+})
+
+t.test('a forced session close is a plain one in a cluster version without lock delays', async (t) => {
+  await using own = await startOneMember({}, { maxVersion: asClusterVersion(since.holdingRules - 1) })
+  const { replica } = own.node
+  assert(replica !== null, 'the member is ready')
+  const session = await openSession(own.app)
+  const call = t.capture(replica, 'call', replica.call.bind(replica))
+  t.match(await ask(own.app, { method: 'DELETE', url: `/v1/sessions/${session}?force=true` }), { status: 204 })
+  t.match(call.args(), [[{ command: { kind: 'closeSession', session } }]])
 })
