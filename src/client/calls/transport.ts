@@ -10,13 +10,14 @@ import type { CredentialSources } from '../shared/credentials.ts'
 import { Credentials } from '../shared/credentials.ts'
 import { clientApiVersion, describeNetworkError, ExchangeError, exchangeOverHttp } from './exchange.ts'
 import type { ClientRequest, IncomingMessage } from 'node:http'
+import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Address } from './connections.ts'
 import { MuxConnection } from './mux-connection.ts'
 
 /**
- * The time allowed for opening a multiplexed connection, up to its first line. Some proxies never respond to an upgrade
- * request, or buffer the data that follows it.
+ * How long calls wait for the first line of a multiplexed connection. Some proxies never respond to an upgrade request,
+ * or buffer the data that follows it.
  */
 const openMs = 1500
 /** How long plain HTTP is used before the upgrade is tried again. */
@@ -60,7 +61,12 @@ export class Transport {
     const from = this.#fellBackAt
     const isDeclined = from !== null
     const isDue = from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= fallbackMs
-    if (this.#connection === null && isDue) this.#connection = this.#open()
+    // Give up an upgrade that is still pending from the last try.
+    if (isDeclined && isDue) {
+      this.#connection?.retire()
+      this.#fellBackAt = this.#time.clock.now()
+    }
+    if (isDue) this.#connection ??= this.#open()
     if (isDeclined || this.#connection === null) this.#sendPlain(request, callbacks)
     else this.#connection.send(request, callbacks)
   }
@@ -92,15 +98,22 @@ export class Transport {
         decline()
       },
     })
+    const fallBack = (): void => {
+      this.#fellBackAt = this.#time.clock.now()
+      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
+    }
     const decline = (): void => {
       if (opening === null) return
       opening.destroy()
       opening = null
-      this.#fellBackAt = this.#time.clock.now()
-      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
+      fallBack()
       connection.retire()
     }
-    const openTimer = this.#time.setTimer(openMs, decline)
+    // The upgrade stays pending, because the node may only be busy, and plain HTTP would add to its load.
+    const openTimer = this.#time.setTimer(openMs, () => {
+      fallBack()
+      if (opening?.socket instanceof Socket) opening.socket.unref()
+    })
     opening = this.#requestUpgrade()
     opening.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>
       connection.attach(socket, first),

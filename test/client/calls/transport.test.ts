@@ -1,8 +1,14 @@
 // Tests the multiplexed connection, and the fallback to plain HTTP when a node or proxy does not support it.
 import t from 'tap'
 import type { Test } from 'tap'
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import { Transports } from '../../../src/client/calls/transport.ts'
+import { promisify } from 'node:util'
+import { systemTransportDeps, Transports } from '../../../src/client/calls/transport.ts'
+import { compiled } from '../../support/compiled.ts'
+import { until } from '../../support/processes/process-cluster.ts'
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
 import type { Responder } from '../../support/client/hostile-server.ts'
@@ -10,21 +16,14 @@ import type { Responder } from '../../support/client/hostile-server.ts'
 const name = 'ExchangeError'
 const switched = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n'
 const hello = '{"cluster":"0af3","leader":"http://a:7101"}\n'
+const openSession = { method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000 } as const
 
 type Exchange = (endpoint: string, more?: Partial<ExchangeRequest>) => Promise<ExchangeResponse>
 
 function start(t: Test): Exchange {
   const exchanges = new Transports()
   t.teardown(() => exchanges.close())
-  return (endpoint, more = {}) =>
-    exchanges.exchange({
-      endpoint,
-      method: 'POST',
-      path: '/v1/sessions',
-      body: { ttlMs: 1000 },
-      timeoutMs: 20_000,
-      ...more,
-    })
+  return (endpoint, more = {}) => exchanges.exchange({ ...openSession, endpoint, ...more })
 }
 
 /** Accepts the upgrade, and then passes each request line to `onCall`. */
@@ -112,6 +111,56 @@ t.test('if the upgrade fails, calls fall back to plain HTTP', async (t) => {
     )
     t.equal(server.requests.filter((text) => text.startsWith('POST /v1/sessions')).length, 3)
   }
+})
+
+t.test('calls return to the multiplexed connection as soon as a slow node has opened it', async (t) => {
+  const upgrades: Socket[] = []
+  const server = await startHostileServer(t, (socket) => {
+    if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) upgrades.push(socket)
+    else socket.write(http({ body: '{"via":"http"}' }))
+  })
+  const exchanges = new Transports()
+  t.teardown(() => exchanges.close())
+  const exchange = () => exchanges.exchange({ ...openSession, endpoint: server.url })
+  t.match(await exchange(), { body: { via: 'http' } }, 'the call does not wait for the upgrade')
+
+  await until('the upgrade has arrived', async () => upgrades.length > 0)
+  const socket = upgrades[0] ?? assert.fail()
+  node((socket, id) => say(socket, id, '"status":200,"body":{"via":"mux"}'))(socket, 0)
+  // The hint shows that the client has read everything before it.
+  socket.write('{"renew":{"tokens":[],"sessions":[]}}\n')
+  await Promise.race([new Promise((resolve) => (exchanges.onHint = resolve)), socket.closed || once(socket, 'close')])
+  t.match(await exchange(), { body: { via: 'mux' } })
+})
+
+t.test('an upgrade without a response is replaced by a new one after ten seconds', async (t) => {
+  const upgrades: Socket[] = []
+  const server = await startHostileServer(t, (socket) => {
+    if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) upgrades.push(socket)
+    else socket.write(http())
+  })
+  let aheadMs = 0
+  const clock = { now: () => ({ monotonicMs: performance.now() + aheadMs, sinceBootMs: null }) }
+  const exchanges = new Transports({ ...systemTransportDeps(), clock })
+  t.teardown(() => exchanges.close())
+  const exchange = () => exchanges.exchange({ ...openSession, endpoint: server.url })
+  await exchange()
+  aheadMs = 10_000
+  await Promise.all([exchange(), exchange()])
+  await until('the first upgrade is closed', async () => upgrades[0]?.closed === true && upgrades.length > 1)
+  t.equal(upgrades.length, 2)
+})
+
+t.test('an upgrade without a response does not keep the process alive', async (t) => {
+  const server = await startHostileServer(t, (socket) => {
+    if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http())
+  })
+  const program = `
+    const { Transports } = await import(${JSON.stringify(compiled('src/client/calls/transport.js'))})
+    const { status } = await new Transports().exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})
+    console.log(status)`
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
+  t.equal(stdout, '200\n')
 })
 
 t.test('a call with a short timeout falls back in time if the connection does not open', async (t) => {
