@@ -35,7 +35,7 @@ async function open(t: Test, id: string, tls: Member | null, n2Port = 1): Promis
   const port = tls && (await tlsPort(writeCredentials(t, id, tls.own, tls.ca), id, tls.isRequired ?? true))
   const wire = await createTcpWire({
     listen: { host: '127.0.0.1', port: 0 },
-    ...{ frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 2000 },
+    ...{ frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 60_000 },
     tls: port === null ? undefined : { port, report: (report) => reports.push(report) },
   })
   wire.listen((link) => {

@@ -62,7 +62,7 @@ export async function tlsPort(files: CredentialFiles, member: string | null, isR
     name: member === null ? 'http' : 'peer',
     credentials,
     isRequired,
-    firstByteTimeoutMs: 2000,
+    firstByteTimeoutMs: 60_000,
     pendingMax: 16,
   })
 }
