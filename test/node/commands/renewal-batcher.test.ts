@@ -134,9 +134,10 @@ t.test('waiting renewals are sent in commands of about 1,000, and no call is spl
 t.test('20,000 renewals are canceled without a noticeable delay', async (t) => {
   const harness = new Harness()
   const submitted = Array.from({ length: 20_000 }, (_, number) => harness.renew(`s-${number}`))
-  const since = performance.now()
+  const since = process.cpuUsage()
   t.ok(submitted.every((renewal) => renewal.tryCancel()))
-  const tookMs = performance.now() - since
+  // The CPU time of this process, which does not depend on how busy the machine is.
+  const tookMs = process.cpuUsage(since).user / 1000
   t.ok(tookMs < 1000, `${Math.round(tookMs)} ms`)
   t.equal(harness.renewals.wakeAt, Infinity)
 })
