@@ -7,11 +7,11 @@ import type { Actor, ChangeLocks, Command } from '../state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
-import { since } from '../state/version.ts'
 import type { ApplyContext } from './work-budget.ts'
 import { refreshLock } from './queue.ts'
 import { grantOf } from './holders.ts'
 import { isConditionMet, liveKey } from './key-conditions.ts'
+import { idsSearched } from './request-scope.ts'
 import { ownerOfAttempt } from './runs.ts'
 import { scanCost, spend } from './work-budget.ts'
 
@@ -31,20 +31,17 @@ export function expireNamedLocks(step: ApplyContext, command: Command): void {
 }
 
 /**
- * Charges the budget for checking the owner of every request in a session, or for an operator's search of all identities
- * for a request id (request-scope.ts). Returns false if the budget is used up.
+ * Charges the budget for checking the owner of every request in a session, or for a search of all identities for a
+ * request id (request-scope.ts). Returns false if the budget is used up.
  */
 export function spendOnOwnerCheck(step: ApplyContext, command: Command): boolean {
-  const cost = Math.floor(recordsScanned(step.state, command) * scanCost)
+  const cost = Math.floor((requestsScanned(step.state, command) + idsSearched(step.state, command)) * scanCost)
   return cost === 0 || spend(step, cost)
 }
 
-function recordsScanned(state: LockState, command: Command): number {
-  const { kind } = command
-  if (kind === 'cancelRequest')
-    return command.session === null && command.by?.mayOperate === true && state.version >= since.scopedRequestIds
-      ? state.accounts.size
-      : 0
+function requestsScanned(state: LockState, command: Command): number {
+  const { kind, by } = command
+  if (by === undefined) return 0
   if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return 0
   const session = state.sessions.get(command.session)
   return session?.identity === null ? session.requests.size : 0

@@ -18,26 +18,48 @@ export type NamedRequest = WithActor &
 
 /** Returns the command with its request id in the stored form. */
 export function withStoredRequestId(state: LockState, command: Command): Command {
-  if (command.kind !== 'acquire' && command.kind !== 'openSession' && command.kind !== 'cancelRequest') return command
+  if (!namesRequest(command)) return command
   const requestId = storedRequestId(state, command)
   return requestId === command.requestId ? command : { ...command, requestId }
 }
 
 /** Returns the id of the record that the command names, or the id that a new record gets. */
 export function storedRequestId(state: LockState, named: NamedRequest): RequestId {
-  if (state.version < since.scopedRequestIds || (named.kind !== 'openSession' && named.session !== null))
-    return named.requestId
+  if (!isScoped(state, named)) return named.requestId
   const own = ownRequestId(state, named)
   if (named.kind !== 'cancelRequest' || named.by?.mayOperate === false || findRecord(state, named, own) !== null)
     return own
   return foreignRequestId(state, named.lock, named.requestId) ?? own
 }
 
+/** Returns how many ids `storedRequestId` may look up, if it has to search all identities, and otherwise 0. */
+export function idsSearched(state: LockState, command: Command): number {
+  if (!namesRequest(command) || !isScoped(state, command)) return 0
+  const identities = state.accounts.size
+  if (command.kind === 'cancelRequest') return command.by?.mayOperate === false ? 0 : identities
+  return mayBeAnyIdentity(command) ? identities * (1 + extraParts(command)) : 0
+}
+
+function namesRequest(command: Command): command is Command & NamedRequest {
+  return command.kind === 'acquire' || command.kind === 'openSession' || command.kind === 'cancelRequest'
+}
+
+function isScoped({ version }: LockState, named: NamedRequest): boolean {
+  return version >= since.scopedRequestIds && (named.kind === 'openSession' || named.session === null)
+}
+
+/**
+ * A node that does not enforce permissions also serves callers that it does not know, so the first attempt may have had
+ * any identity.
+ */
+function mayBeAnyIdentity({ by }: NamedRequest): boolean {
+  return by === undefined || (by.identity === null && by.mayOperate)
+}
+
 function ownRequestId(state: LockState, named: NamedRequest): RequestId {
   const { requestId, by } = named
-  if (by === undefined || (by.identity === null && by.mayOperate))
-    return named.kind === 'cancelRequest' ? requestId : anyRequestId(state, named)
-  if (by.identity === null) return requestId
+  if (by === undefined || by.identity === null)
+    return named.kind !== 'cancelRequest' && mayBeAnyIdentity(named) ? anyRequestId(state, named) : requestId
   const scoped = scopedRequestId(by.identity, requestId)
   const unscoped = findRecord(state, named, requestId)
   // With `--access report`, other nodes may have no access file yet, and would not find a scoped record for a retry.
@@ -46,10 +68,6 @@ function ownRequestId(state: LockState, named: NamedRequest): RequestId {
   return prefersUnscoped && findRecord(state, named, scoped) === null ? requestId : scoped
 }
 
-/**
- * A node that does not enforce permissions also serves callers that it does not know, so the first attempt may have had
- * any identity.
- */
 function anyRequestId(state: LockState, named: NamedRequest): RequestId {
   const { requestId } = named
   if (state.accounts.size === 0 || findRecord(state, named, requestId) !== null) return requestId
@@ -78,10 +96,16 @@ const tombstone: FoundRecord = { identity: null }
 function findRecord(state: LockState, named: NamedRequest, id: RequestId): FoundRecord | null {
   if (named.kind === 'openSession')
     return state.openings.get(id) ?? (findOpeningTombstone(state.tombstones, id) === null ? null : tombstone)
-  const parts = named.kind === 'acquire' ? (named.others?.length ?? 0) : multiLockLimits.locksPerRequestMax - 1
+  const parts = extraParts(named)
   let found = findRequest(state, id)
   for (let index = 0; found === null && index < parts; index++) found = findRequest(state, partId(id, index))
   return found
+}
+
+/** A cancellation does not say how many locks its request has. */
+function extraParts(named: NamedRequest): number {
+  if (named.kind === 'cancelRequest') return multiLockLimits.locksPerRequestMax - 1
+  return named.kind === 'acquire' ? (named.others?.length ?? 0) : 0
 }
 
 function findRequest({ sessionless, tombstones }: LockState, requestId: RequestId): FoundRecord | null {

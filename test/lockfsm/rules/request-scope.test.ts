@@ -2,7 +2,7 @@
 import t from 'tap'
 import { asClusterVersion, asRequestId } from '../../../src/base/ids.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'
-import type { Actor } from '../../../src/lockfsm/state/command.ts'
+import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
 import { viewRequest } from '../../../src/lockfsm/views/queries.ts'
 import { lockNamed, openSession, Table } from '../table.ts'
 
@@ -130,4 +130,34 @@ t.test('H19 a node that skipped the entry finds the outcome of a scoped request'
   const by = { identity: 'ann', mayOperate: false, limit: null }
   const command = { kind: 'acquire', session: null, requestId: asRequestId(requestId), others: null, by } as const
   t.same(outcomeAfterSnapshot(table.state, commandId, command), result)
+})
+
+t.test('a search of all identities for a request id is charged to the budget of the entry', async (t) => {
+  const table = new Table({ phaseWorkMax: 2 })
+  table.state.version = asClusterVersion(5)
+  for (let index = 0; index < 32; index++) table.as(`tenant-${index}`).open()
+  let count = 0
+  const acquire = (others?: string[]) => table.acquireCommand({ lock: `${++count}`, ...(others && { others }) })
+  const open = () => openSession({ requestId: `${++count}`, submittedAt: 0 })
+  const cancel = (): Command => ({
+    kind: 'cancelRequest',
+    lock: lockNamed('1'),
+    session: null,
+    requestId: asRequestId(`${++count}`),
+  })
+  /** Counts how many of four commands in one entry are executed. */
+  const executed = (create: () => Command, by?: Actor) => {
+    const commands = Array.from({ length: 4 }, () => table.numbered({ ...(by && { by }), ...create() }))
+    return table.entry(null, commands).filter(({ result }) => Object(result).code !== 'deferred').length
+  }
+  for (const create of [() => acquire(), open, cancel]) {
+    t.equal(executed(create), 2, 'through a node without an access file')
+    t.equal(executed(create, { identity: null, mayOperate: true, limit: null }), 2, 'through one that only reports')
+    t.equal(executed(create, { identity: 'tenant-0', mayOperate: false, limit: 99 }), 4, 'an identity needs no search')
+  }
+  t.equal(
+    executed(() => acquire([`other-${count}`])),
+    1,
+    'each lock of a multi-lock request is a search',
+  )
 })
