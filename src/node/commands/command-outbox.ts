@@ -19,6 +19,12 @@ import type { CommandBatch, CommandInfo } from './intake.ts'
  * (start.ts), or resending everything over a new link would overflow the queue and close that link.
  */
 const windowBytes = 4 * 1024 * 1024
+/**
+ * An identity may fill this part of the window that the others leave free. Its further commands wait, and those of other
+ * identities overtake them. Even through all nine members at once, one identity then stays below the leader's limit on
+ * uncommitted bytes (raft/options.ts).
+ */
+const identityShare = 1 / 4
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
@@ -59,6 +65,8 @@ export class CommandOutbox implements Submitter {
   #position = 0
   /** Bytes of pending commands that were sent over the current route. */
   #bytesOnRoute = 0
+  /** The same for each actor's identity. Anonymous callers have one share, and commands without an actor have none. */
+  readonly #bytesByIdentity = new Map<string | null, number>()
 
   constructor(deps: CommandOutboxDeps) {
     this.#deps = deps
@@ -207,7 +215,7 @@ export class CommandOutbox implements Submitter {
     const kept: OutboxCommand[] = []
     for (const command of this.#unsent) {
       if (command.isCanceled) continue
-      if (this.#bytesOnRoute >= windowBytes || (!ready && createsRequest(command.submission.command))) {
+      if (!this.#hasRoomFor(command) || (!ready && createsRequest(command.submission.command))) {
         kept.push(command)
         continue
       }
@@ -236,7 +244,7 @@ export class CommandOutbox implements Submitter {
     assert(number !== null, 'a command that is sent has a number')
     command.batches = command.batches.length === 0 ? onlyBatch : [...command.batches, batch]
     command.onRoute = batch
-    this.#bytesOnRoute += bytes.length
+    this.#countOnRoute(command, 1)
     commands.push(bytes)
     infos.push({ number, consumesSpace: consumesSpace(submission.command), cost: costOf(submission.command), bytes })
   }
@@ -244,7 +252,20 @@ export class CommandOutbox implements Submitter {
   #leaveRoute(command: OutboxCommand): void {
     if (command.onRoute === null) return
     command.onRoute = null
-    this.#bytesOnRoute -= command.bytes.length
+    this.#countOnRoute(command, -1)
+  }
+
+  #countOnRoute({ bytes, submission }: OutboxCommand, sign: 1 | -1): void {
+    const { by } = submission.command
+    this.#bytesOnRoute += sign * bytes.length
+    if (by !== undefined)
+      this.#bytesByIdentity.set(by.identity, (this.#bytesByIdentity.get(by.identity) ?? 0) + sign * bytes.length)
+  }
+
+  #hasRoomFor({ submission }: OutboxCommand): boolean {
+    const { by } = submission.command
+    const own = by === undefined ? 0 : (this.#bytesByIdentity.get(by.identity) ?? 0)
+    return own < (windowBytes - (this.#bytesOnRoute - own)) * identityShare
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */

@@ -428,3 +428,18 @@ t.test('H24 when an epoch ends, sent commands fail, and the result of queued one
   t.match(harness.results, [[/^queued/, 'unknown'], [/not done|notApplied/], [/not done|notApplied/], []])
   t.equal(harness.commands.size, 1, 'what was not sent belongs to the new epoch')
 })
+
+t.test('an identity gets a quarter of the window, keeps its order, and is overtaken by others', async (t) => {
+  const harness = new OutboxHarness()
+  const submitAs = (identity: string) => harness.submit({ ...large, by: { identity, mayOperate: false, limit: 9 } })
+  const ofAnn = Array.from({ length: 300 }, () => submitAs('ann'))
+  const ofBob = submitAs('bob')
+  const sent = harness.send().length
+  t.ok(sent > 240 && sent <= 257, `${sent} commands of 4 KiB`)
+  t.same([ofBob.number, ofAnn[sent - 1]?.number], [sent, null])
+  harness.commands.routeChanged()
+  t.equal(harness.send().length, sent, 'a new route has the same shares')
+  for (let number = 1; number <= sent; number++) harness.apply(number)
+  harness.send()
+  t.same([ofAnn[sent - 1]?.number, ofAnn.at(-1)?.number], [sent + 1, 301])
+})

@@ -1,8 +1,9 @@
 // Tests quotas and scoped request ids in a cluster: across a snapshot, a change of leader and a version upgrade.
 import t from 'tap'
+import { asLockName } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
-import { grantOf, Script, someLock } from '../world/script.ts'
+import { grantOf, outcomeOf, Script, someLock } from '../world/script.ts'
 import { countLogLines, eagerCompaction, fixture } from './fixture.ts'
 
 const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 1000 }, waitMs: 0 })
@@ -72,4 +73,24 @@ t.test('S4 a retry across the upgrade gets its first grant', async (t) => {
   const retry = script.acquire(script.follower, request)
   script.until(() => retry.reply !== null, 'it is answered')
   t.equal(grantOf(retry).token, token)
+})
+
+t.test("one tenant's large requests neither fill the leader's uncommitted bytes nor hold up another's", async (t) => {
+  const { script, a, b } = fixture({ members: 5, appendBytesMax: 2 ** 20, writeMs: [200, 200] })
+  const { lock, token } = script.hold(a, as('bob'))
+  const others = Array.from({ length: 63 }, (_, index) => asLockName(String(index).padEnd(512, '.')))
+  const flood = (node: typeof a, count: number, request = {}): void => {
+    while (count-- > 0) script.acquire(node, { requestId: script.requestId(), ...request, ...as('ann') })
+    script.advance(10)
+  }
+  // The windows of four followers add up to the leader's limit, and one of them also gets a backlog of several seconds.
+  for (const node of script.followers) flood(node, node === b ? 700 : 140, { others })
+  // Small requests take the bytes that the large ones have left.
+  flood(a, 400)
+  const calls = script.world.machines.flatMap((node) => [
+    script.acquire(node, { requestId: script.requestId(), lock: asLockName(node.id), ...as('bob') }),
+    script.send(node, { kind: 'renewGrant', lock, token, ttlMs: null, by: as('bob').by }),
+  ])
+  script.until(() => calls.every(({ reply }) => reply !== null), 'they are answered')
+  t.same(calls.map(outcomeOf), Array.from({ length: 5 }, () => ['granted', 'grantRenewed']).flat())
 })
