@@ -116,7 +116,7 @@ export const JobView = Type.Object({
   runs: Type.Array(Run, { description: 'the run in progress, then the recorded runs, newest first' }),
   reopened: Type.Array(Type.String(), {
     description:
-      'the names of scheduled runs that were forgotten, and that schedulers execute again while they are due',
+      'the forgotten runs that are named after a date or time; schedulers execute them again while they are due',
   }),
   cursor: orNull(Type.String({ description: 'cursor for older runs; null on the last page' })),
   appliedIndex: AppliedIndex,

@@ -1,4 +1,4 @@
-// Recognizes the names of job runs that are dates or times. The lock table depends on these patterns, so changing one
+// Recognizes the names of job runs that are dates or times. The lock table depends on `isDateOrTime`, so changing it
 // requires a new cluster version.
 
 const month = '(?:0[1-9]|1[0-2])'

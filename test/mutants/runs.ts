@@ -212,6 +212,13 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: "'newestDated' : 'dated'", put: "'dated' : 'dated'" }],
   },
   {
+    name: 'an earlier run that executes again becomes the newest of its job',
+    breaks: 'H54',
+    tests: ['lockfsm/rules/run-history'],
+    unseen: 'simulated runs never fill the history',
+    edits: [{ file: 'src/lockfsm/state/run-record.ts', find: 'firstToken ?? token', put: 'token' }],
+  },
+  {
     name: 'the identity with the smallest share of the history loses its runs',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],

@@ -9,7 +9,7 @@
 // Any other eviction takes a run from the identity that has the most bytes of such runs, so one tenant cannot make the
 // migrations of a smaller one execute again. A quota would do that too, but it would reject new runs.
 import type { LockName } from '../../base/ids.ts'
-import { isScheduledName } from '../../base/run-names.ts'
+import { isDateOrTime } from '../../base/run-names.ts'
 import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
 import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
 import { firstEvictable } from '../state/evictable-runs.ts'
@@ -85,7 +85,7 @@ export function forgetRuns(state: LockState, { lock, run: name }: ForgetRuns): R
   if (name !== null) {
     const run = job.runsByName.get(name)
     if (run === undefined || isReopened(run)) return result
-    if (state.version >= since.runHistory && isScheduledName(name)) reopen(state, job, run)
+    if (state.version >= since.runHistory && isDateOrTime(name)) reopen(state, job, run)
     else forgetRun(state, run)
     return { ...result, forgotten: 1 }
   }
@@ -97,8 +97,9 @@ export function forgetRuns(state: LockState, { lock, run: name }: ForgetRuns): R
 }
 
 /**
- * Leaves a marker in place of a scheduled run. A scheduler cannot take the mere absence of a record as the order to
- * execute a run, because the record may have been evicted, or the run may have been due before the job existed.
+ * Leaves a marker in place of a dated run. A scheduler cannot take the mere absence of a record as the order to execute
+ * a run, because the record may have been evicted, or the run may have been due before the job existed. The marker also
+ * remembers when the run began, so that executing it again does not make it the job's newest.
  */
 function reopen(state: LockState, job: Job, run: RunRecord): void {
   const { jobFailures, jobSucceededAt } = newestRun(job) ?? run

@@ -21,6 +21,7 @@ import { addEvictable, deleteEvictable } from './evictable-runs.ts'
 import { countJob, countRun } from './usage.ts'
 import { isRecordedBefore } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
+import { firstTokenOf } from './run-record.ts'
 import type { RunRecord } from './run-record.ts'
 
 /** Like every constant that `apply` uses, this can change only with a new cluster version. */
@@ -70,8 +71,9 @@ export function addRun(state: LockState, run: RunRecord): void {
   countOwner(state, job, -1)
   addOrdered(job.runs, run)
   job.runsByName.set(run.name, run)
-  // The marker of a forgotten run is newer than the job's last run, and must not take over its protection from eviction.
-  if (isDateOrTime(run.name) && !isReopened(run)) addOrdered(job.datedRuns, run)
+  // A forgotten run needs no protection from eviction, so its marker leaves that to the run before it.
+  if (isReopened(run)) job.reopenedCount += 1
+  else if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, 1)
   if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)
@@ -85,7 +87,8 @@ export function forgetRun(state: LockState, run: RunRecord): void {
   countOwner(state, job, -1)
   deleteOrdered(job.runs, run)
   job.runsByName.delete(run.name)
-  deleteOrdered(job.datedRuns, run)
+  if (isReopened(run)) job.reopenedCount -= 1
+  else deleteOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, -1)
   deleteOrdered(jobs.backoffs, run)
@@ -169,6 +172,11 @@ function addToCount(counts: Map<string, number>, identity: string, sign: 1 | -1)
   else counts.set(identity, count)
 }
 
+/** A job's newest run is the one that began last. An earlier run that is retried or forgotten keeps its position. */
+function isBegunBefore(a: RunRecord, b: RunRecord): boolean {
+  return firstTokenOf(a) === firstTokenOf(b) ? isRecordedBefore(a, b) : firstTokenOf(a) < firstTokenOf(b)
+}
+
 function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
   const known = byName.get(name)
   if (known !== undefined) return known
@@ -177,7 +185,8 @@ function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
     plain: isPlain(name),
     runs: createOrderedSet(isRecordedBefore),
     runsByName: new Map(),
-    datedRuns: createOrderedSet(isRecordedBefore),
+    datedRuns: createOrderedSet(isBegunBefore),
+    reopenedCount: 0,
     awaitedSettled: createOrderedSet(isRecordedBefore),
     requests: new Map(),
     requestCount: 0,

@@ -32,6 +32,8 @@ export interface RunRecord {
   readonly jobFailures: number
   /** When a run of the job was last completed, up to this record, like `endedAt`; 0 if none was. */
   readonly jobSucceededAt: number
+  /** The token of the run's first recorded attempt, even from before the run was forgotten; null if that is `token`. */
+  readonly firstToken: Token | null
 }
 
 export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'endedAt' | 'endedBy'> {
@@ -39,4 +41,8 @@ export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'ended
   readonly cause: string | null
   /** Whether the attempt counts toward `maxAttempts`. */
   readonly isCounted: boolean
+}
+
+export function firstTokenOf({ firstToken, token }: RunRecord): Token {
+  return firstToken ?? token
 }

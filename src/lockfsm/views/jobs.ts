@@ -17,7 +17,7 @@ export interface JobView {
   readonly waiting: number
   /** The run in progress, if any, followed by the ended runs, most recent first. */
   readonly runs: readonly RunView[]
-  /** The scheduled runs that were forgotten and have not started again. They count toward the size of the page. */
+  /** The dated runs that were forgotten and have not started again. They count toward the size of the page. */
   readonly reopened: readonly string[]
   /** The `after` of the next page; null on the last. */
   readonly next: Sequence | null
@@ -61,7 +61,8 @@ export function listJobs(
     if (jobs.length >= limit) return { jobs, next: jobs.at(-1)?.job ?? after }
     const running = runInProgress(state, job.name)
     const ended = running === null ? latestRuns(job).find((run) => !isReopened(run)) : undefined
-    const runCount = job.runs.size + (running === null || job.runsByName.has(running.name) ? 0 : 1)
+    const isFirstAttempt = running !== null && (job.runsByName.get(running.name)?.attempt ?? 0) === 0
+    const runCount = job.runs.size - job.reopenedCount + Number(isFirstAttempt)
     const last = ended === undefined ? running : runView(state, ended)
     jobs.push({ job: job.name, waiting: waitingFor(state, job), runCount, last })
   }

@@ -10,7 +10,7 @@ import { findRun } from '../../../src/lockfsm/state/jobs.ts'
 import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import type { Limits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { jobHealth, viewJob } from '../../../src/lockfsm/views/jobs.ts'
+import { jobHealth, listJobs, viewJob } from '../../../src/lockfsm/views/jobs.ts'
 import { Table } from '../table.ts'
 import type { AcquireOptions } from '../table.ts'
 
@@ -169,6 +169,42 @@ t.test('forgetting an earlier run does not expose the newest one to routine evic
   table.reload()
   for (let index = 0; index < 40; index++) finish(table, minute(index), { lock: 'frequent' })
   t.match(table.acquire({ once: newest }).result, { code: 'already_done' })
+})
+
+t.test('an earlier run that executes again does not expose the newest one to routine eviction', async (t) => {
+  const forget = (table: Table, run: string) => table.send({ kind: 'forgetRuns', lock, run })
+  const fail = (table: Table, run: string) => table.fail(table.hold({ once: run }).token)
+  // Each history ends with the completion of the earlier run.
+  const histories: Record<string, (table: Table, earlier: string, newest: string) => unknown> = {
+    forgotten: (table, earlier, newest) => [finish(table, earlier), finish(table, newest), forget(table, earlier)],
+    'forgotten while it was the newest, and failed once': (table, earlier, newest) => [
+      ...[finish(table, earlier), forget(table, earlier)],
+      ...[finish(table, newest), fail(table, earlier)],
+    ],
+    retried: (table, earlier, newest) => [fail(table, earlier), finish(table, newest)],
+  }
+  for (const [title, play] of Object.entries(histories))
+    for (const time of ['', 'T02:00:00Z']) {
+      const table = newTable({ historyKiB: 8 })
+      const [earlier, newest] = [`2026-12-23${time}`, `2026-12-24${time}`]
+      play(table, earlier, newest)
+      finish(table, earlier)
+      table.reload()
+      for (let index = 0; index < 20; index++) finish(table, minute(index), { lock: 'frequent' })
+      t.same([has(table, earlier), has(table, newest)], [false, true], `${earlier}: ${title}`)
+    }
+})
+
+t.test('a forgotten run is not counted as a run of its job until it starts again', async (t) => {
+  const table = newTable()
+  const runCount = () => listJobs(table.state, { prefix: '', after: null, limit: 1 }).jobs[0]?.runCount
+  for (const run of ['2026-12-23', '2026-12-24']) finish(table, run)
+  table.send({ kind: 'forgetRuns', lock, run: '2026-12-23' })
+  t.equal(runCount(), 1)
+  const { token } = table.hold({ once: '2026-12-23' })
+  t.equal(runCount(), 2)
+  table.release(token)
+  t.equal(runCount(), 2)
 })
 
 t.test('runs with keep are never evicted, and new ones are rejected before they block other work', async (t) => {
