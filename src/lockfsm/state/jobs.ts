@@ -18,7 +18,7 @@ import {
   removeSorted,
 } from '../collections/ordered-set.ts'
 import { addEvictable, deleteEvictable } from './evictable-runs.ts'
-import { countJob, countRun } from './usage.ts'
+import { countJob, countRequestedRun, countRun } from './usage.ts'
 import { isRecordedBefore } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
 import { firstTokenOf } from './run-record.ts'
@@ -76,6 +76,7 @@ export function addRun(state: LockState, run: RunRecord): void {
   else if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, 1)
+  if (job.requests.has(run.name)) countRequestedRun(state, run, 1)
   if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)
   reindexRun(jobs, job, run)
   reindexRun(jobs, job, newestDated)
@@ -91,6 +92,7 @@ export function forgetRun(state: LockState, run: RunRecord): void {
   else deleteOrdered(job.datedRuns, run)
   countOwner(state, job, 1)
   countRun(state, run, -1)
+  if (job.requests.has(run.name)) countRequestedRun(state, run, -1)
   deleteOrdered(jobs.backoffs, run)
   reindexRun(jobs, job, run)
   reindexRun(jobs, job, lastOrdered(job.datedRuns, 1)[0])
@@ -108,7 +110,10 @@ export function addToJob(state: LockState, request: Request): void {
   job.requests.set(once.run, requests.add(request))
   job.requestCount += 1
   countUser(state, job, request.options.identity, 1)
-  if (requests.size === 1) reindexRun(jobs, job, job.runsByName.get(once.run))
+  if (requests.size > 1) return
+  const run = job.runsByName.get(once.run)
+  countRequestedRun(state, run, 1)
+  reindexRun(jobs, job, run)
 }
 
 /** Call for every request that ends, to remove it from its job's index. */
@@ -124,7 +129,9 @@ export function removeFromJob(state: LockState, request: Request): void {
   countUser(state, job, request.options.identity, -1)
   if (requests.size > 0) return
   job.requests.delete(once.run)
-  reindexRun(jobs, job, job.runsByName.get(once.run))
+  const run = job.runsByName.get(once.run)
+  countRequestedRun(state, run, -1)
+  reindexRun(jobs, job, run)
   dropIfEmpty(jobs, job)
 }
 

@@ -89,8 +89,8 @@ export function callBytes({ token, isMultiplexed }: Request): number {
 }
 
 /**
- * An identity is charged only for runs with `keep`. The others are evicted when the history is full, and charging them
- * would let a long history block the identity's locks.
+ * An identity is charged only for runs that cannot be evicted: those with `keep`, and those with a request (below).
+ * Charging the others would let a long history block the identity's locks.
  */
 export function countRun(state: LockState, run: RunRecord, sign: 1 | -1): void {
   const bytes = sign * runBytes(run)
@@ -102,6 +102,17 @@ export function countRun(state: LockState, run: RunRecord, sign: 1 | -1): void {
   const account = ensureAccount(state, run.identity)
   account.keptBytes += bytes
   addBytes(state, run.identity, account, bytes)
+}
+
+/**
+ * Moves a run from the history to its identity's account while it has a holder or waiter. It cannot be evicted then, so
+ * in the history it would displace the runs of other identities.
+ */
+export function countRequestedRun(state: LockState, run: RunRecord | undefined, sign: 1 | -1): void {
+  if (run === undefined || run.keep) return
+  const bytes = sign * runBytes(run)
+  state.jobs.historyBytes -= bytes
+  if (run.identity !== null) addBytes(state, run.identity, ensureAccount(state, run.identity), bytes)
 }
 
 export function countJob(state: LockState, identity: string, sign: 1 | -1): void {

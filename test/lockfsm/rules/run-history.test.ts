@@ -225,6 +225,29 @@ t.test('a run that has a standby is not evicted, so its attempts are not reset',
   t.match(table.lastResult(standby), { kind: 'granted', attempt: 2 })
 })
 
+t.test("failed runs with standbys count toward their identity's memory, and evict no other runs", async (t) => {
+  const table = newTable({ historyKiB: 256 })
+  for (let index = 0; index < 10; index++) finish(table.as('bob'), `schema-${index}`, { lock: 'migrations' })
+  const failed = { retryMs: 600_000, maxAttempts: 99 }
+  const [owner, cause] = ['o'.repeat(256), 'c'.repeat(256)]
+  table.as('ann')
+  const bytesOfAnn = () => table.state.accounts.get('ann')?.bytes ?? 0
+  const addRunWithStandby = (run: string): void => {
+    for (let count = 0; count < 19; count++)
+      table.fail(table.hold({ once: run, maxAttempts: 99, owner }).token, { cause })
+    table.fail(table.hold({ once: run, ...failed }).token)
+    table.acquire({ ...waiting, ...failed, once: run, requestId: run })
+  }
+  for (let index = 0; index < 12; index++) addRunWithStandby(`order-${index}`)
+  t.equal(table.state.jobs.evicted.premature, 0)
+  table.reload()
+  const before = bytesOfAnn()
+  table.cancel('order-0')
+  t.ok(before - bytesOfAnn() > 19 * 2 * (owner.length + cause.length), 'the charge ends with the last standby')
+  for (let index = 1; index < 12; index++) table.cancel(`order-${index}`)
+  t.same([has(table, 'order-0'), has(table, 'schema-0', 'migrations')], [false, true])
+})
+
 t.test('the last success and the failure count of a job outlive the records that they come from', async (t) => {
   const table = newTable({ historyKiB: 8 })
   finish(table, minute(0), { askedAt: 5_000 })
