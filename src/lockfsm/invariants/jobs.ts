@@ -1,0 +1,102 @@
+// The invariants of jobs: the attempts at their runs, and the indexes and size of the run history.
+import { assert } from '../../base/assert.ts'
+import { isDateOrTime } from '../../base/run-names.ts'
+import { costs } from '../collections/memory-costs.ts'
+import { isUnserved } from '../rules/backlog.ts'
+import { firstHolder } from '../rules/runs.ts'
+import { isBounded } from '../rules/work-budget.ts'
+import { hasRequestEnded } from '../state/deadlines.ts'
+import {
+  attemptsUsed,
+  evictionClassOf,
+  findRun,
+  isInBackoff,
+  isReopened,
+  isSettled,
+  jobsMax,
+  newestRun,
+} from '../state/jobs.ts'
+import type { RunRecord } from '../state/run-record.ts'
+import type { EvictionClass, Job, LockState, Request } from '../state/state.ts'
+import { runBytes } from '../state/usage.ts'
+import { checkOrdered } from './indexes.ts'
+
+/** `requests` must contain every holder and waiter in the table. */
+export function checkJobs(state: LockState, requests: readonly Request[]): void {
+  const { byName, settled } = state.jobs
+  assert(settled.size === 0, 'the queue is served when a run has been settled')
+  assert(byName.size <= jobsMax, 'jobs are limited')
+  const owners = [...byName.values()].flatMap((job) => newestRun(job)?.identity ?? [])
+  const counted = [...state.jobs.owned].flatMap(([identity, count]) => Array.from({ length: count }, () => identity))
+  assert(owners.sort().join() === counted.sort().join(), 'the jobs of each identity are counted')
+  let unseen = 0
+  for (const job of byName.values()) {
+    checkJob(state, job)
+    unseen += job.requestCount
+  }
+  for (const request of requests) {
+    const { lock, token, options } = request
+    if (options.once === null) continue
+    unseen -= 1
+    assert(byName.get(lock.name)?.requests.get(options.once.run)?.has(request) === true, 'a job knows its requests')
+    assert(token === null || firstHolder(state, lock.name) === request, 'a job has one attempt at a time')
+    const run = findRun(state, lock.name, options.once.run)
+    if (run === null) continue
+    const isLeaving = hasRequestEnded(request, state.time) || (isBounded(state) && isUnserved(state, lock))
+    if (isSettled(run)) assert(token === null && isLeaving, 'a settled run is not granted')
+    else assert(token === null || options.once.attempt === attemptsUsed(run) + 1, 'attempts are counted one by one')
+    assert(token === null || !isInBackoff(state, run), 'a run in backoff is not granted')
+  }
+  assert(unseen === 0, 'the requests of a job live')
+  checkRunIndexes(state)
+}
+
+function checkJob({ changes }: LockState, job: Job): void {
+  const runs = [...job.runsByName.values()]
+  assert(runs.length > 0 || job.requestCount > 0, 'a job without runs and requests takes no memory')
+  checkOrdered(job.runs, runs, 'a run has one record')
+  const dated = runs.filter(({ name, attempt }) => isDateOrTime(name) && attempt > 0)
+  checkOrdered(job.datedRuns, dated, 'a job lists its dated runs')
+  assert(job.reopenedCount === runs.filter(isReopened).length, 'a job counts its forgotten runs')
+  const awaited = runs.filter((run) => isSettled(run) && job.requests.has(run.name))
+  checkOrdered(job.awaitedSettled, awaited, 'a job lists its settled runs that have waiters')
+  for (const run of runs) {
+    assert(run.lock === job.name, 'a run is found by its job')
+    assert(changes.runs.has(run) === run.sequence >= changes.firstNewSequence, 'a run is noted until the next delta')
+  }
+}
+
+function checkRunIndexes(state: LockState): void {
+  const { byName, backoffs, historyBytes } = state.jobs
+  const jobs = [...byName.values()].filter(({ runs }) => runs.size > 0)
+  const runs = jobs.flatMap((job) => [...job.runsByName.values()])
+  const inBackoff = runs.filter((run) => isInBackoff(state, run))
+  checkOrdered(backoffs, inBackoff, 'exactly the runs in backoff are listed')
+  checkEvictableRuns(state, jobs)
+  const requestedBytes = bytesOfRuns(jobs.flatMap(requestedRuns))
+  assert(historyBytes === bytesOfRuns(runs) - requestedBytes + jobs.length * costs.job, 'the history is counted')
+}
+
+function checkEvictableRuns(state: LockState, jobs: readonly Job[]): void {
+  const { dated, shares, largestFirst } = state.jobs.evictable
+  const ofClass = (each: EvictionClass): RunRecord[] =>
+    jobs.flatMap((job) => [...job.runsByName.values()].filter((run) => evictionClassOf(job, run) === each))
+  const [undated, newestDated] = [ofClass('undated'), ofClass('newestDated')]
+  checkOrdered(dated, ofClass('dated'), 'a run is listed in its eviction class')
+  checkOrdered(largestFirst, [...shares.values()], 'the shares of the history are sorted by size')
+  assert(
+    [...undated, ...newestDated].every(({ identity }) => shares.has(identity)),
+    'an identity has its share',
+  )
+  for (const [identity, share] of shares) {
+    const own = (runs: RunRecord[]): RunRecord[] => runs.filter((run) => run.identity === identity)
+    checkOrdered(share.undated, own(undated), 'a share lists its undated runs')
+    checkOrdered(share.newestDated, own(newestDated), 'a share lists its newest dated runs')
+    assert(share.bytes > 0 && share.bytes === bytesOfRuns(own([...undated, ...newestDated])), 'a share is counted')
+  }
+}
+
+export const requestedRuns = ({ runsByName, requests }: Job): RunRecord[] =>
+  [...runsByName.values()].filter(({ keep, name }) => !keep && requests.has(name))
+
+export const bytesOfRuns = (runs: readonly RunRecord[]): number => runs.reduce((sum, run) => sum + runBytes(run), 0)
