@@ -1,6 +1,7 @@
 // Runs test clusters of real processes, on free ports and in a temporary directory. Nodes can be started, killed and
 // paused, and are always cleaned up by process ID. The helpers wait for conditions, never for a fixed time.
 import type { ChildProcess } from 'node:child_process'
+import { createSocket } from 'node:dgram'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -209,23 +210,31 @@ export async function until<Value>(
   throw new Error(`timed out after ${timeoutMs} ms, waiting until ${what}`, { cause: lastError })
 }
 
-const given = new Set<number>()
-
 /** Returns an unused port below the ephemeral port range. */
 export async function freePort(): Promise<number> {
   return (await freePortRange(1)) + 1
 }
 
-/** Finds `count` consecutive unused ports, and returns the port just below them. */
+/** Reserves `count` consecutive unused ports until this process exits, and returns the port just below them. */
 export async function freePortRange(count: number): Promise<number> {
   for (;;) {
     const base = 15_000 + Math.floor(Math.random() * 15_000)
     const ports = Array.from({ length: count }, (_, n) => base + 1 + n)
-    const free = await Promise.all(ports.map(async (port) => !given.has(port) && (await isFree(port))))
-    if (!free.every(Boolean)) continue
-    for (const port of ports) given.add(port)
-    return base
+    const free = await Promise.all(ports.map(async (port) => (await reserve(port)) && isFree(port)))
+    if (free.every(Boolean)) return base
   }
+}
+
+/**
+ * A TCP port looks unused while its server is starting or down, so another test file could take it. The UDP port with
+ * the same number therefore serves as a lock between test processes.
+ */
+function reserve(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = createSocket('udp4').unref()
+    socket.once('error', () => socket.close(() => resolve(false)))
+    socket.bind(port, loopback, () => resolve(true))
+  })
 }
 
 function isFree(port: number): Promise<boolean> {
