@@ -30,10 +30,7 @@ export class RunningProcess {
     this.pid = child.pid ?? -1
     child.stdout?.on('data', (text: Buffer) => (this.out += text.toString()))
     child.stderr?.on('data', (text: Buffer) => (this.err += text.toString()))
-    // Wait for `exit`, not `close`: a leftover child process may keep the output pipes open.
-    this.ended = new Promise((resolve) =>
-      child.once('exit', (code, signal) => setImmediate(() => resolve({ code, signal, out: this.out, err: this.err }))),
-    )
+    this.ended = exitOf(child).then((exit) => ({ ...exit, out: this.out, err: this.err }))
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -49,6 +46,17 @@ export class RunningProcess {
   async waitForOutput(text: string | RegExp): Promise<void> {
     await until(`it says ${String(text)}; it said ${this.out} ${this.err}`, async () => new RegExp(text).test(this.out))
   }
+}
+
+/**
+ * Resolves when the process has exited and its output was read. It does not wait for `close`, because a leftover child
+ * process may keep the pipes open. When any child exits, Node.js reports all that have ended by then, including those
+ * whose last output arrived after it polled the pipes. So the event loop must poll once more.
+ */
+export function exitOf(child: ChildProcess): Promise<Pick<ExitResult, 'code' | 'signal'>> {
+  return new Promise((resolve) =>
+    child.once('exit', (code, signal) => setImmediate(() => setImmediate(resolve, { code, signal }))),
+  )
 }
 
 /** Starts `holdfast` with these arguments, and kills it when the test is over. */

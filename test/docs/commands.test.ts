@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LockClient } from '../../src/client/index.ts'
+import { exitOf } from '../cli/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePortRange, until } from '../support/processes/process-cluster.ts'
@@ -46,10 +47,7 @@ function run(program: string, args: readonly string[]): Running {
   const child = spawnForTest(program, args, { cwd: root, env: environment, stdio: ['ignore', 'pipe', 'pipe'] })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()))
-  // Wait for `exit`, not `close`: nodes started by the block may keep its output open.
-  const ended = new Promise<CommandResult>((resolve) =>
-    child.once('exit', (code) => setImmediate(() => resolve({ code, output }))),
-  )
+  const ended = exitOf(child).then(({ code }) => ({ code, output }))
   return Object.assign(ended, { child })
 }
 
