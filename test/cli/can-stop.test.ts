@@ -1,4 +1,5 @@
-// Tests `holdfast can-stop` and its route against a cluster in this process.
+// Tests `holdfast can-stop` and its route against a cluster in this process. On virtual time, its leader changes only
+// if a test causes that.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -7,8 +8,11 @@ import { holdfast, start } from './command-line.ts'
 
 t.setTimeout(120_000)
 
-const cluster = await TestCluster.start({ identities: { viewer: { read: ['any'] } } })
+const cluster = await TestCluster.start({ time: 'virtual', identities: { viewer: { read: ['any'] } } })
 t.teardown(() => cluster.stop())
+/** Lets every link connect or time out. A check then needs no timer, so it completes while time stands still. */
+const settleLinks = () => cluster.advance(5000)
+await settleLinks()
 const urlOf = (id: string): string => cluster.endpoints[cluster.nodes.indexOf(id)] ?? ''
 const leader = cluster.leader ?? ''
 const [follower = '', lost = ''] = cluster.nodes.filter((id) => id !== leader)
@@ -28,6 +32,7 @@ t.test('a mistyped id is rejected without waiting', async (t) => {
 
 t.test('while one voter is cut off, only that voter can be stopped, and --wait waits for its return', async (t) => {
   const partition = cluster.partition([lost])
+  await settleLinks()
   const risk = `without ${follower}, only 1 of 3 voters would be available, which is not a quorum`
   const { status, body } = await ask(leader, follower)
   t.same([status, body['code'], body['detail']], [409, 'majority_at_risk', risk], 'anonymous callers get no names')
@@ -36,11 +41,12 @@ t.test('while one voter is cut off, only that voter can be stopped, and --wait w
     code: 117,
     err: `${risk}: ${lost} is down or unreachable`,
   })
-  await until('the lost node knows no leader', async () => (await ask(lost, lost)).body['code'] === 'no_leader')
+  t.equal((await ask(lost, lost)).body['code'], 'no_leader')
 
   const waiting = start(t, ['can-stop', follower, '--wait', 'forever', '--json'], here)
   await until('the command waits', async () => waiting.err.includes('waiting: '))
   await partition.heal()
+  await settleLinks()
   const { code, out } = await waiting.ended
   t.same([code, JSON.parse(out)], [0, { member: follower, voters: 3, remaining: 2 }])
 })
