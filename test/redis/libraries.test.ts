@@ -1,4 +1,5 @@
 // Runs the programs of docs/guides/redis.md, with unmodified libraries, against one cluster of three real nodes.
+import assert from 'node:assert/strict'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -7,6 +8,7 @@ import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { openRaw } from './in-process.ts'
+import type { RawClient } from './in-process.ts'
 import { prepareRedisCluster, programsBelow } from './real-cluster.ts'
 
 t.setTimeout(300_000)
@@ -50,14 +52,14 @@ const tokenOf = async (lock: string) => (await native.inspect(lock)).holders[0]?
 const addressOf = (node: ClusterNode) => new RegExp(`^\\*2 \\$9 127.0.0.1 \\$\\d ${redisPort(node)}$`)
 
 /** Waits until the nodes have answered several more commands on keys, so that a polling client has been rejected. */
-async function polled(count = 3): Promise<void> {
+async function polled(): Promise<void> {
   const total = async () => {
     const pages = await Promise.all(cluster.nodes.map(({ url }) => call(`${url}/metrics`, { method: 'GET' })))
     const counts = pages.flatMap(({ text }) => [...text.matchAll(/^\w+_total\{.*"key_transaction".*\} (\d+)$/gm)])
     return counts.reduce((sum, [, value]) => sum + Number(value), 0)
   }
   const before = await total()
-  await until('a client has polled', async () => (await total()) >= before + count, 100)
+  await until('a client has polled', async () => (await total()) >= before + 3, 100)
 }
 
 /** Waits until every node is ready and its sentinel names the leader, and returns the leader. */
@@ -69,6 +71,20 @@ async function settled(t: Test): Promise<ClusterNode> {
     const replies = await Promise.all(sentinels.map(({ send }) => send('SENTINEL', 'get-master-addr-by-name', 'any')))
     return replies.every((reply) => addressOf(leader).test(reply)) && leader
   })
+}
+
+/** Reads the announcements that lead from one master to another, through any leaders that were elected in between. */
+async function followSwitches(subscriber: RawClient, from: ClusterNode, to: ClusterNode): Promise<void> {
+  for (let master = redisPort(from); master !== redisPort(to);) {
+    const messages = [await subscriber.next(), await subscriber.next()]
+    const next = Number(messages[0]?.split(' ').at(-1))
+    const changes = ['holdfast', 'mymaster'].map((name) => `${name} 127.0.0.1 ${master} 127.0.0.1 ${next}`)
+    assert.deepEqual(
+      messages,
+      changes.map((change) => `*3 $7 message $14 +switch-master $${change.length} ${change}`),
+    )
+    master = next
+  }
 }
 
 t.test('each library waits for the one before it, and excludes the native client', async (t) => {
@@ -97,18 +113,20 @@ t.test('each library waits for the one before it, and excludes the native client
 
 t.test('D4: Redlock with three addresses needs a database for each', async (t) => {
   const heading = 'Redlock with three addresses'
-  const oneDatabase = (text: string) => text.replace('index + 1', '0').replace('retryCount: 300', 'retryCount: 0')
-  t.match(await startHolder(t, heading, 'same', oneDatabase).ended, { code: 1, output: /^$/, errors: /quorum/ })
+  const oneAttempt = (text: string) => text.replace('retryCount: 300', 'retryCount: 0')
+  const oneDatabase = (text: string) => oneAttempt(text).replace('index + 1', '0')
+  const rejected = { code: 1, output: /^$/, errors: /quorum/ }
+  t.match(await startHolder(t, heading, 'same', oneDatabase).ended, rejected)
 
   const first = startHolder(t, heading, 'three')
   await first.acquired()
   await until('it has three keys', async () =>
     (await Promise.all([1, 2, 3].map((database) => tokenOf(`db${database}/mutex:three`)))).every(Boolean),
   )
-  const second = startHolder(t, heading, 'three')
-  await polled(12)
-  t.notOk(second.holds())
+  // No client polls during the release. Redlock keeps the keys of a failed attempt, and they count against its next ones.
+  t.match(await startHolder(t, heading, 'three', oneAttempt).ended, rejected)
   await first.finish()
+  const second = startHolder(t, heading, 'three')
   await second.acquired()
   await second.finish()
 })
@@ -118,12 +136,14 @@ for (const [signal, fault] of [
   ['SIGSTOP', 'stops responding'],
 ] as const)
   t.test(`when the leader ${fault}, locks stay held and clients follow Sentinel to release them`, async (t) => {
+    await settled(t)
+    const holders = withSentinel.map((library) => startHolder(t, library, library))
+    await Promise.all(holders.map(({ acquired }) => acquired()))
+    // The load of six starting programs can cause an election.
     const leader = await settled(t)
     const followers = cluster.nodes.filter((node) => node !== leader)
     const subscribers = await Promise.all(followers.map((node) => openRaw(t, sentinelPort(node))))
     for (const { send } of subscribers) await send('SUBSCRIBE', '+switch-master')
-    const holders = withSentinel.map((library) => startHolder(t, library, library))
-    await Promise.all(holders.map(({ acquired }) => acquired()))
     const kept = await openRaw(t, redisPort(leader))
     t.equal(await kept.send('SET', signal, 'first', 'NX'), '+OK')
 
@@ -133,10 +153,7 @@ for (const [signal, fault] of [
     const { send } = await openRaw(t, redisPort(next))
     t.equal(await send('EXISTS', ...withSentinel.map((library) => `mutex:${library}`)), ':0')
     t.equal(await send('SET', signal, 'second', 'NX', 'GET'), '$5 first')
-    for (const subscriber of subscribers) {
-      const change = `holdfast 127.0.0.1 ${redisPort(leader)} 127.0.0.1 ${redisPort(next)}`
-      t.equal(await subscriber.next(), `*3 $7 message $14 +switch-master $${change.length} ${change}`)
-    }
+    for (const subscriber of subscribers) await t.resolves(followSwitches(subscriber, leader, next))
     if (signal === 'SIGSTOP') return leader.signal('SIGCONT')
     start(leader)
   })
