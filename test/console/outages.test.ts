@@ -16,7 +16,8 @@ const browser = await launch()
 t.teardown(() => browser.close())
 
 t.test('every page reports a quarantine until it ends', async (t) => {
-  const cluster = await TestCluster.start()
+  // A single node never loses its leader, so the copied view below always has one.
+  const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints
   const page = await open(t, browser, `${url}/#/locks`)
@@ -27,7 +28,8 @@ t.test('every page reports a quarantine until it ends', async (t) => {
   await banner.waitFor()
   await page.getByText(/grants no lock for another 5/).waitFor()
   t.same(await findings(page), [])
-  await page.unrouteAll()
+  // A poll may be in the handler, whose `fulfill` would reject if the route were removed under it.
+  await page.unrouteAll({ behavior: 'wait' })
   await banner.waitFor({ state: 'detached' })
 })
 
