@@ -1,9 +1,9 @@
 // The client for both Redis and Holdfast: ioredis with Sentinel, and the usual `SET key value NX PX ttl`.
 import { Redis } from 'ioredis'
 
-export function connect(name, sentinelPorts) {
+export function connect(name, sentinelPorts, commandTimeout = 2000) {
   const sentinels = sentinelPorts.map((port) => ({ host: '127.0.0.1', port }))
-  const redis = new Redis({ name: 'mymaster', sentinels, commandTimeout: 2000 })
+  const redis = new Redis({ name: 'mymaster', sentinels, commandTimeout })
   // The client reconnects by itself.
   redis.on('error', () => {})
   return {

@@ -16,7 +16,8 @@ console.log('Redis granted a held lock twice, and Holdfast did not')
 
 /** Returns the clients that were granted the lock. */
 async function failOver(servers, stalledCount) {
-  const alice = connect('alice', servers.sentinelPorts)
+  // Alice gives up quickly only if no reply can come. Otherwise she outwaits a busy machine.
+  const alice = connect('alice', servers.sentinelPorts, stalledCount === 2 ? 2000 : 30_000)
   await until('alice is connected', () => alice.ping())
 
   servers.stallReplicas(stalledCount)

@@ -44,5 +44,5 @@ t.test('an operator sees the quarantine and ends it, and the waiters get their l
   const waiting = acquire(n2.url, 'payments', { waitMs: 120_000 })
   t.match(await holdfast(t, ['quarantine', '--shorten-to', '0'], here), { code: 0, out: /not in quarantine/ })
   t.ok(tokenIn(await waiting) > oldToken)
-  t.has(await n2.view(), { quarantine: null })
+  t.has((await call(`${n2.url}/v1/cluster`, { method: 'GET' })).body, { quarantine: null })
 })

@@ -5,7 +5,8 @@ import { once } from 'node:events'
 import { LockClient } from '../../../src/client/index.ts'
 
 const [dueAt = 0, catchUpMs = 0] = process.argv.slice(2).map(Number)
-const client = new LockClient()
+// Workers stop gracefully, so nothing waits for a TTL. A short one could expire on a busy machine.
+const client = new LockClient({ ttlMs: 300_000 })
 
 function say(line: object): void {
   // All processes of a machine share this clock.
