@@ -1,5 +1,6 @@
 // The limits and the isolation of the Lua sandbox. differential.test.ts compares ordinary scripts with a real Redis.
 import t from 'tap'
+import { keyLimits } from '../../src/service/key-draft.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
 import { ErrorReply } from '../../src/redis/protocol/reply.ts'
 import type { Reply } from '../../src/redis/protocol/reply.ts'
@@ -58,6 +59,19 @@ t.test('a chain of logical operators, which compiles in quadratic time, is limit
 t.test('a script whose few steps are slow runs out of time', async (t) => {
   const budget = Object.assign(new Budget(), { steps: Infinity })
   t.match(run(`${large} while true do local t = s:upper() end`, budget), /limit of 3 ms/)
+})
+
+t.test('the time limit leaves room for two commands on each key that a script may use', async (t) => {
+  // A slow machine, on which a command takes 40 µs.
+  let nowMs = 0
+  t.capture(performance, 'now', () => nowMs)
+  const command = () => ((nowMs += 0.04), 0)
+  const keys = Array.from({ length: keyLimits.keysMax }, (_, n) => `key-${n}`)
+  const eachKey = 'for _, key in ipairs(KEYS) do redis.call("exists", key) end '
+  const runWithKeys = (source: string) =>
+    sandbox.run(sandbox.compile(source), { keys, args: [], budget: new Budget(), command })
+  t.equal(runWithKeys(`${eachKey.repeat(2)} return #KEYS`), keys.length)
+  t.throws(() => runWithKeys(eachKey.repeat(4)), /limit of 3 ms/, 'further commands add no time')
 })
 
 t.test('the scripts of one transaction share their budget', async (t) => {

@@ -27,6 +27,7 @@ export interface ScriptCall {
 export class Budget {
   steps: number = redisLimits.scriptSteps
   ms: number = redisLimits.scriptMs
+  commandsWithTime: number = redisLimits.scriptCommandsWithTime
   replyBytes: number = redisLimits.scriptReplyBytes
 }
 
@@ -37,6 +38,13 @@ const checkMsMax = 0.5
 /** Each item of a reply counts as this size in addition to its text. */
 const replyItemBytes = 64
 const alignment = 8
+const warmUpSource = `
+for round = 1, 50 do
+  for _, key in ipairs(KEYS) do
+    if redis.call('get', key) == ARGV[1] then redis.call('pexpire', key, tonumber('1' .. round)) end
+  end
+end
+return #KEYS`
 
 export class Sandbox {
   readonly #lua = loadLua()
@@ -70,6 +78,7 @@ export class Sandbox {
     assert(api.lua_pcall(state, 1, 1, 0) === 0, 'the Lua environment can be built')
     api.lua_sethook(state, hook, countHookMask, stepsPerCheck)
     this.#empty = this.#copyArena()
+    this.#warmUp()
   }
 
   /** Throws an ErrorReply. */
@@ -100,6 +109,13 @@ export class Sandbox {
     } finally {
       this.#call = null
     }
+  }
+
+  /** V8 compiles the interpreter's functions on first use, which would take most of the first script's time limit. */
+  #warmUp(): void {
+    const script = this.compile(warmUpSource)
+    const budget = Object.assign(new Budget(), { ms: Infinity })
+    this.run(script, { keys: ['key'], args: ['value'], budget, command: ([name]) => (name === 'get' ? 'value' : 1) })
   }
 
   #copyArena(): Uint8Array {
@@ -150,6 +166,8 @@ export class Sandbox {
   /** `redis.pcall`, as a C function: it takes its arguments from the stack, and returns the number of its results. */
   #command(): number {
     assert(this.#call !== null, 'Lua runs only during a call')
+    const { budget } = this.#call
+    if (budget.commandsWithTime-- > 0) budget.ms += redisLimits.scriptMsPerCommand
     let reply: Reply
     try {
       reply = this.#call.command(this.#commandWords())
