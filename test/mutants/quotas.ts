@@ -58,6 +58,14 @@ export const quotaMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/expiry.ts', find: ' ?? nextShareRelease(state)', put: '' }],
   },
   {
+    name: 'quotas: one identity may fill the flow control window',
+    ...quotas,
+    tests: ['node/commands/command-outbox'],
+    edits: [
+      { file: 'src/node/commands/command-outbox.ts', find: 'const own = by === undefined', put: 'const own = true' },
+    ],
+  },
+  {
     name: 'request scope: a retry does not fall back to an unscoped record',
     ...scope,
     edits: [
