@@ -6,7 +6,7 @@ const conditions = 'src/lockfsm/rules/key-conditions.ts'
 const transaction = 'src/service/key-transaction.ts'
 const inTable = { tests: ['lockfsm/rules/keys'] }
 const inService = { tests: ['service/key-transaction'] }
-const withoutIdentities = { tests: ['service/key-permissions'], unseen: 'simulated Redis clients have no identity' }
+const inPermissions = { tests: ['service/key-permissions'] }
 
 export const keyMutants: readonly Mutant[] = [
   {
@@ -105,7 +105,8 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: 'the keys that a transaction only reads are not authorized',
     breaks: 'permissions',
-    ...withoutIdentities,
+    ...inPermissions,
+    unseen: 'simulated Redis clients may hold every lock',
     edits: [
       {
         file: transaction,
@@ -117,7 +118,7 @@ export const keyMutants: readonly Mutant[] = [
   {
     name: "a reader sees the value of another identity's key",
     breaks: 'permissions',
-    ...withoutIdentities,
+    ...inPermissions,
     edits: [{ file: transaction, find: 'maySeeValue(auth, lock, owner)', put: 'true' }],
   },
 ]

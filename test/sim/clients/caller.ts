@@ -114,7 +114,7 @@ export class Caller {
     shared.operations++
     const after = shared.ackedIndex
     const { result, index } = yield* wait<TransactionReply<T>>((settle) => {
-      const exchange = this.#frontend.transact(this.pickNode(), { ...call, reply: settle })
+      const exchange = this.#frontend.transact(this.pickNode(), { ...call, by: this.#actor, reply: settle })
       this.#timeline.after(call.timeoutMs, () => {
         exchange.hangUp()
         settle({ result: { kind: 'unknown' }, index: 0 })

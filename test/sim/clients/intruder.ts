@@ -1,10 +1,10 @@
 // An unauthorized client that knows every token, request ID and session, and uses them at any node, including one that
-// lags or has just loaded a snapshot. Locks and sessions with an owner must be unaffected. The responses are checked
-// here, and the lifetime checks accept none of these commands as a reason for an end. The intruder sometimes also tries
-// to end an identity's waits, as revoking a key does.
+// lags or has just loaded a snapshot. Locks, keys and sessions with an owner must be unaffected. The responses are
+// checked here, and the lifetime checks accept none of these commands as a reason for an end. The intruder sometimes also
+// tries to end an identity's waits, as revoking a key does.
 import { assert } from '../../../src/base/assert.ts'
-import type { ClusterTime, NodeId } from '../../../src/base/ids.ts'
-import type { Action, Actor } from '../../../src/lockfsm/state/command.ts'
+import type { ClusterTime, LockName, NodeId, Token } from '../../../src/base/ids.ts'
+import type { Action, Actor, KeyChange } from '../../../src/lockfsm/state/command.ts'
 import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
@@ -33,7 +33,10 @@ export function intrude({ random, frontend, nodes, leaderTable }: IntruderDeps):
     waitMs: 0,
     reply: (reply) => {
       if (reply.kind === 'outcome')
-        assert(!isSuccess(reply.result), () => `owners: an intruder's ${action.kind} has succeeded`)
+        assert(
+          action.kind === 'changeLocks' ? reply.result.kind === 'refused' : !isSuccess(reply.result),
+          () => `owners: an intruder's ${action.kind} has succeeded`,
+        )
     },
   })
 }
@@ -54,6 +57,8 @@ function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[]
   const { token, askedTtlMs: ttlMs, options } = victim
   const requestId = clientRequestId(victim.id)
   const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
+  if (options.key !== undefined && token !== null)
+    return attacksOnKey(lock, { token, revision: options.revision }, submittedAt)
   const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
   const attacks: Action[] = [
     { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultLockOptions, isMultiplexed: false },
@@ -73,6 +78,29 @@ function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[]
     { kind: 'releaseAll', grants: [{ lock, token }], session },
     { kind: 'renewGrant', lock, token, ttlMs: null },
     { kind: 'downgrade', lock, token },
+  ]
+}
+
+function attacksOnKey(
+  lock: LockName,
+  expected: { token: Token; revision: number },
+  submittedAt: ClusterTime,
+): readonly Action[] {
+  const { token } = expected
+  const changes: KeyChange[] = [
+    { kind: 'delete' },
+    { kind: 'update', value: null, ttlMs: 1 },
+    { kind: 'update', value: 'intruder', ttlMs: 'keep' },
+  ]
+  return [
+    ...changes.map((change): Action => ({
+      kind: 'changeLocks',
+      keys: [{ lock, expected, change }],
+      owner: null,
+      submittedAt,
+    })),
+    { kind: 'release', lock, token, session: null },
+    { kind: 'renewGrant', lock, token, ttlMs: null },
   ]
 }
 

@@ -1,6 +1,7 @@
 // A job of a Redis client. It sets one or two keys if they are free, extends them and reads their TTL, and then deletes
 // or shortens them, removes their TTL for a while, or dies. Every call goes through the real key transactions of a
-// random node, and the keys contend with the native grants of the other jobs, which may also break or revoke them.
+// random node, and the keys contend with the native grants of the other jobs, which may also break or revoke them. If
+// the client has an identity, its keys have an owner and count toward its quotas.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Keys } from '../../../src/service/key-transaction.ts'
@@ -21,10 +22,13 @@ export class KeyJob {
   readonly #deps: JobDeps
   readonly #caller: Caller
   readonly #ttlMs: number
+  /** The value of this job's keys. It names their identity, if they have one. */
+  readonly #value: string
 
   constructor(deps: JobDeps) {
     this.#deps = deps
     this.#caller = new Caller(deps)
+    this.#value = deps.actor === undefined ? deps.name : `${deps.name} of ${deps.actor.identity}`
     this.#ttlMs = deps.random.chance(0.15) ? deps.random.whole(1, 300) : deps.random.whole(...deps.style.ttlMs)
   }
 
@@ -47,8 +51,8 @@ export class KeyJob {
     const called = history.acquireAll(names)
     const sentAt = timeline.now
     const result = yield* this.#transact((keys) => {
-      const busy = names.find((name) => keys.get(name) !== undefined)
-      if (busy === undefined) for (const name of names) keys.set(name, client, this.#ttlMs)
+      const busy = names.find((name) => this.#get(keys, name) !== undefined)
+      if (busy === undefined) for (const name of names) keys.set(name, this.#value, this.#ttlMs)
       return busy
     })
     if (result.kind === 'failed') checks.responses.definitelyNotDone(client, 'an error')
@@ -125,10 +129,22 @@ export class KeyJob {
   }
 
   #isMine(keys: Keys, { lock, token }: HeldKey): boolean {
-    const key = keys.get(lock)
-    if (key?.value !== this.#deps.name) return false
+    const key = this.#get(keys, lock)
+    if (key?.value !== this.#value) return false
     assert(key.token === token, () => `S2: the key with token ${token} reports token ${key.token}`)
     return true
+  }
+
+  /** A client without an identity calls a service without an access file, which shows it every value. */
+  #get(keys: Keys, lock: LockName): ReturnType<Keys['get']> {
+    const key = keys.get(lock)
+    const { actor } = this.#deps
+    const [, owner] = key?.value?.split(' of ') ?? []
+    assert(
+      actor === undefined || owner === undefined || owner === actor.identity,
+      () => `owners: ${actor?.identity} has read the value of a key of ${owner}`,
+    )
+    return key
   }
 
   #rely(key: HeldKey, sentAt: number, validForMs: number): void {

@@ -17,7 +17,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   renewGrant: null,
   cancelRequest: null,
   withdraw: null,
-  requireAccess: 'it affects no lock, and simulated nodes have no access file',
+  requireAccess: null,
   endWaits: null,
   downgrade: null,
   proclaim: null,

@@ -2,9 +2,10 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
+import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
 import { newestRelease, previousRelease } from '../machines/releases.ts'
 import { grantOf, outcomeOf, Script, someLock } from '../world/script.ts'
-import { countLogLines, eagerCompaction, fixture } from './fixture.ts'
+import { countLogLines, eagerCompaction, fixture, work } from './fixture.ts'
 
 const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 1000 }, waitMs: 0 })
 
@@ -93,4 +94,33 @@ t.test("one tenant's large requests neither fill the leader's uncommitted bytes 
   ])
   script.until(() => calls.every(({ reply }) => reply !== null), 'they are answered')
   t.same(calls.map(outcomeOf), Array.from({ length: 5 }, () => ['granted', 'grantRenewed']).flat())
+})
+
+t.test("a Redis key counts toward its identity's limit and belongs to it, also after a snapshot", async (t) => {
+  const { script, a, c } = fixture({ compaction: eagerCompaction })
+  const transact = (node: typeof a, identity: string, body: (keys: Keys) => unknown) => {
+    const results: TransactionResult<unknown>[] = []
+    const by = { identity, mayOperate: false, limit: 1 }
+    script.world.frontend.transact(node.id, {
+      owner: script.requestId(),
+      by,
+      body,
+      reply: ({ result }) => results.push(result),
+    })
+    script.until(() => results.length > 0, 'it is answered')
+    return results[0]
+  }
+  const set = (name: string) => (keys: Keys) => keys.set(name, 'value', 600_000)
+  c.crash(true)
+  t.match(transact(a, 'ann', set('first')), { kind: 'done' })
+  work(script, a)
+  c.start()
+  script.until(() => script.isSettled, 'it has caught up')
+  t.equal(countLogLines(script, /installed a snapshot/), 1)
+  t.match(transact(c, 'ann', set('second')), { error: { problem: { code: 'quota_exceeded' } } })
+  t.match(
+    transact(c, 'bob', (keys) => keys.delete('first')),
+    { error: { problem: { code: 'not_owner' } } },
+  )
+  t.match(transact(c, 'bob', set('second')), { kind: 'done' })
 })

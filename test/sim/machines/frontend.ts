@@ -1,16 +1,20 @@
 // Connects simulated clients to nodes in place of HTTP. Requests and responses are delayed in transit, either side may
 // be gone when they arrive, and a node learns of a client's disconnect only after a delay.
 import { noCredential } from '../../../src/access/access.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, firstClusterVersion } from '../../../src/base/ids.ts'
 import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { since as firstWith } from '../../../src/lockfsm/state/version.ts'
 import type { Replica } from '../../../src/node/replica.ts'
+import type { ServedNode } from '../../../src/node/node-interface.ts'
+import type { Caller } from '../../../src/service/auth/authorizer.ts'
 import { Rejection } from '../../../src/service/core/rejections.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
 import { Service } from '../../../src/service/service.ts'
 import { createLog } from '../../../src/telemetry/log.ts'
+import { Keyring } from '../../../src/testing/keyring.ts'
 import type { Machine } from './machine.ts'
 import type { Random } from '../engine/random.ts'
 import type { SimProcess } from './process.ts'
@@ -51,6 +55,12 @@ interface Connection {
   broken: () => void
 }
 
+/** A Redis client's access to one node. */
+interface Login {
+  readonly service: Service
+  readonly caller: Caller
+}
+
 const log = createLog('simulation', 'silent')
 
 export class Frontend {
@@ -58,7 +68,7 @@ export class Frontend {
   readonly #timeline: Timeline
   readonly #random: Random
   readonly #connections = new Set<Connection>()
-  readonly #services = new WeakMap<SimProcess, Service>()
+  readonly #logins = new WeakMap<SimProcess, Map<Actor | undefined, Login>>()
   /** Hooks for every command that reaches a node (null for a read), and every response that reaches its client. */
   onRequest: (node: NodeId, command: Command | null) => void = () => {}
   onResponse: (from: NodeId, answer: CommandResult) => void = () => {}
@@ -123,7 +133,12 @@ export class Frontend {
   /** Runs a key transaction in the node's real service, as the Redis front end does. */
   transact<T>(
     id: NodeId,
-    request: { owner: string; body: (keys: Keys) => T; reply(reply: TransactionReply<T>): void },
+    request: {
+      owner: string
+      by?: Actor | undefined
+      body: (keys: Keys) => T
+      reply(reply: TransactionReply<T>): void
+    },
   ): Exchange {
     let result: TransactionResult<T> = { kind: 'unknown' }
     const reply = (response: Reply): void => {
@@ -135,9 +150,9 @@ export class Frontend {
     return this.#exchange(id, reply, (replica, connection) => {
       const { machine, process } = connection
       if (machine.node === null || replica === null) return this.#respond(connection, reply, { kind: 'unknown' })
-      const service = this.#services.get(process) ?? new Service(machine.node, { log })
-      this.#services.set(process, service)
-      const caller = { credential: noCredential, address: null }
+      const logins = this.#logins.get(process) ?? new Map<Actor | undefined, Login>()
+      const { service, caller } = logins.get(request.by) ?? logIn(machine.node, request.by)
+      this.#logins.set(process, logins.set(request.by, { service, caller }))
       connection.abandon = service.transact(caller, request, request.body, (given) => {
         result = given
         this.#respond(connection, reply, { kind: 'outcome', index: replica.appliedIndex, result: { kind: 'done' } })
@@ -226,6 +241,22 @@ export class Frontend {
   }
 }
 
+/**
+ * Clients with and without an identity share the simulated nodes, so each identity gets a service of its own. That service
+ * enforces permissions, and its access file lets the identity hold any lock.
+ */
+function logIn(node: ServedNode, by: Actor | undefined): Login {
+  const { identity = null, limit = null } = by ?? {}
+  if (identity === null)
+    return { service: new Service(node, { log }), caller: { credential: noCredential, address: null } }
+  const keyring = new Keyring({ [identity]: { hold: ['*'], ...(limit !== null && { limit }) } }, () => 0)
+  const credential = keyring.access.parseCredential(`Bearer ${keyring.keyOf(identity)}`)
+  assert(!(credential instanceof Promise), 'an access key is checked at once')
+  // The access key never expires, so the periodic checks of credentials need no timer.
+  const service = new Service(node, { log, access: keyring.access, after: () => {} })
+  return { service, caller: { credential, address: null } }
+}
+
 /** Returns the unique tag that identifies an attempt in the log. Clients put it in a text field of the command. */
 export function attemptTagOf(command: Command): string | null {
   if (command.kind === 'acquire' || command.kind === 'changeLocks') return command.owner
@@ -248,6 +279,7 @@ function adaptToVersion(command: Command, version = firstClusterVersion): Comman
  */
 function versionFor(command: Command): ClusterVersion {
   if (command.kind === 'revokeLock' || command.kind === 'revokeRenewals') return firstWith.revoke
+  if (command.kind === 'changeLocks') return firstWith.keys
   if (usesRunPolicy(command)) return firstWith.runPolicy
   if (command.by !== undefined) return firstWith.owners
   if (command.kind === 'downgrade') return firstWith.modes
