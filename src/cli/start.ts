@@ -5,7 +5,7 @@ import { printableJson } from '../base/printable-json.ts'
 import { exitCodes } from './common/exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './common/failures.ts'
 import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
-import { writeErr } from './output/output.ts'
+import { keepStderrBlocking, writeErr } from './output/output.ts'
 import { exitWithNpx } from './supervise/parent-exit.ts'
 import { isServe, serve } from './commands/serve.ts'
 import { printable } from './output/table.ts'
@@ -19,6 +19,7 @@ export async function start(): Promise<void> {
 }
 
 async function runCommand(): Promise<never> {
+  keepStderrBlocking()
   process.on('uncaughtException', exitAsBug)
   process.on('unhandledRejection', exitAsBug)
   try {

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
+import { startHostileServer } from '../support/client/hostile-server.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -93,17 +94,27 @@ t.test('a nested run on the same lock reports that it would wait for itself', as
   t.match(await holdfast(t, ['run', 'twice', '--', ...again], here), { code: 113, out: '', err: /wait for itself/ })
 })
 
+function nonBlockingOutputs({ pid }: RunningProcess): number[] {
+  return [1, 2].filter((file) => {
+    const [, flags = ''] = /^flags:\s+(\d+)$/m.exec(readFileSync(`/proc/${pid}/fdinfo/${file}`, 'utf8')) ?? []
+    return (Number.parseInt(flags, 8) & constants.O_NONBLOCK) !== 0
+  })
+}
+
 t.test('a pipe that run shares with other programs stays blocking for them', async (t) => {
   const token = tokenIn(await call(lockUrl(url, 'pipe', 'acquire'), { body: { ttlMs: 60_000 } }))
   const run = start(t, ['run', '--wait', 'forever', 'pipe', '--', 'sh', '-c', 'echo started; read line'], here)
-  const isBlocking = (file: number): boolean => {
-    const [, flags = ''] = /^flags:\s+(\d+)$/m.exec(readFileSync(`/proc/${run.pid}/fdinfo/${file}`, 'utf8')) ?? []
-    return (Number.parseInt(flags, 8) & constants.O_NONBLOCK) === 0
-  }
   await until('it waits', async () => (await waitersOf(url, 'pipe')) === 1)
-  t.same([1, 2].map(isBlocking), [true, true])
+  t.same(nonBlockingOutputs(run), [])
   await call(lockUrl(url, 'pipe', 'release'), { body: { token } })
   await run.ended
+})
+
+t.test('such a pipe also stays blocking when a connection closes', async (t) => {
+  const server = await startHostileServer(t, (socket) => void socket.destroy())
+  const run = start(t, ['run', '--wait', 'forever', 'pipe', '--', 'true'], { HOLDFAST_ENDPOINTS: server.url })
+  await until('it has reconnected', async () => server.connections() > 2)
+  t.same(nonBlockingOutputs(run), [])
 })
 
 t.test('run rejects a command without --, since its flags could be parsed as those of run', async (t) => {

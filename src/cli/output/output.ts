@@ -5,6 +5,7 @@
 // non-blocking, which causes EAGAIN errors in other programs that share it.
 import { writeSync } from 'node:fs'
 import { constants } from 'node:os'
+import { Writable } from 'node:stream'
 import { printableJson } from '../../base/printable-json.ts'
 
 export class Output {
@@ -43,6 +44,17 @@ export function writeErr(text: string): void {
   } catch {
     // A failure to write to stderr cannot be reported anywhere.
   }
+}
+
+/** Node.js opens `process.stderr` by itself whenever a socket closes, so that stream must be synchronous too. */
+export function keepStderrBlocking(): void {
+  const value = new Writable({
+    write: (chunk: Buffer, _encoding, done) => {
+      writeErr(chunk.toString())
+      done()
+    },
+  })
+  Object.defineProperty(process, 'stderr', { value })
 }
 
 const retryMs = 5
