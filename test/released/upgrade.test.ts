@@ -112,6 +112,8 @@ async function checkStops(t: Test, cluster: MixedCluster): Promise<void> {
     cluster.startCli(current, ['can-stop', ...args, '--endpoints', at.url]).exit
   t.match(await canStop(upgraded, other.id, '--wait', '1m'), { code: 0 }, 'a member of the release counts')
   t.match(await canStop(old, other.id, '--wait', '1m'), { code: 0 }, 'a node of the release can be asked')
+  // If the leader stopped, the next check could run during the election.
+  await cluster.transferTo(old)
   await other.stop()
   t.match(await canStop(old, upgraded.id), { code: 117, err: 'only 1 of 3 voters' })
   other.start(current)
