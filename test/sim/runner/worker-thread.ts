@@ -6,13 +6,13 @@ import { runSeed, runTwice, SeedFailed } from './run.ts'
 
 assert(parentPort !== null, 'this module runs in a worker thread')
 const port = parentPort
-const { only, twice }: SeedOptions = workerData
+const { twice, ...options }: SeedOptions = workerData
 
 port.on('message', (seed: number) => port.postMessage(play(seed)))
 
 function play(seed: number): Verdict {
   try {
-    return { kind: 'passed', seed, result: twice ? runTwice(seed, { only }) : runSeed(seed, { only }) }
+    return { kind: 'passed', seed, result: twice ? runTwice(seed, options) : runSeed(seed, options) }
   } catch (error) {
     if (!(error instanceof SeedFailed)) throw error
     return { kind: 'failed', seed, message: error.message }

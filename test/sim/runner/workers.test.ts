@@ -8,10 +8,11 @@ import { Totals } from './report.ts'
 t.setTimeout(600_000)
 
 const verdicts: Verdict[] = []
-const alone = runSeed(9)
+const change = { faultsMs: 2000, members: 3, clients: 2, restores: 0 } as const
+const manner = { only: null, twice: false, change }
+const alone = runSeed(9, { change })
 
 t.test('threads produce the same runs as a single one, and report them in the order of the seeds', async (t) => {
-  const manner = { only: null, twice: false } as const
   await runSeeds({ from: 9, count: 3, jobs: 2, manner, onVerdict: (verdict) => verdicts.push(verdict) })
   t.same(
     verdicts.map(({ kind, seed }) => `${seed} ${kind}`),
@@ -32,7 +33,6 @@ t.test('the totals show how much was simulated and what failed', async (t) => {
 })
 
 t.test('an error in the callback that reports results ends the whole run and its threads', async (t) => {
-  const manner = { only: null, twice: false } as const
   const onVerdict = () => {
     throw new Error('nobody listens')
   }

@@ -3,13 +3,15 @@
 import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
 import type { RunResult } from './run.ts'
-import type { Profile } from '../scenario/scenario.ts'
+import type { Profile, Scenario } from '../scenario/scenario.ts'
 
 /** Options that apply to all seeds of a command. */
 export interface SeedOptions {
   readonly only: Profile | null
-  /** 18: runs every seed twice and requires identical traces. */
+  /** Runs every seed twice and requires identical traces. */
   readonly twice: boolean
+  /** Overrides parts of the scenario that each seed draws. */
+  readonly change?: Partial<Scenario>
 }
 
 export interface Failure {
