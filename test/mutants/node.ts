@@ -315,4 +315,16 @@ export const nodeMutants: readonly Mutant[] = [
       { file: 'src/node/checkpoints/snapshot-sender.ts', find: 'if (!this.#deps.isConnected(to))', put: 'if (false)' },
     ],
   },
+  {
+    name: 'a deposed leader sends the appends that it held back',
+    breaks: 'DESIGN 3',
+    edits: [
+      {
+        file: 'src/node/core/thrifty-sender.ts',
+        find: "role.kind !== 'leader' || term !== currentTerm || !role.progress.has(to)",
+        put: 'false',
+      },
+    ],
+    faults: 'members',
+  },
 ]

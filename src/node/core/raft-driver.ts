@@ -26,6 +26,7 @@ import { step } from '../../raft/step.ts'
 import type { LogStore } from '../../storage/log-store.ts'
 import { DeferredApply } from './deferred-apply.ts'
 import type { DiskWriter } from './disk-writer.ts'
+import { ThriftySender } from './thrifty-sender.ts'
 import type { Host } from '../host/host.ts'
 import { adviceToReplaceDisk } from '../host/host.ts'
 
@@ -53,6 +54,7 @@ export class RaftDriver {
   readonly raft: RaftState
   readonly disk: DiskWriter
   readonly commits = new CommitLatency()
+  readonly sender: ThriftySender
   readonly #host: Host
   readonly #store: LogStore
   readonly #events: RaftDriverEvents
@@ -72,6 +74,7 @@ export class RaftDriver {
     this.#host = deps.host
     this.#store = deps.store
     this.#events = deps.events
+    this.sender = new ThriftySender(deps.raft, ({ to, voter, message }) => deps.events.send(to, voter, message))
   }
 
   /** Queues an input for the next turn, which timestamps it. */
@@ -91,7 +94,7 @@ export class RaftDriver {
     this.#durableWrite = writeNumber
     const ready = this.#held.filter(({ after }) => after !== null && after <= writeNumber)
     this.#held = this.#held.filter(({ after }) => after === null || after > writeNumber)
-    for (const { to, voter, message } of ready) this.#events.send(to, voter, message)
+    for (const send of ready) this.sender.send(send)
     const { role, now } = this.raft
     // Completions must stay in order, so take the shortcut only if the inbox cannot contain an earlier one.
     if (role.kind === 'follower' && this.#inbox.length === 0) {
@@ -155,12 +158,12 @@ export class RaftDriver {
       case 'send':
         // The write that a message depends on may be durable although the core does not know yet. Send such a message
         // immediately.
-        if (effect.after === null || effect.after <= this.#durableWrite)
-          this.#events.send(effect.to, effect.voter, effect.message)
+        if (effect.after === null || effect.after <= this.#durableWrite) this.sender.send(effect)
         else this.#held.push(effect)
         return
       case 'apply':
         this.commits.committed(effect.entries.at(-1)?.index ?? asIndex(0), this.#host.now())
+        this.sender.committed()
         return this.#events.apply(effect.entries)
       case 'readReady':
         return this.#events.readReady(effect.id, effect.index)
