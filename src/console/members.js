@@ -8,8 +8,8 @@ import { table } from './table.js'
 
 /** @import { Cluster, Member } from './responses.d.ts' */
 
-/** Replication lag of up to this many entries is normal in a busy cluster and is not reported. */
-const normalLagEntries = 20
+/** A busy leader bundles up to 128 entries for a member that the quorum does not need, so this lag is not reported. */
+const normalLagEntries = 150
 /** Nodes start to log warnings at the same time. */
 const expiryWarningMs = 30 * 86_400_000
 
