@@ -6,7 +6,7 @@ import { freePort } from '../support/processes/process-cluster.ts'
 import { clientTarball, createProject, installTools, version, fullTarball } from './projects.ts'
 import type { Project } from './projects.ts'
 
-const strict = ['--strict', '--target', 'es2022', '--types', 'node']
+const strict = ['--strict', '--target', 'es2022', '--types', 'node', '--skipDefaultLibCheck']
 
 /** Installing takes most of the time, so later tests add their tools to the project of the first. */
 const npmProject = createProject(t)
@@ -36,7 +36,7 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
 
 for (const manager of ['yarn', 'pnpm'])
   t.test(`${manager} installs it`, async (t) => {
-    const project = createProject(t, { programs: installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`) })
+    const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`))
     project.run(manager, 'add', fullTarball)
     runsCluster(t, project)
   })

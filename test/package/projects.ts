@@ -22,27 +22,24 @@ export interface Project {
   run(program: string, ...words: readonly string[]): string
   /** Copies one of programs/ into the project. */
   add(program: string): void
+  /** The same project, with a directory of programs before PATH, such as another version of Node.js. */
+  using(programs: string): Project
 }
 
-interface ProjectOptions {
-  /** Fields of its package.json. */
-  readonly manifest?: object
-  /** Where to look for programs before PATH, such as another version of Node.js. */
-  readonly programs?: string
-}
-
-export function createProject(t: Test, { manifest = {}, programs = '' }: ProjectOptions = {}): Project {
+export function createProject(t: Test): Project {
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  writeFileSync(
-    join(directory, 'package.json'),
-    JSON.stringify({ name: 'project', version: '1.0.0', private: true, ...manifest }),
-  )
+  writeFileSync(join(directory, 'package.json'), JSON.stringify({ name: 'project', version: '1.0.0', private: true }))
+  return projectIn(directory, '')
+}
+
+function projectIn(directory: string, programs: string): Project {
   const PATH = [join(directory, 'node_modules/.bin'), programs, process.env['PATH']].filter(Boolean).join(delimiter)
   return {
     directory,
     run: (program, ...words) => run(directory, PATH, [program, ...words]),
     add: (program) => cpSync(join(root, 'test/package/programs', program), join(directory, program)),
+    using: (others) => projectIn(directory, others),
   }
 }
 
