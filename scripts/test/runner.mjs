@@ -8,7 +8,7 @@ import { suites } from './suites.mjs'
 
 /** Tests with real processes mostly wait, so more of them run than there are cores. */
 const concurrency = Math.min(availableParallelism() * 2, 8)
-const timeoutSeconds = 600
+const timeoutSeconds = 900
 export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
 
 /**

@@ -27,8 +27,8 @@ export const suites = [
   {
     name: 'smoke',
     tier: 'quick',
-    about: 'a real three-node cluster with failover, partition properties, a few seeds, a small exploration',
-    paths: ['cluster/three-nodes', 'sim/properties/partitions', 'sim/smoke', 'explore/explore'],
+    about: 'a real three-node cluster with failover, partition properties, and a few seeds',
+    paths: ['cluster/three-nodes', 'sim/properties/partitions', 'sim/smoke'],
     coverage: false,
   },
   {
@@ -64,7 +64,7 @@ export const suites = [
   {
     name: 'sim',
     tier: 'long',
-    about: 'the simulator with its scripted histories and checks, and self-tests of the explorer and the mutants',
+    about: 'the simulator with its scripted histories and checks, short explorations, and a sample of the mutants',
     paths: ['sim/', 'explore/', 'mutants/sample', 'chaos/', 'support/'],
     coverage: false,
   },
@@ -75,6 +75,7 @@ export const suites = [
     paths: [
       ...['http/', 'testing/', 'client/locks/', 'client/calls/long-wait', 'client/bundle', 'sim/histories/'],
       ...['raft/schedules', 'storage/level-damage', 'lockfsm/checkpoint/load'],
+      ...['client/shared/option-table', 'service/tenants'],
     ],
   },
   {
