@@ -11,7 +11,7 @@ import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts
 import { costOf } from '../../lockfsm/rules/work-budget.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { createsRequest, consumesSpace } from './submission.ts'
+import { createsRequest, renewsOrReleases, consumesSpace } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 
 /**
@@ -20,11 +20,11 @@ import type { CommandBatch, CommandInfo } from './intake.ts'
  */
 const windowBytes = 4 * 1024 * 1024
 /**
- * An identity may fill this part of the window that the others leave free. Its further commands wait, and those of other
- * identities overtake them. Even through all nine members at once, one identity then stays below the leader's limit on
- * uncommitted bytes (raft/options.ts).
+ * An identity may fill this fraction of the window that remains after other identities' commands. Its further commands
+ * wait, and are overtaken by those of others and by its own renewals and releases. Even through all nine members at
+ * once, one identity then stays below the leader's limit on uncommitted bytes (raft/options.ts).
  */
-const identityShare = 1 / 4
+const identityShare = { renewalsAndReleases: 1 / 3, others: 1 / 4 }
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
@@ -258,14 +258,17 @@ export class CommandOutbox implements Submitter {
   #countOnRoute({ bytes, submission }: OutboxCommand, sign: 1 | -1): void {
     const { by } = submission.command
     this.#bytesOnRoute += sign * bytes.length
-    if (by !== undefined)
-      this.#bytesByIdentity.set(by.identity, (this.#bytesByIdentity.get(by.identity) ?? 0) + sign * bytes.length)
+    if (by === undefined) return
+    const own = (this.#bytesByIdentity.get(by.identity) ?? 0) + sign * bytes.length
+    if (own === 0) this.#bytesByIdentity.delete(by.identity)
+    else this.#bytesByIdentity.set(by.identity, own)
   }
 
   #hasRoomFor({ submission }: OutboxCommand): boolean {
     const { by } = submission.command
     const own = by === undefined ? 0 : (this.#bytesByIdentity.get(by.identity) ?? 0)
-    return own < (windowBytes - (this.#bytesOnRoute - own)) * identityShare
+    const share = renewsOrReleases(submission.command) ? identityShare.renewalsAndReleases : identityShare.others
+    return own < (windowBytes - (this.#bytesOnRoute - own)) * share
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */

@@ -443,3 +443,15 @@ t.test('an identity gets a quarter of the window, keeps its order, and is overta
   harness.send()
   t.same([ofAnn[sent - 1]?.number, ofAnn.at(-1)?.number], [sent + 1, 301])
 })
+
+t.test("an identity's releases overtake its waiting acquires, but only up to a third of the window", async (t) => {
+  const harness = new OutboxHarness()
+  const by = { identity: 'ann', mayOperate: false, limit: 9 }
+  for (let count = 0; count < 300; count++) harness.submit({ ...large, by })
+  const [closing, released] = [harness.submit({ ...close, by }), harness.submit({ ...release, by })]
+  const sent = harness.send()
+  t.same([closing.number, released.number], [null, sent.length])
+  const more = Array.from({ length: 20_000 }, () => harness.submit({ ...release, by }))
+  harness.send()
+  t.same([more[1000]?.number, more.at(-1)?.number], [sent.length + 1001, null])
+})
