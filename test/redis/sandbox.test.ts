@@ -71,7 +71,17 @@ t.test('the time limit leaves room for two commands on each key that a script ma
   const runWithKeys = (source: string) =>
     sandbox.run(sandbox.compile(source), { keys, args: [], budget: new Budget(), command })
   t.equal(runWithKeys(`${eachKey.repeat(2)} return #KEYS`), keys.length)
-  t.throws(() => runWithKeys(eachKey.repeat(4)), /limit of 3 ms/, 'further commands add no time')
+  t.throws(() => runWithKeys(eachKey.repeat(4)), /limit of 3 ms/, 'further commands return no time')
+  t.throws(() => runWithKeys(large + eachKey.repeat(2)), /limit of 3 ms/, 'nor do those of a script with large strings')
+})
+
+t.test('a script cannot save up time with fast commands', async (t) => {
+  let nowMs = 0
+  t.capture(performance, 'now', () => nowMs)
+  const command = ([name]: readonly string[]) => ((nowMs += name === 'slow' ? 0.4 : 0), 0)
+  const script = sandbox.compile('for i = 1, 200 do redis.call("fast") end while true do redis.call("slow") end')
+  t.throws(() => sandbox.run(script, { keys: [], args: [], budget: new Budget(), command }), /limit of 3 ms/)
+  t.ok(nowMs < 4, `${nowMs} ms`)
 })
 
 t.test('the scripts of one transaction share their budget', async (t) => {

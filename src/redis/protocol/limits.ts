@@ -25,9 +25,11 @@ export const redisLimits = {
   /** The limits on steps, time and replies are for all scripts of a transaction together. */
   scriptSteps: 20_000,
   scriptMs: 3,
-  /** Each of the first commands adds this time, so that a script can read and write as many keys as it may use. */
-  scriptMsPerCommand: 0.05,
-  scriptCommandsWithTime: 256,
+  /** Each of the first commands refunds this much of the time used, so that a script can read and write all its keys. */
+  scriptRefundMs: 0.05,
+  scriptRefunds: 256,
+  /** A larger string or table ends the refunds, because it allows slow steps. */
+  scriptRefundObjectBytes: 8 * 1024,
   scriptReplyBytes: 64 * 1024,
   /** Everything that one script allocates, including its garbage. */
   scriptMemoryBytes: 1024 * 1024,

@@ -27,7 +27,7 @@ export interface ScriptCall {
 export class Budget {
   steps: number = redisLimits.scriptSteps
   ms: number = redisLimits.scriptMs
-  commandsWithTime: number = redisLimits.scriptCommandsWithTime
+  refunds: number = redisLimits.scriptRefunds
   replyBytes: number = redisLimits.scriptReplyBytes
 }
 
@@ -137,6 +137,7 @@ export class Sandbox {
     const { scriptObjectBytes, scriptMemoryBytes } = redisLimits
     if (bytes > scriptObjectBytes) throw exceeded(`${scriptObjectBytes} bytes for one string or table`)
     if (this.#used + bytes > scriptMemoryBytes) throw exceeded(`${scriptMemoryBytes} bytes of memory`)
+    if (this.#call !== null && bytes > redisLimits.scriptRefundObjectBytes) this.#call.budget.refunds = 0
     const block = this.#arena + this.#used
     this.#used += Math.ceil(bytes / alignment) * alignment
     if (oldBytes > 0) this.#lua.memory.copyWithin(block, old, old + oldBytes)
@@ -167,7 +168,7 @@ export class Sandbox {
   #command(): number {
     assert(this.#call !== null, 'Lua runs only during a call')
     const { budget } = this.#call
-    if (budget.commandsWithTime-- > 0) budget.ms += redisLimits.scriptMsPerCommand
+    if (budget.refunds-- > 0 && budget.ms < redisLimits.scriptMs) budget.ms += redisLimits.scriptRefundMs
     let reply: Reply
     try {
       reply = this.#call.command(this.#commandWords())
