@@ -61,7 +61,7 @@ export class Transport {
     const from = this.#fellBackAt
     const isDeclined = from !== null
     const isDue = from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= fallbackMs
-    // Give up an upgrade that is still pending from the last try.
+    // Give up an upgrade that is still pending from the previous attempt.
     if (isDeclined && isDue) {
       this.#connection?.retire()
       this.#fellBackAt = this.#time.clock.now()

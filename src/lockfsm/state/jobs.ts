@@ -71,7 +71,7 @@ export function addRun(state: LockState, run: RunRecord): void {
   countOwner(state, job, -1)
   addOrdered(job.runs, run)
   job.runsByName.set(run.name, run)
-  // A forgotten run needs no protection from eviction, so its marker leaves that to the run before it.
+  // The marker of a forgotten run is never the job's newest run, which is protected from eviction.
   if (isReopened(run)) job.reopenedCount += 1
   else if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
   countOwner(state, job, 1)

@@ -1,6 +1,6 @@
 // Sends Raft messages using the thrifty optimization (Moraru et al., EPaxos, 6.2). A commit needs only a quorum, but
 // each AppendEntries costs its receiver a wake-up, a write and a response. So under load, appends to spare voters
-// (those that the last commit did not need) are delayed and coalesced. To the Raft core this looks like a slower
+// (those that the last commit did not need) are delayed and bundled. To the Raft core this looks like a slower
 // network.
 //
 // Periodically all voters get an entry without delay, so that the fastest form the quorum again. If one of them stalls,
