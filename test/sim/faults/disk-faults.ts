@@ -171,7 +171,10 @@ export class DiskFaults {
         meta?.epoch !== announced?.epoch ||
         meta?.bootstrapped !== announced?.bootstrapped ||
         lastIndex < committed
-      const isSelfEvident = hasLostItsTerm || (state.checkpoint?.index ?? 0) > lastIndex
+      // Losing a write that replaced conflicting entries brings those entries back.
+      const covered = state.checkpoint === null || durable.isInstalling ? null : durable.entryAt(state.checkpoint.index)
+      const contradictsCheckpoint = covered !== null && covered.term !== state.checkpoint?.term
+      const isSelfEvident = hasLostItsTerm || contradictsCheckpoint || (state.checkpoint?.index ?? 0) > lastIndex
       const isWitnessed =
         hardState.currentTerm < currentTerm ? heard > 0 : hardState.currentTerm === currentTerm && lastIndex < heard
       // Losing writes that no node relies on does not count as data loss.
