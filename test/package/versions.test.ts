@@ -4,12 +4,9 @@ import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { createProject, fullTarball } from './projects.ts'
 
-/** Only the first installation downloads the packages, but each one checks their engines. */
-const shared = createProject(t)
-
-for (const major of [26, 24, 22])
+for (const major of [22, 24, 26])
   t.test(`Node.js ${major} installs it, serves three nodes, and loads one client`, async (t) => {
-    const project = shared.using(join(root, 'node_modules/.cache/holdfast-node', String(major), 'bin'))
+    const project = createProject(t).using(join(root, 'node_modules/.cache/holdfast-node', String(major), 'bin'))
     t.match(project.run('node', '--version'), `v${major}.`)
     // Fastify is optional in the manifest, but must be there anyway (see CONTRIBUTING.md).
     project.run('npm', 'install', '--no-audit', '--engine-strict', '--omit=optional', fullTarball)
