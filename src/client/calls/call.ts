@@ -1,6 +1,7 @@
 // The retry loop of one API call. It sends attempts to one endpoint after another until a response settles the call or
 // the timeout expires. It chooses the next endpoint, the backoff and the final error, which says "nothing was done"
 // only if no attempt can have taken effect.
+import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { ExchangeError, isByteStream } from './exchange.ts'
@@ -26,9 +27,7 @@ const leaderMaxMs = 1000
  */
 const attemptShare = 1 / 3
 const attemptMinMs = 250
-/** Exponential backoff with full jitter, so that clients that failed together do not retry together. */
-const backoffBaseMs = 25
-const backoffMaxMs = 1000
+const backoff = { firstMs: 25, maxMs: 1000 }
 /** Backoff never extends beyond this fraction of the timeout, which leaves time for a last attempt. */
 const backoffShare = 0.9
 /**
@@ -97,7 +96,7 @@ export class Call {
   readonly #route: Route = { hops: 0, last: null, avoid: null }
   #lastEndpoint = ''
   #startedAt: Instant | null = null
-  #attempts = 0
+  #retries = 0
   #stale = 0
   #isStale = false
   /**
@@ -176,8 +175,8 @@ export class Call {
       return
     }
     const availableMs = timeoutMs * backoffShare - this.elapsedMs()
-    if (availableMs < backoffBaseMs) throw this.finalError()
-    const jitteredMs = environment.random() * Math.min(backoffMaxMs, backoffBaseMs * 2 ** this.#attempts++, availableMs)
+    if (availableMs < backoff.firstMs) throw this.finalError()
+    const jitteredMs = environment.random() * Math.min(backoffMs(backoff, this.#retries++), availableMs)
     const retryAfterMs = endpoint === undefined ? endpoints.pauseMs(environment.clock.now().monotonicMs) : 0
     const nextMs = Math.max(jitteredMs, retryAfterMs)
     if (this.elapsedMs() + nextMs >= timeoutMs) throw this.finalError()

@@ -1,6 +1,8 @@
 // Validates the API's responses and converts its error responses to HoldfastErrors. Only the fields that the client
 // uses are checked.
 import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
+import { errorRowOf } from '../shared/error-table.ts'
+import type { RetryClass } from '../shared/error-table.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy, Mode, RunState, TakenReason, WaitsFor } from '../../base/enums.ts'
 import type { CommonDetails, Holder, RunInfo } from '../shared/errors.ts'
@@ -273,54 +275,6 @@ export type SessionStatus = Checked<typeof isSessionView>
 export type SessionPage = Checked<typeof isSessionsView>
 export type ClusterStatus = Checked<typeof isClusterView>
 
-/**
- * What an error response means for retries. For a code that a later version added, the HTTP status decides.
- *
- * - `final`: the request had no effect, and a retry would not help;
- * - `notDone`: it had no effect, but a retry later or at another node may succeed;
- * - `unknown`: it may have taken effect, and a retry will reveal that;
- * - `broken`: it may have taken effect, and a retry would not reveal that.
- */
-export type RetryClass = 'final' | 'notDone' | 'unknown' | 'broken'
-
-const retryClasses: Readonly<Record<ApiErrorCode, RetryClass>> = {
-  invalid_request: 'final',
-  unauthenticated: 'final',
-  forbidden: 'final',
-  not_owner: 'final',
-  foreign_origin: 'final',
-  session_unknown: 'final',
-  not_found: 'final',
-  method_not_allowed: 'final',
-  already_released: 'final',
-  already_done: 'final',
-  attempts_exhausted: 'final',
-  request_cancelled: 'final',
-  held_by_session: 'final',
-  limit_mismatch: 'final',
-  not_exclusive: 'final',
-  redis_key: 'final',
-  revision_stale: 'final',
-  session_ended: 'final',
-  token_stale: 'final',
-  too_large: 'final',
-  unsupported_media_type: 'final',
-  request_mismatch: 'final',
-  lock_held: 'final',
-  wait_timeout: 'final',
-  quota_exceeded: 'final',
-  replacement_under_way: 'final',
-  member_change_refused: 'final',
-  majority_at_risk: 'final',
-  upgrade_incomplete: 'final',
-  protocol_not_switched: 'final',
-  internal: 'broken',
-  no_leader: 'notDone',
-  overloaded: 'notDone',
-  disk_low: 'notDone',
-  outcome_unknown: 'unknown',
-}
-
 const isCode = enumOf<ApiErrorCode>()
 const isEndedBy = enumOf<EndedBy>()
 
@@ -384,7 +338,8 @@ export function parseRejection(response: ExchangeResponse, about: CommonDetails)
  * Returns null for an error that is not from Holdfast. Proxies send codes too, so an unknown code needs our `type` URN.
  */
 function retryClassOf(code: ApiErrorCode, { status, body }: ExchangeResponse): RetryClass | null {
-  if (Object.hasOwn(retryClasses, code)) return retryClasses[code]
+  const row = errorRowOf(code)
+  if (row !== undefined) return row.retry
   if (!isRecord(body) || body['type'] !== `urn:holdfast:error:${code}`) return null
   return status < 500 ? 'final' : 'unknown'
 }

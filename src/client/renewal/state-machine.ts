@@ -39,6 +39,7 @@ import type {
   ReportedEnd,
 } from './messages.ts'
 import type { Renewal, RenewalState, TrackedLease } from './renewal-state.ts'
+import { errorRowOf } from '../shared/error-table.ts'
 import { leftMs, suspensionCheckMs } from '../shared/clock.ts'
 import type { Instant, Period } from '../shared/clock.ts'
 import type { RenewalHint } from '../calls/mux-connection.ts'
@@ -371,12 +372,6 @@ export type RenewalOutcome =
   | ReportedEnd
   | { readonly kind: 'unusable'; readonly why: string }
 
-/**
- * Error codes that mean that the lease has ended, which no other node will contradict. After any other error, including
- * an unknown one, the lease remains held until its deadline.
- */
-const leaseEndedCodes = new Set<string>(['token_stale', 'held_by_session', 'session_ended', 'session_unknown'])
-
 export function readLockResponse(
   response: ResponseBody,
   { token }: Extract<LeaseName, { kind: 'lock' }>,
@@ -385,7 +380,9 @@ export function readLockResponse(
   if (status === 200 && isGrantRenewed(body) && body.token === token)
     return { kind: 'renewed', validForMs: body.validForMs, requests: null, lost: 0 }
   const problem = parseProblem(response)
-  if (problem === null || status >= 500 || !leaseEndedCodes.has(problem.code)) return unusable(response)
+  if (problem === null || status >= 500) return unusable(response)
+  // No other node will contradict these errors. After any other, the lease remains held until its deadline.
+  if (errorRowOf(problem.code)?.category !== 'ended' && problem.code !== 'held_by_session') return unusable(response)
   return problem.endedBy === 'revoked' ? { kind: 'revoked', reason: problem.reason } : { kind: 'ended', ...problem }
 }
 

@@ -12,13 +12,13 @@ import type { LockStatus } from '../calls/responses.ts'
 import type { ByteStream, Platform } from '../calls/exchange.ts'
 import type { Operations } from '../calls/operations.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
+import { backoffMs } from '../shared/backoff.ts'
 import { listenTo, pause } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
-const pauseMinMs = 100
-const pauseMaxMs = 2000
+const backoff = { firstMs: 100, maxMs: 2000 }
 const pollDefaultMs = 1000
 /** After this many polls the event stream is tried again, because the nodes may have been upgraded. */
 const pollsMax = 30
@@ -70,7 +70,7 @@ export class Subscription implements AsyncIterable<Batch> {
         if (signal.aborted) return
         this.#onFailure(error)
       }
-      await this.#pause(this.#deps.environment.random() * Math.min(pauseMaxMs, pauseMinMs * 2 ** this.#failures++))
+      await this.#pause(backoffMs(backoff, this.#failures++, this.#deps.environment.random()))
     }
   }
 
