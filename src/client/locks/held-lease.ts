@@ -44,6 +44,7 @@ export class HeldLease {
   #interruption: HoldfastError | null = null
   #revocation: HoldfastError | null = null
   #hasRevocationLimit = false
+  #lossListeners: readonly ((reason: HoldfastError) => void)[] = []
   /** Additional deadlines that end this lease even if its renewals succeed. */
   #limits: readonly LeaseHandle[] = noLimits
 
@@ -109,6 +110,14 @@ export class HeldLease {
     this.#state = { kind: 'lost', reason }
     this.#deps.onLost(reason)
     this.#controller?.abort(reason)
+    for (const listener of this.#lossListeners) listener(reason)
+  }
+
+  /** Calls `listener` when the lease is lost, or at once if it has been. A revoked lease is lost at its deadline. */
+  whenLost(listener: (reason: HoldfastError) => void): void {
+    const { loss } = this
+    if (loss === null) this.#lossListeners = [...this.#lossListeners, listener]
+    else listener(loss)
   }
 
   /** Aborts the signal to stop the holder's work. The lease remains held until it is released. */
