@@ -7,7 +7,7 @@ import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgres
 /**
  * @typedef {object} Suite
  * @property {string} name
- * @property {'quick' | 'long' | 'manual'} tier
+ * @property {'quick' | 'long' | 'release' | 'manual'} tier
  * @property {string} about
  * @property {string[]} [paths] Prefixes of test files below `test/`. The longest matching prefix claims a file.
  * @property {string[]} [except] Prefixes of test files that it leaves out.
