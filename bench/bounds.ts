@@ -103,7 +103,7 @@ function longQueues(table: TimedTable, fields: Parameters<typeof acquire>[1], no
 
 const entryCases: Readonly<Record<string, Case>> = {
   'forced close, 199,000 locks with lock delays': (table) =>
-    sending(table, [{ kind: 'revokeSession', session: largeSession(table), by: operator }]),
+    sending(table, [{ kind: 'forceCloseSession', session: largeSession(table), by: operator }]),
   'expiry of a session, 199,000 locks with a waiter each': (table) => {
     largeSession(table, () => ({ lockDelayMs: 0 }))
     wait(table, perSession, (index) => ({ lock: nameOf(index) }))

@@ -46,7 +46,7 @@ export const commands: Variants<Command> = {
   })),
   revokeRenewals: [{ session, reason: 'stuck' }],
   renewSessions: [{ renewals: [] }],
-  revokeSession: [{ session }],
+  forceCloseSession: [{ session }],
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
   requireAccess: [{}],
   endWaits: [{ identity: 'ann' }],

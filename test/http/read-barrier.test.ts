@@ -89,7 +89,7 @@ t.test('a forced close at a lagging node keeps the lock delays', async (t) => {
   await close()
   t.same(
     commands.map(({ kind }) => kind),
-    ['closeSession', 'revokeSession'],
+    ['closeSession', 'forceCloseSession'],
   )
 })
 

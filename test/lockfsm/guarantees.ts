@@ -70,7 +70,7 @@ export class GuaranteeChecker {
       else if (result.kind === 'releasedAll') for (const { token } of result.released) this.endedBySomebody.add(token)
       else if (result.kind === 'downgraded') this.share(result)
       else if (result.kind === 'lockBroken') for (const { token } of result.holders) this.endedBySomebody.add(token)
-      else if (command?.kind === 'closeSession' || command?.kind === 'revokeSession')
+      else if (command?.kind === 'closeSession' || command?.kind === 'forceCloseSession')
         this.endedBySomebody.add(command.session)
       else if (command?.kind === 'cancelRequest' && result.kind === 'requestCancelled') {
         this.endedBySomebody.add(`${command.session} ${command.requestId}`)

@@ -48,7 +48,7 @@ export const holdTimeMutants: readonly Mutant[] = [
     name: 'the locks of a revoked session skip their lock delay',
     breaks: 'a time guarantee',
     tests: ['lockfsm/rules/hold-times'],
-    edits: [{ file: 'src/lockfsm/rules/sessions.ts', find: "kind === 'revokeSession'", put: 'false' }],
+    edits: [{ file: 'src/lockfsm/rules/sessions.ts', find: "kind === 'forceCloseSession'", put: 'false' }],
   },
   {
     name: 'a lock delay also follows a release',

@@ -42,7 +42,7 @@ export function spendOnOwnerCheck(step: ApplyContext, command: Command): boolean
 function requestsScanned(state: LockState, command: Command): number {
   const { kind, by } = command
   if (by === undefined) return 0
-  if (kind !== 'closeSession' && kind !== 'revokeSession' && kind !== 'revokeRenewals') return 0
+  if (kind !== 'closeSession' && kind !== 'forceCloseSession' && kind !== 'revokeRenewals') return 0
   const session = state.sessions.get(command.session)
   return session?.identity === null ? session.requests.size : 0
 }
@@ -52,7 +52,7 @@ function ownerOfTarget(state: LockState, command: Command, actor: string | null)
     case 'openSession':
       return ownerOfSession(state, state.openings.get(command.requestId))
     case 'closeSession':
-    case 'revokeSession':
+    case 'forceCloseSession':
     case 'revokeRenewals':
       return ownerOfSessionToClose(state, state.sessions.get(command.session), actor)
     case 'acquire':

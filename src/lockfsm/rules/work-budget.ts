@@ -93,7 +93,7 @@ export function costOf(command: Unstamped<Command>): number {
     case 'requireAccess':
     case 'openSession':
     case 'closeSession':
-    case 'revokeSession':
+    case 'forceCloseSession':
     case 'revokeRenewals':
     case 'release':
     case 'releaseFailed':

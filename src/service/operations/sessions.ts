@@ -97,7 +97,7 @@ export const closeSession = operation({
     }
     // In cluster versions without lock delays, a plain close is the same as a forced one.
     const isForced = query.force === 'true' && backend.reads.hasVersion(since.holdingRules)
-    return { kind: isForced ? 'revokeSession' : 'closeSession', session }
+    return { kind: isForced ? 'forceCloseSession' : 'closeSession', session }
   },
 })
 

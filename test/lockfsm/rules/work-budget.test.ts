@@ -107,7 +107,7 @@ t.test('lock delays follow from how the session was closed, in whichever entry a
   const operator = { identity: 'root', mayOperate: true, limit: null }
   for (const [closing, resting] of [
     [{ kind: 'closeSession' }, 0],
-    [{ kind: 'revokeSession' }, 50],
+    [{ kind: 'forceCloseSession' }, 50],
     [{ kind: 'closeSession', by: operator }, 50],
   ] as const) {
     const table = bounded().as('ann')

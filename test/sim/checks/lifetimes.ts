@@ -180,7 +180,8 @@ export class LifetimeChecks {
     const end: End = { at: entry.at, time, wasRequested: true }
     for (const { result } of outcomes) this.#followOutcome(result, end)
     for (const { commandId, command } of commands) {
-      if (command.kind !== 'closeSession' && command.kind !== 'revokeSession' && command.kind !== 'acquire') continue
+      if (command.kind !== 'closeSession' && command.kind !== 'forceCloseSession' && command.kind !== 'acquire')
+        continue
       const life = command.session === null ? undefined : this.#liveSessions.get(command.session)
       const own = outcomes.find(
         ({ to }) => to.node === commandId.node && to.epoch === commandId.epoch && to.number === commandId.number,

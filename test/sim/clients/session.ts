@@ -85,7 +85,7 @@ export class ClientSession {
     this.markEnded(session)
     const { id, caller } = session
     // TTLs are random, so one session in three is revoked instead of closed.
-    const kind = session.ttlMs % 3 === 0 ? 'revokeSession' : 'closeSession'
+    const kind = session.ttlMs % 3 === 0 ? 'forceCloseSession' : 'closeSession'
     for (let attempt = 0; attempt < 3; attempt++) {
       const reply = yield* caller.call({
         build: () => ({ kind, session: id }),

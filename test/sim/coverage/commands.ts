@@ -10,7 +10,7 @@ export const whyNotSimulated: Readonly<Record<Command['kind'], string | null>> =
   openSession: null,
   renewSessions: null,
   closeSession: null,
-  revokeSession: null,
+  forceCloseSession: null,
   acquire: null,
   release: null,
   releaseAll: null,

@@ -269,7 +269,7 @@ export function attemptTagOf(command: Command): string | null {
  */
 function adaptToVersion(command: Command, version = firstClusterVersion): Command {
   if (command.kind === 'openSession' && version < firstWith.revoke) return { ...command, supportsRevoke: false }
-  return command.kind === 'revokeSession' && version < firstWith.holdingRules
+  return command.kind === 'forceCloseSession' && version < firstWith.holdingRules
     ? { ...command, kind: 'closeSession' }
     : command
 }
