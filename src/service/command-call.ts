@@ -2,7 +2,7 @@
 import type { ProblemDetails } from '../api/problem.ts'
 import { since } from '../lockfsm/state/version.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
-import { createsRequest } from '../node/commands/submission.ts'
+import { createsRequest } from '../lockfsm/rules/commands.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'

@@ -10,8 +10,8 @@ export const ownerMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/ownership.ts',
-        find: 'return ownerOfNamedRequest(state, command)',
-        put: 'return null',
+        find: 'function ownerOfNamedRequest(state, named) {',
+        put: 'function ownerOfNamedRequest(state, named) { return null;',
       },
     ],
   },
@@ -21,8 +21,8 @@ export const ownerMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/lockfsm/rules/ownership.ts',
-        find: 'ownerOfSessionToClose(state, state.sessions.get(command.session), actor)',
-        put: 'null',
+        find: 'const session = state.sessions.get(named.session);',
+        put: 'const session = undefined;',
       },
     ],
   },

@@ -34,19 +34,21 @@ export const runMutants: readonly Mutant[] = [
     name: 'the waiters of a run are not notified that it is done',
     breaks: 'H51',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'state.jobs.settled.set(run.lock, run.name)', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/old-versions.ts', find: 'state.jobs.settled.set(run.lock, run.name)', put: '' }],
   },
   {
     name: 'one entry dismisses all waiters of a run',
     breaks: 'B109',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'step.dismissalsLeft -= 1', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/old-versions.ts', find: 'step.dismissalsLeft -= 1', put: '' }],
   },
   {
     name: 'a remaining waiter gets the lock after its run is done',
     breaks: 'H51',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'changeRequest(state, wait).deadline = state.time', put: '' }],
+    edits: [
+      { file: 'src/lockfsm/rules/old-versions.ts', find: 'changeRequest(state, wait).deadline = state.time', put: '' },
+    ],
   },
   {
     name: 'a run is completed late while its next attempt is in progress',
@@ -70,7 +72,7 @@ export const runMutants: readonly Mutant[] = [
     name: 'a run is completed late by another identity',
     breaks: 'an owner',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/ownership.ts', find: ' ?? ownerOfAttempt(state, command)', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/commands.ts', find: ' ?? ownerOfAttempt(state, command)', put: '' }],
   },
   {
     name: 'an undelivered grant uses up an attempt of its run',
@@ -94,7 +96,7 @@ export const runMutants: readonly Mutant[] = [
     name: 'no run is ever forgotten',
     breaks: 'H54',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'evictByCount(state, run.lock);', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/old-versions.ts', find: 'oldest !== null', put: 'false' }],
   },
   {
     name: 'a run can exceed the limit on jobs by one',

@@ -79,7 +79,7 @@ export const sharedModeMutants: readonly Mutant[] = [
   {
     name: 'one entry grants a shared lock to all waiters',
     breaks: 'H43',
-    edits: [{ file: 'src/lockfsm/rules/queue.ts', find: 'step.joinsLeft -= 1;', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/old-versions.ts', find: 'step.joinsLeft -= 1;', put: '' }],
     unseen: 'the simulator never has a thousand queued readers',
   },
   {

@@ -30,7 +30,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
       'access',
       'telemetry',
       'node',
-      ...['views', 'state/version.ts', 'state/usage.ts', 'rules/ownership.ts'].map((path) => `lockfsm/${path}`),
+      ...['views', 'state/version.ts', 'state/usage.ts', 'rules/commands.ts'].map((path) => `lockfsm/${path}`),
     ],
     types: ['lockfsm', 'codec'],
   },

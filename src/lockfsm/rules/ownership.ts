@@ -1,9 +1,8 @@
 // Ownership checks: only the identity that created a session or request, or an operator, may change it. The table knows
 // no keys or permissions. The node that received the call has authorized it and attached an `Actor` to the command. The
 // owner is compared here because that node's table may lag behind the log.
-import { unreachable } from '../../base/assert.ts'
 import type { LockName, RequestId, SessionId, Token } from '../../base/ids.ts'
-import type { Actor, ChangeLocks, Command } from '../state/command.ts'
+import type { Actor, ChangeLocks, Command, OpenSession, ReleaseAll } from '../state/command.ts'
 import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
 import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
@@ -12,14 +11,7 @@ import { refreshLock } from './queue.ts'
 import { grantOf } from './holders.ts'
 import { isConditionMet, liveKey } from './key-conditions.ts'
 import { idsSearched } from './request-scope.ts'
-import { ownerOfAttempt } from './runs.ts'
 import { scanCost, spend } from './work-budget.ts'
-
-/** Returns the identity that owns the command's target if it is not the actor, and null otherwise. */
-export function otherOwner(state: LockState, command: Command, { identity }: Actor): string | null {
-  const owner = ownerOfTarget(state, command, identity)
-  return owner === identity ? null : owner
-}
 
 /**
  * Expires overdue holders of the named locks. Call it before comparing owners: otherwise the command itself could pass
@@ -47,61 +39,23 @@ function requestsScanned(state: LockState, command: Command): number {
   return session?.identity === null ? session.requests.size : 0
 }
 
-function ownerOfTarget(state: LockState, command: Command, actor: string | null): string | null {
-  switch (command.kind) {
-    case 'openSession':
-      return ownerOfSession(state, state.openings.get(command.requestId))
-    case 'closeSession':
-    case 'forceCloseSession':
-    case 'revokeRenewals':
-      return ownerOfSessionToClose(state, state.sessions.get(command.session), actor)
-    case 'acquire':
-    case 'cancelRequest':
-      return ownerOfNamedRequest(state, command)
-    case 'release':
-      return ownerOfGrant(state, command) ?? ownerOfAttempt(state, command)
-    case 'releaseFailed':
-    case 'confirmRun':
-    case 'renewGrant':
-    case 'downgrade':
-    case 'proclaim':
-      return ownerOfGrant(state, command)
-    case 'releaseAll':
-      return (
-        command.grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ??
-        null
-      )
-    case 'changeLocks':
-      return ownerOfChangedKeys(state, command, actor)
-    // Ownership is checked separately for each renewed session (sessions.ts).
-    case 'renewSessions':
-    // Only operators and the nodes themselves send these commands.
-    case 'revokeLock':
-    case 'breakLock':
-    case 'forgetRuns':
-    case 'endWaits':
-    case 'startQuarantine':
-    case 'shortenQuarantine':
-    case 'restoreRuns':
-    case 'nodeStarted':
-    case 'nodeLost':
-    case 'nodeCapacity':
-    case 'requireAccess':
-    case 'withdraw':
-      return null
-    default:
-      return unreachable(command)
-  }
-}
-
 // A record that is past its deadline has no owner, even if it has not been removed yet.
 
 function ownerOfSession({ time }: LockState, session: Session | undefined): string | null {
   return session === undefined || hasSessionEnded(session, time) ? null : session.identity
 }
 
+export function ownerOfOpening(state: LockState, { requestId }: OpenSession): string | null {
+  return ownerOfSession(state, state.openings.get(requestId))
+}
+
 /** A session opened before authentication was enabled has no owner, but its later requests do, so check those. */
-function ownerOfSessionToClose(state: LockState, session: Session | undefined, actor: string | null): string | null {
+export function ownerOfSessionToClose(
+  state: LockState,
+  named: { session: SessionId },
+  actor: string | null,
+): string | null {
+  const session = state.sessions.get(named.session)
   if (session?.identity !== null || hasSessionEnded(session, state.time)) return ownerOfSession(state, session)
   let first: string | null = null
   for (const request of session.requests.values()) {
@@ -116,13 +70,17 @@ function ownerOfRequest({ time }: LockState, request: Request | null): string | 
   return request === null || hasRequestEnded(request, time) ? null : request.options.identity
 }
 
-function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
+export function ownerOfGrant(state: LockState, named: { lock: LockName; token: Token }): string | null {
   const lock = state.locks.get(named.lock)
   return lock === undefined ? null : ownerOfRequest(state, grantOf(lock, named.token))
 }
 
+export function ownerOfGrants(state: LockState, { grants }: ReleaseAll, actor: string | null): string | null {
+  return grants.map((grant) => ownerOfGrant(state, grant)).find((owner) => owner !== null && owner !== actor) ?? null
+}
+
 /** A command whose conditions fail changes no key, so it must get `conflict` and not a final rejection. */
-function ownerOfChangedKeys(state: LockState, { keys }: ChangeLocks, actor: string | null): string | null {
+export function ownerOfChangedKeys(state: LockState, { keys }: ChangeLocks, actor: string | null): string | null {
   for (const { lock, change } of keys) {
     const owner = change === null ? null : ownerOfRequest(state, liveKey(state, lock))
     if (owner !== null && owner !== actor) return keys.every((key) => isConditionMet(state, key)) ? owner : null
@@ -130,7 +88,7 @@ function ownerOfChangedKeys(state: LockState, { keys }: ChangeLocks, actor: stri
   return null
 }
 
-function ownerOfNamedRequest(
+export function ownerOfNamedRequest(
   state: LockState,
   named: { session: SessionId | null; requestId: RequestId },
 ): string | null {

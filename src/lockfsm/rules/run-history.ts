@@ -30,8 +30,6 @@ const historyBytesDefault = 32 * 2 ** 20
 const keptShare = 3 / 4
 /** The most runs that one entry evicts, or one command forgets. */
 const deletedMax = 1_000
-/** The number of runs that each job retained before the history had a share of memory. */
-export const runsKeptBeforeVersion5 = 100
 
 export function historyBytesMax({ memoryLimit }: LockState): number {
   return memoryLimit === null ? historyBytesDefault : Math.floor(memoryLimit * historyShare)
@@ -68,13 +66,6 @@ export function evictRuns(state: LockState): void {
     }
     forgetRun(state, run)
   }
-}
-
-/** Only before cluster version 5: call after storing a run, to evict the job's oldest if it has too many. */
-export function evictByCount(state: LockState, lock: LockName): void {
-  const runs = state.jobs.byName.get(lock)?.runs
-  const oldest = runs !== undefined && runs.size > runsKeptBeforeVersion5 ? firstOrdered(runs) : null
-  if (oldest !== null) forgetRun(state, oldest)
 }
 
 /** Deletes run records, so that those runs can execute again. An attempt in progress is still recorded when it ends. */

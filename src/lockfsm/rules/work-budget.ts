@@ -1,11 +1,11 @@
 // Bounds the work of one entry (DESIGN 12). One unit is roughly one grant or waiter that begins or ends. Work is
 // counted rather than timed, so that every replica stops at the same record.
 //
-// Each command has a fixed cost that depends only on the command, and the leader batches entries by that cost. All
-// other work, such as cleaning up a session or granting the lock after a release, is charged to the budget of the
-// entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at once.
+// Each command has a fixed cost that depends only on the command (commands.ts), and the leader batches entries by that
+// cost. All other work, such as cleaning up a session or granting the lock after a release, is charged to the budget of
+// the entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at
+// once.
 import { firstDue } from '../collections/deadline-heap.ts'
-import type { Command } from '../state/command.ts'
 import { isQuarantined } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
@@ -30,10 +30,6 @@ export const scanCost = 1 / 32
 
 /** The maximum total cost of an entry with several commands. Only the leader applies it, so it is not versioned. */
 export const entryCostMax = 1_000
-/** The cost of looking up the 64 parts that a multi-lock request may have. */
-const partsCost = 4
-/** The cost of a command that may rewrite a list, such as the identities of a sweep. */
-const listCost = 32
 
 export function isBounded({ version }: LockState): boolean {
   return version >= since.boundedWork
@@ -59,50 +55,3 @@ export function hasBacklog(state: LockState): boolean {
   if (hasUnserved || sweep !== null || breaks.length > 0) return true
   return firstDue(deadlines, time) !== null
 }
-
-/** Returns the fixed cost of a command: the part of its work that is not charged to a budget. */
-export function costOf(command: Unstamped<Command>): number {
-  switch (command.kind) {
-    case 'acquire':
-      return 1 + (command.others?.length ?? 0)
-    case 'releaseAll':
-      return 1 + command.grants.length
-    case 'changeLocks':
-      return Math.max(1, command.keys.length)
-    case 'renewSessions':
-      return command.renewals.length
-    case 'withdraw':
-      return command.attempts.length * partsCost
-    case 'restoreRuns':
-      return command.runs.length
-    case 'cancelRequest':
-      return partsCost
-    case 'forgetRuns':
-      return command.run === null ? entryCostMax / 2 : 1
-    case 'endWaits':
-      return listCost
-    case 'breakLock':
-      return command.token === null ? entryCostMax / 4 : 1
-    case 'revokeLock':
-      return command.token === null ? entryCostMax : 1
-    case 'nodeStarted':
-    case 'nodeLost':
-    case 'nodeCapacity':
-    case 'startQuarantine':
-    case 'shortenQuarantine':
-    case 'requireAccess':
-    case 'openSession':
-    case 'closeSession':
-    case 'forceCloseSession':
-    case 'revokeRenewals':
-    case 'release':
-    case 'releaseFailed':
-    case 'confirmRun':
-    case 'renewGrant':
-    case 'downgrade':
-    case 'proclaim':
-      return 1
-  }
-}
-
-type Unstamped<Each> = Each extends unknown ? Omit<Each, 'submittedAt'> : never

@@ -31,7 +31,6 @@ import { quarantineLeftMs, requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
 
-export { otherOwner } from '../rules/ownership.ts'
 export { withStoredRequestId } from '../rules/request-scope.ts'
 export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
 

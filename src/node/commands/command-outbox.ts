@@ -8,10 +8,9 @@ import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
-import { costOf } from '../../lockfsm/rules/work-budget.ts'
+import { consumesSpace, costOf, createsRequest, renewsOrReleases } from '../../lockfsm/rules/commands.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { createsRequest, renewsOrReleases, consumesSpace } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 
 /**

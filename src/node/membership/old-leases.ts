@@ -4,8 +4,9 @@
 // committed, in which a lease expired or was broken while its holder kept renewing it at another leader. The log may
 // also lack the newest grants. So every lease in the checkpoint and every request in the log counts, even if it has
 // ended or was rejected: a client that asked for a long lease once may have asked again.
-import { leaseForMs } from '../../lockfsm/rules/results.ts'
-import type { Command, KeyStep } from '../../lockfsm/state/command.ts'
+import { leaseOfRequest, leasesOf } from '../../lockfsm/rules/commands.ts'
+import type { RequestedLease } from '../../lockfsm/rules/commands.ts'
+import type { Command } from '../../lockfsm/state/command.ts'
 import type { StateRecord } from '../../lockfsm/state/record-types.ts'
 import { quarantineLeftMs } from '../../lockfsm/state/state.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
@@ -50,36 +51,22 @@ export class OldLeases {
   /** A deadline can lie further ahead than the TTL, because a renewal with a shorter TTL does not move it back. */
   addRecord(record: StateRecord, time: number): void {
     if (record.kind === 'session') {
-      this.#addTtl(Math.max(record.ttlMs, record.deadline - time), `session s-${record.sequence}`)
+      this.#add({ of: `session s-${record.sequence}`, ttlMs: Math.max(record.ttlMs, record.deadline - time) })
     } else if (record.kind === 'request') {
       // The deadline of a waiter ends its wait, and that of a grant in a session is its maximum hold time.
       const { token, session, deadline } = record
       const leftMs = token === null || session !== null || deadline === null ? 0 : deadline - time
-      this.#addRequest(record)
-      this.#addTtl(leftMs, `lock ${record.lock}`)
+      this.#add(leaseOfRequest(record))
+      this.#add({ of: `lock ${record.lock}`, ttlMs: leftMs })
     }
   }
 
   addCommand(command: Command): void {
-    if (command.kind === 'acquire') this.#addRequest(command)
-    else if (command.kind === 'renewGrant') this.#addTtl(command.ttlMs, `lock ${command.lock}`)
-    else if (command.kind === 'openSession') this.#addTtl(command.ttlMs, 'a session')
-    else if (command.kind === 'changeLocks') for (const key of command.keys) this.#addKey(key)
-    else if (command.kind === 'renewSessions')
-      for (const { session, ttlMs } of command.renewals) this.#addTtl(ttlMs, `session ${session}`)
+    for (const lease of leasesOf(command)) this.#add(lease)
   }
 
-  #addRequest(request: { lock: string; ttlMs: number | null; minHoldMs: number; lockDelayMs: number }): void {
-    this.#addTtl(Math.max(request.ttlMs ?? 0, request.minHoldMs), `lock ${request.lock}`)
-    this.#lockDelayMs = Math.max(this.#lockDelayMs, request.lockDelayMs)
-  }
-
-  #addKey({ lock, change }: KeyStep): void {
-    if (change !== null && change.kind !== 'delete' && typeof change.ttlMs === 'number')
-      this.#addTtl(leaseForMs(change.ttlMs), `key ${lock}`)
-  }
-
-  #addTtl(ttlMs: number | null, of: string): void {
+  #add({ of, ttlMs, lockDelayMs = 0 }: RequestedLease): void {
+    this.#lockDelayMs = Math.max(this.#lockDelayMs, lockDelayMs)
     if (ttlMs === null || ttlMs <= this.#ttlMs) return
     this.#ttlMs = ttlMs
     this.#ttlOf = of

@@ -6,7 +6,7 @@ import { assert } from '../../../src/base/assert.ts'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
-import { consumesSpace } from '../../../src/node/commands/submission.ts'
+import { consumesSpace } from '../../../src/lockfsm/rules/commands.ts'
 
 interface EpochCommands {
   /** The command numbers that are in the log. */
