@@ -31,9 +31,13 @@ async function main([first = 'quick', ...rest]) {
     return build() || run([`build/${program}`, ...rest]).status
   }
 
-  const tiers = args.flatMap((word) => ({ all: ['quick', 'long'], release: ['quick', 'long', 'release'] })[word] ?? word)
+  const tiers = args.flatMap(
+    (word) => ({ all: ['quick', 'long'], release: ['quick', 'long', 'release'] })[word] ?? word,
+  )
   const isSelected = ({ name, tier }) => args.includes(name) || (tier !== 'manual' && tiers.includes(tier))
-  const unknown = args.find((word) => !['quick', 'long', 'release', 'all', ...suites.map(({ name }) => name)].includes(word))
+  const unknown = args.find(
+    (word) => !['quick', 'long', 'release', 'all', ...suites.map(({ name }) => name)].includes(word),
+  )
   if (unknown !== undefined) {
     const wantsHelp = ['--help', '-h'].includes(unknown)
     console.log(wantsHelp ? usage : `There is no suite named "${unknown}".\n\n${usage}`)
