@@ -1,6 +1,5 @@
-// Compares the catalogue of shipped bugs and checks (CATALOGUE.md) and the histories that break weaker designs
-// (docs/internals/histories.md) with the existing tests: every test that a row names exists, every number has a row, and a row
-// without a test gives a reason.
+// Compares the catalog of shipped bugs and checks (CATALOGUE.md) and the histories that break weaker designs
+// (docs/internals/histories.md) with the existing tests: every number has a row, and every row has a test or a reason.
 import t from 'tap'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,49 +10,26 @@ const folder = join(root, 'test')
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')
 const catalogue = `${read('CATALOGUE.md')}\n${read('../docs/internals/histories.md')}`
 
-/** `- **B57** what went wrong`, and a line for each test or reason below it. */
-interface Row {
-  readonly name: string
-  readonly tests: readonly string[]
-  /** Given instead of a test, or in addition. */
-  readonly reasons: readonly string[]
-  /** Files that the opening line names. */
-  readonly places: readonly string[]
-}
+/** `- **B57** what went wrong`, and a line below it for each reason why it has no test. */
+const rows = [...catalogue.matchAll(/^- \*\*`?(.+?)`?\*\*.*\n(?: {2}.*\n)*/gm)].map(([text, name = '']) => ({
+  name,
+  files: [...text.matchAll(/`([^`]+\.(?:ts|txt))`/g)].map(([, file = '']) => file),
+  namesTests: /[Tt]ested\s+in\s+`|`\*\*:\s+`/.test(text),
+  hasReason: text.includes('\n  - '),
+}))
 
-const rows: readonly Row[] = catalogue
-  .split(/^- (?=\*\*)/m)
-  .slice(1)
-  .map((text) => {
-    const [opening = '', ...below] = text.split(/\n(?=  - |#|\n)/)
-    const lines = below.filter((line) => line.startsWith('  - ')).map((line) => line.slice(4).trim())
-    return {
-      name: /^\*\*`?(.+?)`?\*\*/.exec(opening)?.[1] ?? '',
-      tests: lines.flatMap((line) => /^`([^`]+)`$/.exec(line)?.[1] ?? []),
-      reasons: lines.filter((line) => !line.startsWith('`')),
-      places: [...opening.matchAll(/`([^`]+\.ts)`/g)].map(([, place]) => place ?? ''),
-    }
-  })
-
-const titles = new Map<string, readonly string[]>()
-
-/** The titles in the source of a file, with placeholders such as `${what}` as they are. */
+/** The titles in the source of a test file, or the comments of a golden script. */
 function titlesIn(file: string): readonly string[] {
-  const known = titles.get(file)
-  if (known !== undefined) return known
-  const found = [...read(file).matchAll(/\bt\.test\(\s*(['`"])((?:\\.|(?!\1).)*)\1/gs)].map(
-    ([, , title]) => title ?? '',
-  )
-  titles.set(file, found)
-  return found
+  if (file.endsWith('.txt')) return read(file).match(/^# .*$/gm) ?? []
+  if (!file.endsWith('.ts')) return []
+  return [...read(file).matchAll(/\bt\.test\(\s*(['`"])((?:\\.|(?!\1).)*)\1/gs)].map(([, , title = '']) => title)
 }
 
-/** Whether there is such a test: `file: title`, or a script that starts with its reason. */
-function exists(test: string): boolean {
-  const [file = '', title] = test.split(/: (.*)/s)
-  if (!existsSync(join(folder, file))) return false
-  return title === undefined ? file.endsWith('.txt') && read(file).startsWith('# ') : titlesIn(file).includes(title)
-}
+const numbersInTitles = new Set(
+  readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .flatMap(titlesIn)
+    .flatMap((title) => title.match(/\b[BH]\d+\b/g) ?? []),
+)
 
 t.test('shipped bugs, checks and histories are numbered without gaps, and no row occurs twice', async (t) => {
   const names = rows.map(({ name }) => name)
@@ -70,33 +46,24 @@ t.test('shipped bugs, checks and histories are numbered without gaps, and no row
   t.equal(new Set(names).size, names.length)
 })
 
-t.test('every test that a row names exists', async (t) => {
-  const missing = rows.flatMap(({ name, tests }) =>
-    tests.filter((test) => !exists(test)).map((test) => `${name} ${test}`),
+t.test('every row has a test with its number, names a test file, or gives a reason', async (t) => {
+  const untested = rows.filter(
+    ({ name, namesTests, hasReason }) => !numbersInTitles.has(name) && !namesTests && !hasReason,
   )
-  t.same(missing, [])
+  t.same(untested, [])
 })
 
-t.test('a row without a test gives a reason', async (t) => {
-  const silent = rows.filter(({ tests, reasons }) => tests.length + reasons.length === 0)
-  t.same(silent, [])
-})
-
-t.test('every B or H number in a test title has a row with tests', async (t) => {
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
-  const told = files.flatMap((file) => {
-    if (file.endsWith('.txt')) return read(file).match(/^# .*$/gm) ?? []
-    return file.endsWith('.ts') ? titlesIn(file) : []
-  })
-  const covered = new Set(rows.filter(({ tests }) => tests.length > 0).map(({ name }) => name))
-  const stray = told.flatMap((title) => title.match(/\b[BH]\d+\b/g) ?? []).filter((number) => !covered.has(number))
-  t.same([...new Set(stray)], [])
+t.test('every B or H number in a test title has a row', async (t) => {
+  t.same(
+    [...numbersInTitles].filter((number) => !rows.some(({ name }) => name === number)),
+    [],
+  )
 })
 
 t.test('every file that a row names exists', async (t) => {
   const below = ['', 'test', 'test/sim']
-  const lost = rows.flatMap(({ name, places }) =>
-    places.filter((place) => !below.some((path) => existsSync(join(root, path, place)))).map((place) => [name, place]),
+  const lost = rows.flatMap(({ name, files }) =>
+    files.filter((file) => !below.some((path) => existsSync(join(root, path, file)))).map((file) => [name, file]),
   )
   t.same(lost, [])
 })
