@@ -1,12 +1,11 @@
 // npm's `prepare`: builds the package when it is packed, and when npm installs it from git. `npm ci` runs it, too, and
 // may have left the compiler out (`--omit=dev`); then there is nothing to do. Tests are compiled when they run.
 import { spawnSync } from 'node:child_process'
-import { existsSync, writeFileSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { bundlePrograms } from './pack/program-bundles.mjs'
 import { makeCommonJs } from './pack/commonjs.mjs'
-import { hashOfLock, installedMark } from './installed.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
@@ -18,6 +17,4 @@ if (existsSync(compiler) && !isOnlyRun) {
   if (status !== 0) process.exit(status ?? 1)
   await makeCommonJs()
   await bundlePrograms()
-  // Record the installation, so that ./cluster.sh up does not repeat it.
-  if (process.env.npm_command === 'ci') writeFileSync(installedMark, hashOfLock())
 }

@@ -2,11 +2,11 @@
 // wait for each other. With --no-compile it only installs.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { chmodSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
+import { chmodSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { hashOfLock, installedMark } from './installed.mjs'
+import { isInstalled } from './installed.mjs'
 import { bundlePrograms } from './pack/program-bundles.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
@@ -14,10 +14,9 @@ process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const program = 'build/src/cli/main.js'
 
 await acquireSetupLock()
-if (!existsSync(installedMark) || readFileSync(installedMark, 'utf8') !== hashOfLock()) {
+if (!isInstalled()) {
   say('installing packages (only the first time; this can take minutes)')
   run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
-  writeFileSync(installedMark, hashOfLock())
 }
 if (!process.argv.includes('--no-compile')) {
   if (!existsSync(program)) say('compiling')
