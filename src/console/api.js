@@ -15,7 +15,7 @@ export class ApiError extends Error {
 
 /** Returns the request headers: the access key, and the API version whose enum values this console understands. */
 export function headersFor(key = storedKey()) {
-  return { 'holdfast-api': '5', ...(key !== null && { authorization: `Bearer ${key}` }) }
+  return { 'holdfast-api': '6', ...(key !== null && { authorization: `Bearer ${key}` }) }
 }
 
 /**

@@ -13,10 +13,11 @@
 //                     work per entry; the quarantine and the kept job runs of a restored cluster; shares of the table per identity; request ids scoped by identity; Redis keys
 //                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
 //                     a waiter on a multiplexed connection counts less toward the memory limit
+//   6        0.4.0    the entries of `since` that name it
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(5)
+export const newestClusterVersion = asClusterVersion(6)
 
 /** The first cluster version that has each feature. */
 export const since = {
