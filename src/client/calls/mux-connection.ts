@@ -3,6 +3,7 @@
 // exchange.
 import type { Duplex } from 'node:stream'
 import { Socket } from 'node:net'
+import { nextTick } from '../../base/real-timers.ts'
 import { TransientMap } from '../../base/transient.ts'
 import { LineError, LineReader } from '../../base/line-reader.ts'
 import { elapsedMs } from '../shared/clock.ts'
@@ -147,7 +148,7 @@ export class MuxConnection {
 
   /** Buffers the line, so that all lines of one event loop turn are sent in one write. */
   #write(line: string): void {
-    if (this.#writeBuffer === '') process.nextTick(() => this.#flush())
+    if (this.#writeBuffer === '') nextTick(() => this.#flush())
     this.#writeBuffer += line
   }
 

@@ -3,6 +3,7 @@
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
+import { monotonicMs } from '../../base/real-timers.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import type { ClientOptions } from './types.ts'
@@ -120,8 +121,8 @@ class ReloadingText {
   }
 
   read(ageMaxMs: number): string {
-    if (this.#file === null || performance.now() - this.#readAt < ageMaxMs) return this.#text
-    this.#readAt = performance.now()
+    if (this.#file === null || monotonicMs() - this.#readAt < ageMaxMs) return this.#text
+    this.#readAt = monotonicMs()
     const found = textIn(this.#file, this.#content)
     if (typeof found === 'string') this.#text = found
     return this.#text
