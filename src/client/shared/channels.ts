@@ -1,0 +1,101 @@
+// The events that the client publishes on `node:diagnostics_channel`, for tracers and metrics. The names of the channels
+// and the fields of their messages are public (docs/guides/instrumentation.md). Without a subscriber, each function here
+// costs one check.
+import { channel, tracingChannel } from 'node:diagnostics_channel'
+import type { TracingChannel } from 'node:diagnostics_channel'
+import type { Mode } from '../../base/enums.ts'
+import { monotonicMs } from '../../base/real-timers.ts'
+import type { HeldRun, HoldfastError } from './errors.ts'
+
+/** The fields that the messages of all tracing channels have. */
+export interface TraceMessage {
+  /** A subscriber of `start` may add a function that must call `run` once, for example inside a tracer's context. */
+  readonly wrappers: (<Result>(run: () => Result) => Result)[]
+  /** The reason why the operation failed. It is set from the `error` event on. */
+  readonly error?: unknown
+}
+
+/** The message of the tracing channel `holdfast:acquire`, which covers the wait for a lock. */
+export interface AcquireMessage extends TraceMessage {
+  /** The name of the lock, or the names of a multi-lock. */
+  readonly locks: readonly string[]
+}
+
+/** The message of the tracing channel `holdfast:work`, which covers the work under a lock and the release. */
+export interface WorkMessage extends TraceMessage {
+  /** The name of the lock, or the names of a multi-lock. */
+  readonly locks: readonly string[]
+  /** The fencing token of each lock. */
+  readonly tokens: readonly number[]
+}
+
+/** The message of the tracing channel `holdfast:job`, which covers one attempt of `once` or `schedule`. */
+export interface JobMessage extends TraceMessage {
+  readonly job: string
+  readonly token: number
+  readonly run: HeldRun
+}
+
+/** The message of the tracing channel `holdfast:partition`, which covers a partition's stay on this worker. */
+export interface PartitionMessage extends TraceMessage {
+  readonly group: string
+  readonly partition: number | string
+  readonly token: number
+}
+
+/** The message of the channel `holdfast:grant`. */
+export interface GrantMessage {
+  readonly lock: string
+  readonly token: number
+  /** The mode in which the lock was granted. */
+  readonly mode: Mode
+}
+
+/** The message of the channel `holdfast:release`. */
+export interface ReleaseMessage extends GrantMessage {
+  readonly heldMs: number
+}
+
+/** The message of the channel `holdfast:loss`. */
+export interface LossMessage extends ReleaseMessage {
+  readonly error: HoldfastError
+}
+
+export const channels = {
+  acquire: tracingChannel<unknown, AcquireMessage>('holdfast:acquire'),
+  work: tracingChannel<unknown, WorkMessage>('holdfast:work'),
+  job: tracingChannel<unknown, JobMessage>('holdfast:job'),
+  partition: tracingChannel<unknown, PartitionMessage>('holdfast:partition'),
+  grant: channel('holdfast:grant'),
+  release: channel('holdfast:release'),
+  loss: channel('holdfast:loss'),
+}
+
+/** Runs an operation, and publishes its start and end. `describe` is called only if there is a subscriber. */
+export function trace<Message extends TraceMessage, Result>(
+  tracing: TracingChannel<unknown, Message>,
+  describe: () => Omit<Message, keyof TraceMessage>,
+  operation: () => Promise<Result>,
+): Promise<Result> {
+  if (!tracing.hasSubscribers) return operation()
+  const wrappers: TraceMessage['wrappers'] = []
+  const wrapped = (): Promise<Result> => wrappers.reduce((run, wrap) => () => wrap(run), operation)()
+  return tracing.tracePromise(wrapped, { wrappers, ...describe() } as Message)
+}
+
+/** Publishes the end of a grant: a loss if there is an error, and otherwise a release. */
+export type PublishEnd = (loss: HoldfastError | null) => void
+
+/** Publishes a grant. Returns null if there is no subscriber, in which case its end is not published either. */
+export function publishGrant(held: { readonly name: string } & Omit<GrantMessage, 'lock'>): PublishEnd | null {
+  const { grant, release, loss } = channels
+  if (!grant.hasSubscribers && !release.hasSubscribers && !loss.hasSubscribers) return null
+  const granted: GrantMessage = { lock: held.name, token: held.token, mode: held.mode }
+  const grantedAtMs = monotonicMs()
+  grant.publish(granted)
+  return (error) => {
+    const ended: ReleaseMessage = { heldMs: monotonicMs() - grantedAtMs, ...granted }
+    if (error === null) release.publish(ended)
+    else loss.publish({ error, ...ended } satisfies LossMessage)
+  }
+}
