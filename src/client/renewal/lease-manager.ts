@@ -3,8 +3,9 @@
 // before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
 import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/mux-connection.ts'
-import { laterOf, leftMs, marginMs, suspensionCheckMs, wasSuspended } from '../shared/clock.ts'
-import type { Clock, Instant, Period } from '../shared/clock.ts'
+import { backoffMs } from '../shared/backoff.ts'
+import { killTime, laterOf, leftMs, marginMs, suspensionCheckMs, wasSuspended } from '../shared/clock.ts'
+import type { Clock, Instant, Period, Timer } from '../shared/clock.ts'
 import { howEnded, lockLost, lostExitCode } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
@@ -90,7 +91,7 @@ export interface RenewerLink {
 
 export interface LinkEvents {
   received(message: FromRenewer): void
-  /** The renewer has crashed or exited. */
+  /** The renewer has crashed, exited or stopped responding. */
   crashed(): void
 }
 
@@ -101,6 +102,8 @@ export interface LeaseManagerDeps {
   connect(events: LinkEvents): RenewerLink
   /** Exits the process normally, running its exit handlers. */
   exit(code: number): void
+  /** Kills the process after a delay, without keeping it alive. It is absent if the renewer runs in this thread. */
+  killAfter?(delayMs: number): Timer
 }
 
 interface ManagedLease {
@@ -110,10 +113,12 @@ interface ManagedLease {
   valid: Period
   /** The last reported renewal failure and the deadline it applied to, in case this thread detects the loss first. */
   late?: { readonly valid: Period; readonly why: string | null }
+  /** The pending kill after the loss, in case the renewer fails before it can kill the process itself. */
+  kill?: Timer | undefined
 }
 
 /** The delay before restarting the renewer. It doubles until the renewer sends a message, to slow down a crash loop. */
-const reconnectAfterMs = { first: 100, max: 10_000 }
+const reconnectBackoff = { firstMs: 100, maxMs: 10_000 }
 
 export class RenewingLeaseManager implements LeaseManager {
   onMembers?: (members: string) => void
@@ -138,7 +143,7 @@ export class RenewingLeaseManager implements LeaseManager {
   #checksAtMs = 0
   #endsAtMs = Infinity
   #awakeSince: Instant
-  #reconnectAfterMs = reconnectAfterMs.first
+  #reconnects = 0
   #stage: 'idle' | 'connected' | 'broken' | 'closed' = 'idle'
   #isClosing = false
   /** Set once a lease is lost whose `onLost` ends the process. */
@@ -169,7 +174,10 @@ export class RenewingLeaseManager implements LeaseManager {
         this.#readMessages()
         return held.valid
       },
-      forget: () => this.#forget(id),
+      forget: () => {
+        held.kill?.cancel()
+        this.#forget(id)
+      },
       letExpire: () => this.#letExpire(held),
     }
   }
@@ -229,8 +237,7 @@ export class RenewingLeaseManager implements LeaseManager {
       this.#stage = 'idle'
       if (!this.#isIdle) this.#connect()
     }
-    this.#deps.setTimer(this.#reconnectAfterMs, begin)
-    this.#reconnectAfterMs = Math.min(2 * this.#reconnectAfterMs, reconnectAfterMs.max)
+    this.#deps.setTimer(backoffMs(reconnectBackoff, this.#reconnects++), begin)
   }
 
   get #isIdle(): boolean {
@@ -322,7 +329,7 @@ export class RenewingLeaseManager implements LeaseManager {
   }
 
   #onMessage(message: FromRenewer): void {
-    this.#reconnectAfterMs = reconnectAfterMs.first
+    this.#reconnects = 0
     switch (message.kind) {
       case 'renewed': {
         const now = this.#deps.clock.now()
@@ -370,6 +377,10 @@ export class RenewingLeaseManager implements LeaseManager {
   #lose(held: ManagedLease, why: LossReason): void {
     this.#drop(held.id)
     this.#mustEndProcess ||= held.lease.onLost !== 'abort'
+    if (held.lease.onLost === 'kill') {
+      const delayMs = why.kind === 'deadline' ? leftMs(killTime(held.lease, held.valid), this.#deps.clock.now()) : 0
+      held.kill = this.#deps.killAfter?.(Math.max(0, delayMs))
+    }
     try {
       held.lease.lost(reasonOf(held.lease, why))
     } finally {

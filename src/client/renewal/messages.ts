@@ -42,6 +42,8 @@ export type ToRenewer =
   | { readonly kind: 'hint'; readonly hint: RenewalHint }
   /** The endpoints now belong to another cluster, so all existing leases have ended. */
   | { readonly kind: 'moved'; readonly cluster: string }
+  /** Has no effect. The user's thread only checks that it is read. */
+  | { readonly kind: 'ping' }
 
 export type FromRenewer =
   | MembersChanged

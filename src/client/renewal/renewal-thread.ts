@@ -1,18 +1,19 @@
 // The production lease manager. It renews leases in a worker thread, so that a blocked event loop cannot delay
 // renewals. The thread starts with the first lease and does not depend on this thread's event loop to start. If it
-// crashes (for example, out of memory), a new one takes over all leases. If no thread can be started (the startup
-// directory is gone, or Node.js may not create threads), the current thread renews the leases itself.
+// crashes (for example, out of memory) or stops reading its messages, a new one takes over all leases. If no thread can
+// be started (the startup directory is gone, or Node.js may not create threads), the current thread renews the leases.
 import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
-import { systemClock } from '../shared/clock.ts'
+import { systemClock, systemTimers } from '../shared/clock.ts'
+import { monitorLiveness } from '../shared/liveness.ts'
+import { warn } from '../shared/report.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
-import type { FromRenewer } from './messages.ts'
+import type { FromRenewer, ToRenewer } from './messages.ts'
 import { renewInThisThread } from './same-thread-renewal.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
-import { openMailbox, wakeUp } from './mailbox.ts'
-import { networkSettings, renewingProcess } from './process-bindings.ts'
+import { endProcess, networkSettings, renewingProcess } from './process-bindings.ts'
 import type { NetworkSettings } from './process-bindings.ts'
 import { workerText } from './worker-text.ts'
 import { noCredentials } from '../shared/credentials.ts'
@@ -25,12 +26,13 @@ interface ThreadOptions extends RenewalOptions {
 /** The `workerData` of the thread. */
 export interface WorkerData extends ThreadOptions {
   readonly port: MessagePort
-  readonly mailbox: SharedArrayBuffer
+  /** The number of messages that the thread has read, in shared memory. */
+  readonly progress: Int32Array
   readonly network: NetworkSettings
 }
 
-/** The mailbox size: enough for the messages of a few thousand short locks between two polls. */
-const mailboxBytes = 512 * 1024
+/** How long the thread may leave its messages unread. A lease with a TTL of five seconds survives the replacement. */
+const patienceMs = 2000
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
   const sources = threadPrograms()
@@ -42,24 +44,27 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
       `no thread could be started to renew locks (${why}): the current thread renews them, and loses them if it is blocked`,
     )
   }
+  let replacements = -1
   const connect = (events: LinkEvents): RenewerLink => {
     const options = { credentials, ...renewal }
     try {
       const [source] = sources
-      if (source !== undefined) return connectToThread(source, options, { ...events, failedToStart })
+      if (source !== undefined)
+        return connectToThread({ source, replacements: ++replacements }, options, { ...events, failedToStart })
     } catch (error) {
       failedToStart(error)
     }
     return connectToThisThread(options, events)
   }
   return new RenewingLeaseManager({
+    ...systemTimers,
     clock: systemClock,
-    setTimer: (delayMs, fire) => {
-      const timer = setTimeout(fire, delayMs)
-      return { cancel: () => clearTimeout(timer) }
-    },
     connect,
     exit: (code) => process.exit(code),
+    killAfter: (delayMs) => {
+      const timer = setTimeout(endProcess, delayMs).unref()
+      return { cancel: () => clearTimeout(timer) }
+    },
   })
 }
 
@@ -83,10 +88,6 @@ function threadPrograms(): (URL | string)[] {
   )
 }
 
-function warn(text: string): void {
-  process.emitWarning(text, 'HoldfastWarning')
-}
-
 function connectToThisThread(options: ThreadOptions, events: LinkEvents): RenewerLink {
   const exchanges = new Transports(systemTransportDeps(options.credentials))
   const link = renewInThisThread(options, renewingProcess(exchanges), events)
@@ -104,16 +105,12 @@ interface ThreadEvents extends LinkEvents {
   failedToStart(error: unknown): void
 }
 
-function connectToThread(source: URL | string, options: ThreadOptions, events: ThreadEvents): RenewerLink {
-  const { port1, port2 } = new MessageChannel()
-  const mailbox = openMailbox(mailboxBytes)
-  const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })
-  const workerData: WorkerData = { ...options, port: port2, mailbox: mailbox.memory, network }
+function startThread(source: URL | string, workerData: WorkerData): Worker {
   const worker = new Worker(source, {
     eval: typeof source === 'string',
     name: 'holdfast renewals',
     workerData,
-    transferList: [port2],
+    transferList: [workerData.port],
     // Do not pass this process's flags, such as loaders or the inspector, to the thread.
     execArgv: [],
     env: { ...process.env, NODE_OPTIONS: '' },
@@ -123,42 +120,59 @@ function connectToThread(source: URL | string, options: ThreadOptions, events: T
     stderr: true,
   })
   worker.unref()
+  return worker
+}
+
+function connectToThread(
+  { source, replacements }: { readonly source: URL | string; readonly replacements: number },
+  options: ThreadOptions,
+  events: ThreadEvents,
+): RenewerLink {
+  const { port1, port2 } = new MessageChannel()
+  const progress = new Int32Array(new SharedArrayBuffer(4))
+  const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })
+  const worker = startThread(source, { ...options, port: port2, progress, network })
+  // A string crosses threads faster than the structured clone of an object.
+  const post = (message: ToRenewer): void => port1.postMessage(JSON.stringify(message))
   let hasStarted = false
   let isOver = false
-  let isFull = false
+  const stop = async (): Promise<void> => {
+    isOver = true
+    liveness.cancel()
+    port1.close()
+    await worker.terminate()
+  }
   const broke = (tell: () => void): void => {
     if (isOver) return
-    isOver = true
-    port1.close()
+    void stop()
+    // Terminating refs the thread. One that is stuck in a system call must not keep the process alive.
+    worker.unref()
     tell()
     events.crashed()
   }
-  const ended = (why: string): void =>
-    broke(() => warn(`the thread that renews locks ended (${why}); starting another`))
+  const replace = (why: string): void => broke(() => warn(`the thread that renews locks ${why}; starting another`))
+  const liveness = monitorLiveness({
+    patienceMs,
+    replacements,
+    ping: () => post({ kind: 'ping' }),
+    progress: () => Atomics.load(progress, 0),
+    onSilent: (silentMs) => replace(`has not responded for ${silentMs} ms`),
+  })
   // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
   // they are inside an archive or a deployment has replaced them.
   worker.once('message', () => (hasStarted = true))
-  worker.on('error', (error) => (hasStarted ? ended(error.message) : broke(() => events.failedToStart(error))))
-  worker.on('exit', (code) => ended(`exit code ${code}`))
+  worker.on('error', (error) =>
+    hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
+  )
+  worker.on('exit', (code) => replace(`ended (exit code ${code})`))
   port1.on('message', (message: FromRenewer) => events.received(message))
   port1.unref()
   return {
-    post: (message) => {
-      // Once the mailbox has overflowed, all messages use the port. The thread drains the mailbox first, which
-      // preserves their order.
-      isFull ||= !mailbox.put(JSON.stringify(message))
-      if (isFull) port1.postMessage(message)
-      else if (mailbox.needsWakeUp()) port1.postMessage(wakeUp)
-    },
+    post,
     receive: () => {
       const received: { readonly message: FromRenewer } | undefined = receiveMessageOnPort(port1)
       return received?.message
     },
-    close: async () => {
-      if (isOver) return
-      isOver = true
-      port1.close()
-      await worker.terminate()
-    },
+    close: () => (isOver ? Promise.resolve() : stop()),
   }
 }

@@ -77,6 +77,8 @@ export function handleEvent(state: RenewalState, event: RenewalEvent, now: Insta
     }
     case 'hint':
       return renewEarly(state, event.hint, now)
+    case 'ping':
+      return
     case 'answered':
     case 'failed':
       return applyResult(state, event, now)

@@ -16,6 +16,7 @@ class Harness {
   readonly unread: FromRenewer[] = []
   readonly exits: number[] = []
   readonly lost: HoldfastError[] = []
+  killsAt: number | null = null
   connections = 0
   /** Whether the link to the renewer was closed. */
   isClosed = false
@@ -40,6 +41,10 @@ class Harness {
       }
     },
     exit: (code) => void this.exits.push(code),
+    killAfter: (delayMs) => {
+      this.killsAt = this.now + delayMs
+      return { cancel: () => (this.killsAt = null) }
+    },
   })
 
   get instant(): Instant {
@@ -330,3 +335,15 @@ t.test('a late renewal is reported with the time that is left and the last failu
   t.same(troubles, [{ kind: 'renewal_late', lock: 'x', message }])
   t.same(bench.lost, [])
 })
+
+t.test(
+  "with onLost: 'kill', the user's thread kills the process by the deadline if the renewer does not",
+  async (t) => {
+    const world = new Harness()
+    const handle = world.hold({ onLost: 'kill' })
+    world.pass(2900)
+    t.equal(world.killsAt, 2975)
+    handle.forget()
+    t.equal(world.killsAt, null, 'unless the lease is forgotten')
+  },
+)

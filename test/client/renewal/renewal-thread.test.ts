@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { compiled } from '../../support/compiled.ts'
+import { hangWorkerThread } from '../../support/processes/hang-thread.ts'
 import { copyClient } from '../deployed.ts'
 import { systemClock } from '../../../src/client/shared/clock.ts'
 import type { HoldfastError } from '../../../src/client/shared/errors.ts'
@@ -122,6 +123,20 @@ t.test('a renewal thread that ends is replaced, and the new one renews the lease
   hold(leases, { what: { kind: 'lock', lock: 'due', token: 7 }, sentAt: longAgo() })
   t.match(await renewal, { path: '/v1/locks/due/renew' })
   t.ok(handle.remainingMs() > 0)
+  await leases.close()
+})
+
+t.test('a renewal thread that hangs is replaced, with a warning', async (t) => {
+  const server = new Renewals()
+  const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
+  const first = hold(leases, { sentAt: longAgo() })
+  while (first.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
+  const warned = once(process, 'warning')
+  await hangWorkerThread()
+  t.match(await warned, [{ message: /the thread that renews locks has not responded for 2000 ms; starting another/ }])
+  const renewal = server.next()
+  hold(leases, { what: { kind: 'lock', lock: 'due', token: 7 }, sentAt: longAgo() })
+  t.match(await renewal, { path: '/v1/locks/due/renew' })
   await leases.close()
 })
 
