@@ -123,14 +123,18 @@ t.test(
 
 t.test('if run is cut off, it kills the command itself when its watchdog hangs', waiting, async (t) => {
   const { run, next, wire } = await startScenario(t, 'alone')
-  const watchdog = watchdogOf(run.pid) ?? 0
-  // Suspend the watchdog instead of killing it, because a dead watchdog is replaced.
-  process.kill(watchdog, 'SIGSTOP')
+  let watchdog = 0
   t.teardown(() => isAlive(watchdog) && process.kill(watchdog, 'SIGKILL'))
+  const suspendsAll = until('run has ended', async () => {
+    const found = watchdogOf(run.pid) ?? watchdog
+    if (found !== watchdog) process.kill((watchdog = found), 'SIGSTOP')
+    return !isAlive(run.pid)
+  })
   await wire.close()
   t.same((await next).living, [])
   t.equal((await run.ended).code, 114)
-  process.kill(watchdog, 'SIGCONT')
+  await suspendsAll
+  if (isAlive(watchdog)) process.kill(watchdog, 'SIGCONT')
   await deathOf([watchdog])
 })
 
@@ -186,20 +190,29 @@ t.test('elect ends its command when leadership is lost, and campaigns again', wa
   t.equal((await elect.ended).code, 137)
 })
 
-t.test('a watchdog that dies is replaced, and the new one kills the command if run is killed', waiting, async (t) => {
-  const { run, pids, next } = await startScenario(t, 'replaced', ['--ttl', '60s'])
-  const first = watchdogOf(run.pid) ?? 0
-  process.kill(first, 'SIGKILL')
-  const second = await until('there is another', async () => {
-    const found = watchdogOf(run.pid)
-    return found !== null && found !== first && isAlive(found) ? found : null
-  })
-  t.not(second, first)
-  run.signal('SIGKILL')
-  await deathOf(pids)
-  await call(lockUrl(url, 'replaced', 'release'), { body: { token: await tokenOf('replaced') } })
-  t.same((await next).living, [])
-})
+for (const [fault, signal, remark] of [
+  ['dies', 'SIGKILL', 'ended (SIGKILL)'],
+  ['hangs', 'SIGSTOP', 'has not responded for 5000 ms'],
+] as const) {
+  t.test(
+    `a watchdog that ${fault} is replaced, and the new one kills the command if run is killed`,
+    waiting,
+    async (t) => {
+      const { run, pids, next } = await startScenario(t, fault, ['--ttl', '60s'])
+      const first = watchdogOf(run.pid) ?? 0
+      process.kill(first, signal)
+      await until('there is another', async () => {
+        const found = watchdogOf(run.pid)
+        return found !== null && found !== first && isAlive(found)
+      })
+      await until('run reports it', async () => run.err.includes(`the watchdog process ${remark}; starting another`))
+      run.signal('SIGKILL')
+      await deathOf([first, ...pids])
+      await call(lockUrl(url, fault, 'release'), { body: { token: await tokenOf(fault) } })
+      t.same((await next).living, [])
+    },
+  )
+}
 
 t.test('Ctrl-Z stops run and its command, and both resume together', waiting, async (t) => {
   const folder = temporaryDirectory(t)

@@ -77,7 +77,7 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
   const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
   try {
     for (;;) {
-      const prepared = await prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace })
+      const prepared = await prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace, output })
       const lock = await campaign({ client, name, flags, signals, output })
       output.remark(`elected leader of ${name}, token ${lock.token}`)
       const end = await runUnderLock({ lock, callerReleases: false, prepared, signals, output })

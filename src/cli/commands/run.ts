@@ -172,7 +172,7 @@ export async function run(name: string, command: readonly string[], flags: RunFl
   using signals = new SignalHandler()
   const { maxHold = Infinity, grace = 0 } = flags
   if (grace > maxHold / 2) throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
-  const prepared = await prepare({ command, ttlMs: Math.min(flags.ttl, maxHold), graceMs: flags.grace })
+  const prepared = await prepare({ command, ttlMs: Math.min(flags.ttl, maxHold), graceMs: flags.grace, output })
   const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
   try {
     const end = await runLocked({ client, name, flags, prepared, signals, output })

@@ -61,8 +61,9 @@ export async function prepare(options: {
   readonly command: readonly string[]
   readonly ttlMs: number
   readonly graceMs: number | undefined
+  readonly output: Output
 }): Promise<PreparedCommand> {
-  const { command, ttlMs, graceMs = defaultGraceMs(ttlMs) } = options
+  const { command, output, ttlMs, graceMs = defaultGraceMs(ttlMs) } = options
   if (graceMs > graceMaxMs(ttlMs))
     throw new Failure(
       'usage',
@@ -71,7 +72,7 @@ export async function prepare(options: {
   requireExecutable(command[0] ?? '')
   const mark = randomBytes(16).toString('hex')
   try {
-    return { command, graceMs, mark, watchdog: await WatchdogLink.start(mark) }
+    return { command, graceMs, mark, watchdog: await WatchdogLink.start(mark, (message) => output.remark(message)) }
   } catch (error) {
     throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not acquired`)
   }

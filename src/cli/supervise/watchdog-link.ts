@@ -1,8 +1,10 @@
-// Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early, a new one is started and
-// the messages are replayed, so the command is unguarded only during that restart.
+// Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early or stops responding, a new
+// one is started and the messages are replayed, so the command is unguarded only until then.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { backoffMs } from '../../client/shared/backoff.ts'
+import { monitorLiveness } from '../../client/shared/liveness.ts'
 import type { Deadline } from './deadline.ts'
 import { environmentWithoutKey, markVariable } from './process-tree.ts'
 import { writeMessage } from './watchdog-messages.ts'
@@ -14,26 +16,34 @@ const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
  * A V8 flag, such as a heap limit, would invalidate the code cache of Node.js and slow the start by a quarter.
  */
 const flags = ['--v8-pool-size=0']
-const restartDelayMs = 200
+const restartBackoff = { firstMs: 200, maxMs: 5000 }
+/** How long the watchdog may leave a ping unanswered. This includes its start on a busy machine. */
+const patienceMs = 5000
 
 export class WatchdogLink {
   readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
+  readonly #warn: (message: string) => void
   #process: ChildProcess
+  #replacements = 0
   #isDone = false
 
-  private constructor(mark: string) {
+  private constructor(mark: string, warn: (message: string) => void) {
+    this.#warn = warn
     this.#sent.set('mark', { kind: 'mark', mark })
     this.#process = this.#start()
   }
 
-  /** Resolves when the watchdog is listening. Rejects if it cannot be started. */
-  static async start(mark: string): Promise<WatchdogLink> {
-    const link = new WatchdogLink(mark)
+  /** Resolves when the watchdog is listening. Rejects if it cannot be started. `warn` reports each replacement. */
+  static async start(mark: string, warn: (message: string) => void): Promise<WatchdogLink> {
+    const link = new WatchdogLink(mark, warn)
     const started = link.#process
     await new Promise<void>((resolve, reject) => {
       started.once('error', reject)
       started.once('exit', (code) => reject(new Error(`the watchdog exited with code ${code} before it was ready`)))
       started.stdout?.once('data', () => resolve())
+    }).catch((error: unknown) => {
+      link.done()
+      throw error
     })
     return link
   }
@@ -80,17 +90,40 @@ export class WatchdogLink {
       cwd: '/',
       env,
     })
-    const replace = (): void => {
-      if (this.#isDone) return
-      setTimeout(() => {
-        if (!this.#isDone) this.#process = this.#start()
-      }, restartDelayMs).unref()
-    }
-    started.once('error', replace)
-    started.once('exit', replace)
+    this.#monitor(started)
     // Ignore pipe errors: the `exit` event already reports that the watchdog has died.
     started.stdin.on('error', () => {})
     for (const message of this.#sent.values()) started.stdin.write(writeMessage(message))
     return started
+  }
+
+  #monitor(watchdog: ChildProcess): void {
+    let responses = 0
+    let isReplaced = false
+    const replace = (why: string): void => {
+      liveness.cancel()
+      // A failure can cause two events. A second replacement would get no deadlines, and kill the command.
+      if (isReplaced) return
+      isReplaced = true
+      watchdog.kill('SIGKILL')
+      setTimeout(
+        () => {
+          if (this.#isDone) return
+          this.#warn(`the watchdog process ${why}; starting another`)
+          this.#process = this.#start()
+        },
+        backoffMs(restartBackoff, this.#replacements++),
+      ).unref()
+    }
+    const liveness = monitorLiveness({
+      patienceMs,
+      replacements: this.#replacements,
+      ping: () => watchdog.stdin?.write(writeMessage({ kind: 'ping' })),
+      progress: () => responses,
+      onSilent: (silentMs) => replace(`has not responded for ${silentMs} ms`),
+    })
+    watchdog.stdout?.on('data', () => responses++)
+    watchdog.once('error', (error) => replace(`failed (${error.message})`))
+    watchdog.once('exit', (code, signal) => replace(`ended (${signal ?? `exit code ${code}`})`))
   }
 }

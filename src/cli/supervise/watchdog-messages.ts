@@ -11,6 +11,8 @@ export type WatchdogMessage =
   | { readonly kind: 'reaped' }
   /** At the instant `at`, the lock was guaranteed for another `remainingMs`. Replaces earlier deadlines. */
   | { readonly kind: 'deadline'; readonly at: Instant; readonly remainingMs: number }
+  /** Asks for a response, which shows that the watchdog is still reading its messages. */
+  | { readonly kind: 'ping' }
   /** All processes of the command have exited. */
   | { readonly kind: 'done' }
 
@@ -23,6 +25,7 @@ export function writeMessage(message: WatchdogMessage): string {
     case 'deadline':
       return `deadline ${message.at.monotonicMs} ${message.at.sinceBootMs ?? '-'} ${message.remainingMs}\n`
     case 'reaped':
+    case 'ping':
     case 'done':
       return `${message.kind}\n`
   }
@@ -31,7 +34,7 @@ export function writeMessage(message: WatchdogMessage): string {
 /** Parses a line without its newline. Returns null if it is not a valid message. */
 export function readMessage(line: string): WatchdogMessage | null {
   const [kind, first = '', second = '', third = ''] = line.split(' ')
-  if (kind === 'done' || kind === 'reaped') return { kind }
+  if (kind === 'done' || kind === 'reaped' || kind === 'ping') return { kind }
   if (kind === 'mark' && isMark(first)) return { kind, mark: first }
   if (kind === 'leader' && Number(first) > 1) return { kind, leader: Number(first) }
   if (kind !== 'deadline' || third === '') return null

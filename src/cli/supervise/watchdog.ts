@@ -63,6 +63,9 @@ function handle(message: WatchdogMessage): void {
       if (command === 'not started') command = 'starting'
       deadline = message
       return
+    case 'ping':
+      process.stdout.write('pong\n')
+      return
     case 'done':
       process.exit(0)
   }
