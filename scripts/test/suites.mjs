@@ -138,6 +138,13 @@ export const suites = [
     ],
   },
   {
+    name: 'starved',
+    tier: 'long',
+    about: 'client processes and their renewal threads while other processes saturate the CPU',
+    paths: ['starved/'],
+    coverage: false,
+  },
+  {
     name: 'proxies',
     tier: 'long',
     about: 'nodes behind nginx and HAProxy',

@@ -5,6 +5,7 @@
 import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
+import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
 import { systemClock, systemTimers } from '../shared/clock.ts'
 import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'

@@ -1,5 +1,6 @@
 // Runs the lease manager and the renewer in one thread, connected by two queues. Simulations use this, and so does a
 // process that cannot start a worker thread, although a blocked event loop then loses its leases.
+import { queueMicrotask } from '../../base/real-timers.ts'
 import type { FromRenewer, ToRenewer } from './messages.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'

@@ -1,4 +1,5 @@
 // Notices that a helper thread or process no longer reads its messages, although it has not ended.
+import { clearInterval, setInterval } from '../../base/real-timers.ts'
 import { backoffMs } from './backoff.ts'
 import type { Timer } from './clock.ts'
 
