@@ -4,8 +4,10 @@
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterTime, asIndex, asLockName, asProcessEpoch, asTerm } from '../../../src/base/ids.ts'
+import type { Index } from '../../../src/base/ids.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
 import type { FlippedBit } from '../../../src/testing/memory-disk.ts'
+import { DiskFaults } from '../faults/disk-faults.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Script } from '../world/script.ts'
 import { isServingVoter, eagerCompaction, isLeader, countLogLines, fixture, acceptDisk, wipe, work } from './fixture.ts'
@@ -213,6 +215,50 @@ t.test(
     t.equal(script.world.failures.size, 0)
   },
 )
+
+t.test('H31 a node stops if a lost write brings back entries that contradict its checkpoint', async (t) => {
+  const { script, a, b, c } = fixture({ compaction: { ...eagerCompaction, tailBytes: 1_000_000 } })
+  const { world } = script
+  const termAt = (index: Index) => a.disk.durable().entryAt(index)?.term
+  // The isolated leader appends more entries than its successor will.
+  script.isolate(a)
+  for (let count = 0; count < 30; count++) {
+    script.acquire(a, { requestId: script.requestId(), lock: asLockName(`lost ${count}`) })
+    script.advance(5)
+  }
+  const { lastIndex, hardState } = a.disk.durable()
+  script.until(() => [b, c].some(isLeader), 'another member leads')
+  const { leader } = script
+  work(script, leader, 3)
+  // It learns the new term from the other follower, so the term is stored before its log changes.
+  const follower = leader === b ? c : b
+  world.network.heal(a.id, follower.id)
+  world.network.heal(follower.id, a.id)
+  script.until(() => a.disk.durable().hardState.currentTerm > hardState.currentTerm, 'a has the new term')
+  script.advance(50)
+  let writes = 0
+  const write = world.trace.write.bind(world.trace)
+  world.trace.write = (machine, batch) => (write(machine, batch), machine === a.id && writes++)
+  script.heal()
+  script.until(() => (a.checkpoints.at(-1) ?? 0) >= (leader.checkpoints.at(-1) ?? Infinity), 'a has caught up')
+  script.until(() => script.isSettled, 'its writes are complete')
+  const { checkpoint } = a.disk.durable().state
+  assert(checkpoint !== null, 'a has a checkpoint')
+  t.ok(termAt(checkpoint.index) === checkpoint.term && checkpoint.term > hardState.currentTerm)
+
+  // The simulator's own fault discards every write since then, and must expect the exit.
+  const random = { ...world.random, chance: () => false, whole: () => writes }
+  new DiskFaults(world, random, () => 0).inject('loseTail', a)
+  t.same(
+    [a.disk.durable().lastIndex, termAt(checkpoint.index)],
+    [lastIndex, hardState.currentTerm],
+    'the old log is back',
+  )
+  t.equal(world.dataLosses.of(a), 'lostTail')
+  a.start()
+  script.until(() => world.failures.has(a.id), 'a stops')
+  t.match(world.failures.get(a.id), { code: 'damaged', message: /has term \d+ in the log, but \d+ in the checkpoint/ })
+})
 
 // ---- diverging lock tables
 
