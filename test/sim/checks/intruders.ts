@@ -1,12 +1,9 @@
-// The identities that clients/intruder.ts uses. Their quota of 0 keeps them from owning anything, so none of their
-// commands may have an effect.
-import type { Actor, NumberedCommand } from '../../../src/lockfsm/state/command.ts'
+// The identity that clients/intruder.ts uses. Its limit of 0 keeps it from owning anything, so none of its commands may
+// have an effect. The same holds for anonymous commands, which only the intruder sends.
+import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 
-export const intruders = {
-  named: { identity: 'intruder', mayOperate: false, limit: 0 },
-  nameless: { identity: null, mayOperate: false, limit: 0 },
-} as const satisfies Record<string, Actor>
+export const intruder = 'intruder'
 
-export function isAuthorized({ command }: NumberedCommand): boolean {
-  return command.by?.limit !== 0
+export function isAuthorized({ command: { by } }: NumberedCommand): boolean {
+  return by === undefined || (by.identity !== null && by.identity !== intruder)
 }

@@ -2,12 +2,14 @@
 // unique tag, which links its response to the outcomes that the log produced for that attempt. An attempt that was
 // reported as not done must never take effect. The outcomes also show that every command takes effect once (C21), that
 // no waiter is forgotten (26), and that a granted attempt is in its request's attempt set (H12).
+import type { ProblemDetails } from '../../../src/api/problem.ts'
 import { assert } from '../../../src/base/assert.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../../src/lockfsm/state/outcome.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import { grantOf } from '../../../src/lockfsm/rules/holders.ts'
+import type { ApiResponse } from '../machines/api.ts'
 import { attemptTagOf } from '../machines/frontend.ts'
 import { isSameData } from './same-data.ts'
 
@@ -55,15 +57,28 @@ export class ResponseChecks {
     return this.#tags.get(keyOf(commandId)) ?? null
   }
 
+  /** Checks the service's response to an attempt. The body of a success is the outcome, or lists it first. */
+  responded(tag: string, response: ApiResponse): void {
+    if (response.kind === 'notDone') this.definitelyNotDone(tag, response.problem.code)
+    else if (response.kind === 'rejected')
+      this.#checkLogged(tag, response.problem, (logged) => isSameRejection(logged, response.problem))
+    else if ('body' in response) this.answered(tag, Object(response.body).locks?.[0] ?? response.body)
+  }
+
   /** Checks that the result that a client received is one that the log produced for that attempt. */
   answered(tag: string, result: Result): void {
+    const isSame = (logged: Result): boolean =>
+      isSameData(logged, result) || (this.hasInstalledSnapshot && isSameGrant(logged, result))
+    this.#checkLogged(tag, result, isSame)
+  }
+
+  #checkLogged(tag: string, received: object, isSame: (logged: Result) => boolean): void {
     const logged = this.#outcomesByTag.get(tag) ?? []
-    const isLogged = logged.some(
-      (each) => isSameData(each, result) || (this.hasInstalledSnapshot && isSameGrant(each, result)),
+    const text = (): string => logged.map((each) => JSON.stringify(each)).join(', ') || 'nothing'
+    assert(
+      logged.some(isSame),
+      () => `S4: attempt ${tag} was answered ${JSON.stringify(received)}, but the log says ${text()}`,
     )
-    if (isLogged) return
-    const text = logged.map((each) => JSON.stringify(each)).join(', ') || 'nothing'
-    assert(false, () => `S4: attempt ${tag} was answered ${JSON.stringify(result)}, but the log says ${text}`)
   }
 
   /** Records that an attempt was reported as definitely not done. It must have no effect, now or later. */
@@ -131,6 +146,14 @@ function isSameGrant(logged: Result, answered: Result): boolean {
       result.kind === 'granted' && result.others?.map(normalize),
     ])
   return logged.kind === answered.kind && 'validForMs' in logged && normalize(logged) === normalize(answered)
+}
+
+/** A problem has all plain fields of the rejection except the owner's name, and the same holders and run. */
+function isSameRejection({ kind, ...logged }: Result, problem: ProblemDetails): boolean {
+  const summary = (value: unknown): unknown =>
+    typeof value === 'object' && value !== null ? String([value].flat().map((each) => Object(each).token)) : value
+  const fields = Object.entries(logged).filter(([name]) => name !== 'ownedBy')
+  return kind === 'refused' && fields.every(([name, value]) => summary(value) === summary(Object(problem)[name]))
 }
 
 function keyOf({ node, epoch, number }: CommandId): string {

@@ -1,16 +1,19 @@
-// Sends a simulated client's call to its preferred node or a random one, with a timeout. It also checks real-time order
-// (S6): a command that is sent after any client received a response must be later in the log than that response.
+// Sends a simulated client's call to its preferred node or a random one, with a timeout. It checks the response against the
+// log (S4), and real-time order (S6): a command that is sent after any client received a response must be later in the log
+// than that response, and a read must not be earlier.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
-import type { Frontend, Reply, TransactionReply } from '../machines/frontend.ts'
+import { isDecided, operations, tagOf } from '../machines/api.ts'
+import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
+import type { Frontend, Received, TransactionReply } from '../machines/frontend.ts'
 import type { Random } from '../engine/random.ts'
 import { wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
-import type { Actor } from '../../../src/lockfsm/state/command.ts'
 import type { HistoryRecorder } from '../../linearizability/recorder.ts'
 import type { EventSchedule } from '../scenario/events.ts'
+import type { RequestName } from '../checks/guarantees.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
 import type { ClientBehavior } from '../scenario/scenario.ts'
 import type { IntruderDeps } from './intruder.ts'
@@ -39,8 +42,9 @@ export interface PreferredNode {
 
 export interface ClientDeps extends Pick<IntruderDeps, 'leaderTable'> {
   readonly name: string
-  /** Undefined for a client without an identity. */
-  readonly actor: Actor | undefined
+  /** The client's identity, and the one with which it breaks and revokes locks. Both are null if it has no key. */
+  readonly identity: string | null
+  readonly operator: string | null
   readonly timeline: Timeline
   readonly schedule: EventSchedule
   readonly random: Random
@@ -69,53 +73,35 @@ export interface ClientDeps extends Pick<IntruderDeps, 'leaderTable'> {
 }
 
 export interface CallOptions {
-  readonly build: Parameters<Frontend['send']>[1]['build']
-  readonly waitMs: number
-  readonly timeoutMs: number
-  /** Defaults to the preferred node or a random one. */
+  /** Default: one of the timeouts of the client's style. */
+  readonly timeoutMs?: number
+  /** Default: the preferred node or a random one. */
   readonly node?: NodeId
+  /** Default: the client's own. */
+  readonly identity?: string | null
 }
 
 export class Caller {
-  readonly #timeline: Timeline
-  readonly #random: Random
-  readonly #frontend: Frontend
-  readonly #nodes: readonly NodeId[]
-  readonly #shared: SharedClientState
-  readonly #home: PreferredNode
-  readonly #actor: Actor | undefined
+  readonly #deps: ClientDeps & { readonly home: PreferredNode }
 
-  constructor(deps: {
-    timeline: Timeline
-    random: Random
-    frontend: Frontend
-    nodes: readonly NodeId[]
-    shared: SharedClientState
-    home: PreferredNode
-    actor: Actor | undefined
-  }) {
-    this.#timeline = deps.timeline
-    this.#random = deps.random
-    this.#frontend = deps.frontend
-    this.#nodes = deps.nodes
-    this.#shared = deps.shared
-    this.#home = deps.home
-    this.#actor = deps.actor
+  constructor(deps: ClientDeps & { readonly home: PreferredNode }) {
+    this.#deps = deps
   }
 
   /** Picks the node for the next call: the preferred one or a random one. */
   pickNode(): NodeId {
-    return this.#random.chance(0.5) ? this.#home.node : this.#random.pick(this.#nodes)
+    const { random, home, nodes } = this.#deps
+    return random.chance(0.5) ? home.node : random.pick(nodes)
   }
 
   /** Runs a key transaction. Without a response, its outcome is unknown. */
   *transact<T>(call: { owner: string; body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
-    const shared = this.#shared
+    const { shared, frontend, timeline, identity } = this.#deps
     shared.operations++
     const after = shared.ackedIndex
     const { result, index } = yield* wait<TransactionReply<T>>((settle) => {
-      const exchange = this.#frontend.transact(this.pickNode(), { ...call, by: this.#actor, reply: settle })
-      this.#timeline.after(call.timeoutMs, () => {
+      const exchange = frontend.transact(this.pickNode(), { ...call, identity, reply: settle })
+      timeline.after(call.timeoutMs, () => {
         exchange.hangUp()
         settle({ result: { kind: 'unknown' }, index: 0 })
       })
@@ -127,24 +113,48 @@ export class Caller {
     return result
   }
 
-  *call({ build, waitMs, timeoutMs, node = this.pickNode() }: CallOptions): Task<Reply> {
-    const shared = this.#shared
+  *call<Name extends OperationName>(request: ApiRequest<Name>, options: CallOptions = {}): Task<ApiResponse<Name>> {
+    const { shared, frontend, timeline, random, style, checks, home, nodes } = this.#deps
+    const { node = this.pickNode(), timeoutMs = random.pick(style.timeoutMs), identity = this.#deps.identity } = options
     shared.operations++
     const after = shared.ackedIndex
-    const reply = yield* wait<Reply>((settle) => {
-      const exchange = this.#frontend.send(node, { build, by: this.#actor, waitMs, reply: settle })
-      this.#timeline.after(timeoutMs, () => {
+    const response = yield* wait<Received<ApiResponse<Name>>>((settle) => {
+      const exchange = frontend.call(node, request, { identity, reply: settle })
+      timeline.after(timeoutMs, () => {
         exchange.hangUp()
         settle({ kind: 'broken' })
       })
     })
-    if (reply.kind === 'broken' && this.#random.chance(0.5)) this.#home.node = this.#random.pick(this.#nodes)
-    if (reply.kind !== 'outcome') return reply
-    assert(
-      reply.atStop === true || reply.index > after,
-      () => `S6: answered with entry ${reply.index}, although ${after} was answered before it was sent`,
-    )
-    shared.ackedIndex = Math.max(shared.ackedIndex, reply.index)
-    return reply
+    if (response.kind === 'broken' && random.chance(0.5)) home.node = random.pick(nodes)
+    // A node that shuts down tells its waiters to continue elsewhere, without a log entry.
+    if (response.kind === 'waiting' && response.atStop === true) return response
+    const tag = tagOf(request)
+    if (tag !== null) checks.responses.responded(tag, response)
+    if (!('index' in response)) return response
+    const { index, atStop } = response
+    if ('view' in operations[request.operation])
+      assert(index >= after, () => `S6: a read saw entry ${index}, but ${after} was answered before`)
+    else if (atStop !== true)
+      assert(index > after, () => `S6: answered with entry ${index}, although ${after} was answered before it was sent`)
+    shared.ackedIndex = Math.max(shared.ackedIndex, index)
+    return response
+  }
+
+  /** Repeats a call until the lock table has decided it, at most `tries` times. Returns the last response. */
+  *retry<Name extends OperationName>(
+    tries: number,
+    request: ApiRequest<Name>,
+    options: CallOptions = {},
+  ): Task<ApiResponse<Name>> {
+    const response = yield* this.call(request, options)
+    return isDecided(response) || tries === 1 ? response : yield* this.retry(tries - 1, request, options)
+  }
+
+  /** Cancels a request, and has the checks verify that it stays canceled. */
+  *cancel(name: RequestName): Task {
+    const { lock, requestId, session } = name
+    const request = { params: { lock, requestId }, query: { session: session ?? undefined } }
+    const response = yield* this.retry(3, { operation: 'cancelRequest', ...request }, { timeoutMs: 6000 })
+    if (response.kind === 'ok') this.#deps.checks.guarantees.cancelled(name)
   }
 }

@@ -64,11 +64,21 @@ export class Client {
     intrude({ ...this.#deps, random: this.#deps.random.fork(`intruder beside ${job}`) })
     this.#busyTasks++
     const deps = this.#depsFor(job)
+    this.#maybeRevokeKey(deps)
     const isMultiLock = deps.locks.length > 1 && deps.random.fork('several').chance(0.1)
     const isRedis = deps.random.fork('keys').chance(0.12)
     yield* (isMultiLock ? new MultiLockJob(deps) : isRedis ? new KeyJob(deps) : new Job(deps)).run()
     this.#busyTasks--
     return true
+  }
+
+  /** Sometimes an administrator revokes the client's key for a while, which ends its waits and denies its renewals. */
+  #maybeRevokeKey({ identity, random, frontend: { services }, timeline }: JobDeps): void {
+    const revocation = random.fork('key revocation')
+    if (identity === null || !revocation.chance(0.03)) return
+    const afterMs = revocation.exponential(200)
+    timeline.after(afterMs, () => services.setRevoked(identity, true))
+    timeline.after(afterMs + revocation.between(0, 2000), () => services.setRevoked(identity, false))
   }
 
   #job(name: string): Job {

@@ -1,17 +1,16 @@
 // An unauthorized client that knows every token, request ID and session, and uses them at any node, including one that
 // lags or has just loaded a snapshot. Locks, keys and sessions with an owner must be unaffected. The responses are
-// checked here, and the lifetime checks accept none of these commands as a reason for an end. The intruder sometimes also
-// tries to end an identity's waits, as revoking a key does.
+// checked here, and the lifetime checks accept none of these commands as a reason for an end.
 import { assert } from '../../../src/base/assert.ts'
-import type { ClusterTime, LockName, NodeId, Token } from '../../../src/base/ids.ts'
-import type { Action, Actor, KeyChange } from '../../../src/lockfsm/state/command.ts'
-import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { clientRequestId } from '../../../src/lockfsm/state/request-ids.ts'
-import type { FinalResult } from '../../../src/node/commands/submission.ts'
-import { intruders } from '../checks/intruders.ts'
+import type { LockState, Request } from '../../../src/lockfsm/state/state.ts'
+import type { Keys } from '../../../src/service/key-transaction.ts'
+import { intruder } from '../checks/intruders.ts'
 import type { Random } from '../engine/random.ts'
+import type { ApiRequest, ApiResponse } from '../machines/api.ts'
 import type { Frontend } from '../machines/frontend.ts'
+import { anonymous } from '../machines/services.ts'
 
 export interface IntruderDeps {
   readonly random: Random
@@ -25,19 +24,26 @@ export function intrude({ random, frontend, nodes, leaderTable }: IntruderDeps):
   const state = leaderTable()
   const victims = state === null ? [] : ownedRequests(state)
   if (state === null || victims.length === 0) return
-  const action = random.pick(attacksOn(random.pick(victims), state.time))
-  // Cancel anonymously, because a named identity's cancellation of an ended request would leave a tombstone.
-  const by: Actor = action.kind === 'cancelRequest' ? intruders.nameless : intruders.named
-  frontend.send(random.pick(nodes), {
-    build: () => ({ by, ...action }),
-    waitMs: 0,
-    reply: (reply) => {
-      if (reply.kind === 'outcome')
-        assert(
-          action.kind === 'changeLocks' ? reply.result.kind === 'refused' : !isSuccess(reply.result),
-          () => `owners: an intruder's ${action.kind} has succeeded`,
-        )
-    },
+  const [victim, node] = [random.pick(victims), random.pick(nodes)]
+  const identity = random.chance(0.25) ? anonymous : intruder
+  if (victim.options.key !== undefined && random.chance(0.6)) {
+    const { name } = victim.lock
+    const change = random.pick([(keys: Keys) => keys.delete(name), (keys: Keys) => keys.expire(name, 1)])
+    const body = (keys: Keys): boolean => keys.get(name)?.token === victim.token && change(keys)
+    frontend.transact(node, {
+      ...{ owner: intruder, identity, body },
+      reply: ({ result }) => assert(result.kind !== 'done' || !result.value, 'owners: an intruder has changed a key'),
+    })
+    return
+  }
+  const requests = requestsAgainst(victim)
+  if (requests.length === 0) return
+  const request = random.pick(requests)
+  frontend.call(node, request, {
+    // A named identity's cancellation of an ended request would leave a tombstone.
+    identity: request.operation === 'cancelRequest' ? anonymous : identity,
+    reply: (response) =>
+      assert(!isSuccess(request, response), () => `owners: an intruder's ${request.operation} has succeeded`),
   })
 }
 
@@ -53,60 +59,40 @@ function ownedRequests({ sessions, sessionless }: LockState): readonly Request[]
   return [...inSessions, ...grants].sort((a, b) => a.sequence - b.sequence)
 }
 
-function attacksOn(victim: Request, submittedAt: ClusterTime): readonly Action[] {
-  const { token, askedTtlMs: ttlMs, options } = victim
+function requestsAgainst(victim: Request): readonly ApiRequest[] {
+  const { token } = victim
+  const [lock, session] = [victim.lock.name, victim.session?.id]
+  const params = { lock }
+  const byToken: ApiRequest[] = [
+    { operation: 'releaseLock', params, body: { token, session } },
+    { operation: 'renewLock', params, body: { token } },
+  ]
   const requestId = clientRequestId(victim.id)
-  const [lock, session] = [victim.lock.name, victim.session?.id ?? null]
-  if (options.key !== undefined && token !== null)
-    return attacksOnKey(lock, { token, revision: options.revision }, submittedAt)
-  const call = { waitMs: 0, pollMs: 0, owner: null, metadata: null, submittedAt }
-  const attacks: Action[] = [
-    { kind: 'acquire', lock, session, requestId, ttlMs, ...call, ...defaultLockOptions, isMultiplexed: false },
-    { kind: 'cancelRequest', lock, session, requestId },
-    { kind: 'endWaits', identity: options.identity ?? '' },
+  // Keys, cooldowns and the further locks of a multi-lock have ids that no client can send.
+  if (/[^\w.:-]/.test(requestId)) return token === null ? [] : byToken
+  const requests: ApiRequest[] = [
+    { operation: 'acquireLock', params, body: { session, requestId, ttlMs: victim.askedTtlMs ?? undefined } },
+    { operation: 'cancelRequest', params: { lock, requestId }, query: { session } },
   ]
-  if (session !== null)
-    attacks.push(
-      { kind: 'closeSession', session },
-      { kind: 'revokeRenewals', session, reason: null },
-      { kind: 'renewSessions', renewals: [{ session, ttlMs: null }] },
+  if (session !== undefined)
+    requests.push(
+      { operation: 'closeSession', params: { session } },
+      { operation: 'closeSession', params: { session }, query: { revoke: 'true' } },
+      { operation: 'renewSession', params: { session } },
     )
-  if (token === null) return attacks
+  if (token === null) return requests
   return [
-    ...attacks,
-    { kind: 'release', lock, token, session },
-    { kind: 'releaseAll', grants: [{ lock, token }], session },
-    { kind: 'renewGrant', lock, token, ttlMs: null },
-    { kind: 'downgrade', lock, token },
+    ...requests,
+    ...byToken,
+    { operation: 'releaseLocks', body: { locks: [{ lock, token }], session } },
+    { operation: 'downgradeLock', params, body: { token } },
   ]
 }
 
-function attacksOnKey(
-  lock: LockName,
-  expected: { token: Token; revision: number },
-  submittedAt: ClusterTime,
-): readonly Action[] {
-  const { token } = expected
-  const changes: KeyChange[] = [
-    { kind: 'delete' },
-    { kind: 'update', value: null, ttlMs: 1 },
-    { kind: 'update', value: 'intruder', ttlMs: 'keep' },
-  ]
-  return [
-    ...changes.map((change): Action => ({
-      kind: 'changeLocks',
-      keys: [{ lock, expected, change }],
-      owner: null,
-      submittedAt,
-    })),
-    { kind: 'release', lock, token, session: null },
-    { kind: 'renewGrant', lock, token, ttlMs: null },
-  ]
-}
-
-function isSuccess(result: FinalResult): boolean {
-  if (result.kind === 'released') return result.repeated !== true
-  if (result.kind === 'releasedAll') return result.released.some(isSuccess)
-  if (result.kind === 'sessionsRenewed') return result.renewals.some((renewal) => !('refusal' in renewal))
-  return result.kind !== 'refused' && result.kind !== 'done' && result.kind !== 'requestCancelled'
+/** Closing, canceling and releasing also succeed if the target has already ended. */
+function isSuccess({ operation }: ApiRequest, response: ApiResponse): boolean {
+  if (response.kind !== 'ok' || operation === 'closeSession' || operation === 'cancelRequest') return false
+  const { released } = Object(response.body)
+  const grants: readonly { repeated?: true }[] = Array.isArray(released) ? released : [Object(response.body)]
+  return grants.some(({ repeated }) => repeated !== true)
 }

@@ -2,26 +2,25 @@
 // lock, through any node. It misbehaves as real clients do: it times out early, sends a request to two nodes at once,
 // cancels late or never, dies while holding a lock, and keeps using a partitioned node. Every response is checked
 // against the log immediately (checks/). The job's random choices depend only on its name (scenario/events.ts).
-import type { Command } from '../../../src/lockfsm/state/command.ts'
+import type { NamedGrant } from '../../../src/lockfsm/state/command.ts'
 import type { Task } from '../engine/task.ts'
 import type { ClientDeps, PreferredNode } from './caller.ts'
-import type { GrantResult, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { checkToken, viewLock } from '../../../src/lockfsm/views/queries.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
+import type { ProblemDetails } from '../../../src/api/problem.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
-import type { LockName, NodeId, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
+import type { LockName, NodeId, RequestId, SessionId } from '../../../src/base/ids.ts'
 import { shared } from '../../linearizability/lock-model.ts'
-import type { LockAction, HoldMode } from '../../linearizability/lock-model.ts'
+import type { HoldMode } from '../../linearizability/lock-model.ts'
 import type { Random } from '../engine/random.ts'
 import type { RecordedCall } from '../../linearizability/recorder.ts'
 import { Caller } from './caller.ts'
-import { summaryOf } from '../checks/reads.ts'
+import { summaryOfView } from '../checks/reads.ts'
 import { trackGrant } from './session.ts'
 import type { ClientSession, SessionHandle } from './session.ts'
-import { isDefinitelyNotDone } from '../machines/frontend.ts'
-import type { Reply } from '../machines/frontend.ts'
-import { sleep, start, wait } from '../engine/task.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import { isDecided } from '../machines/api.ts'
+import type { ApiRequest, ApiResponse } from '../machines/api.ts'
+import { sleep, start } from '../engine/task.ts'
 import { RunRequest, forgetRun } from './run-request.ts'
 
 /**
@@ -39,13 +38,10 @@ interface AcquireRequest {
   readonly lock: LockName
   readonly session: SessionId | null
   readonly requestId: RequestId
-  readonly ttlMs: number | null
-  readonly waitMs: number
+  /** How long one call may wait. */
   readonly pollMs: number
-  readonly minHoldMs: number
-  readonly maxHoldMs: number
-  readonly lockDelayMs: number
-  readonly share: HoldMode
+  /** The other fields of the body. */
+  readonly options: ApiRequest['body']
 }
 
 interface PendingAcquire {
@@ -104,18 +100,17 @@ export class Job {
     const share = drawHoldMode(random)
     const called = history.acquire(lock, share)
     const requestId = asRequestId(`${name}-request-${++this.#count}-0000000000`)
-    const waitMs = random.pick(style.waitMs)
-    const ttlMs = session === null ? random.whole(...style.ttlMs) : null
-    const pollMs = session === null ? waitMs : random.pick([200, 2000, 20_000])
+    const { pollMs, times } = drawTimes(this.#deps, session)
     const minHoldMs = random.chance(0.2) ? random.whole(1, 5000) : 0
     const maxHoldMs = random.chance(0.05) ? random.whole(5000, 20_000) : 0
     const lockDelayMs = random.chance(0.03) ? random.whole(1, 5000) : 0
     const mayCoolDown = minHoldMs > 0 || lockDelayMs > 0
     // The history models a possible cooldown as an extra acquire that never gets a response.
     if (mayCoolDown) history.acquire(lock, share)
-    const times = { waitMs, pollMs, minHoldMs, maxHoldMs, lockDelayMs }
-    const request = { lock, session: session?.id ?? null, requestId, ttlMs, ...times, share }
     const run = share.mode === 'exclusive' && random.chance(0.25) ? new RunRequest(this.#deps, lock) : null
+    const mode = share.mode === 'permits' ? share : { mode: share.mode }
+    const options = { ...times, minHoldMs, maxHoldMs, lockDelayMs, ...mode, ...run?.acquireFields }
+    const request = { lock, session: session?.id ?? null, requestId, pollMs, options }
     const asked: PendingAcquire = { request, run, liveAttempts: 0 }
     const attempts = random.whole(1, 5)
     for (let attempt = 0; attempt < attempts; attempt++) {
@@ -123,60 +118,45 @@ export class Job {
       const node = this.#caller.pickNode()
       if (random.chance(style.duplicateChance))
         start(this.#attempt(asked, random.chance(0.4) ? node : this.#caller.pickNode()))
-      const { reply, until, maxHoldUntil } = yield* this.#attempt(asked, node)
-      run?.recordResult(reply.kind === 'outcome' ? reply.result : null, asked.liveAttempts)
-      if (reply.kind !== 'outcome') continue
-      const { result } = reply
-      // A run's backoff rejects a request although the lock is free, so the rejection says nothing about the lock.
-      const mayBeBackoff =
-        run !== null && result.kind === 'refused' && 'holders' in result && result.holders.length === 0
-      if (!mayBeBackoff) recordResponse(called, result, asked.liveAttempts)
-      else if (asked.liveAttempts === 0) called.answered({ kind: 'noRun' })
-      if (result.kind === 'granted')
-        return this.#granted(result, { lock, session, run, share, mayCoolDown, until, maxHoldUntil })
-      if (result.kind === 'refused' && result.code === 'session_ended' && session !== null)
-        this.#deps.session.markEnded(session, result)
-      if (result.kind !== 'stillWaiting' && result.kind !== 'detached') return null
-      yield* sleep(timeline, random.exponential(100))
+      const { response, until, maxHoldUntil } = yield* this.#attempt(asked, node)
+      run?.recordResponse(response, asked.liveAttempts)
+      if (response.kind === 'ok') {
+        called.answered({ kind: 'acquire', token: response.body.token })
+        return this.#granted(response.body, { lock, session, run, share, mayCoolDown, until, maxHoldUntil })
+      }
+      if (response.kind === 'rejected') {
+        const { problem } = response
+        if (asked.liveAttempts === 0) recordRejection(called, problem, run !== null)
+        if (problem.code === 'session_ended' && session !== null) this.#deps.session.markEnded(session, problem)
+        return null
+      }
+      if (response.kind !== 'broken') yield* sleep(timeline, random.exponential(100))
     }
     // The client gives up, and cancels the request immediately, late or never.
-    if (!random.chance(style.abandonChance)) yield* this.#cancel(request)
+    if (random.chance(style.abandonChance)) return null
+    if (random.chance(0.3) && !this.#deps.shared.closing) yield* sleep(timeline, random.between(0, 10_000))
+    yield* this.#caller.cancel({ lock, session: request.session, requestId })
     return null
   }
 
-  *#attempt(asked: PendingAcquire, node: NodeId): Task<{ reply: Reply; until: number; maxHoldUntil: number }> {
-    const { random, timeline, checks, name, style } = this.#deps
-    const { request } = asked
-    const { share, ...rest } = { ...defaultLockOptions, ...request, once: asked.run?.once ?? null }
-    const tag = `${name}.${++this.#count}`
+  *#attempt(
+    asked: PendingAcquire,
+    node: NodeId,
+  ): Task<{ response: ApiResponse<'acquireLock'>; until: number; maxHoldUntil: number }> {
+    const { random, timeline, name, style } = this.#deps
+    const { lock, session, requestId, pollMs, options } = asked.request
+    const body = { session: session ?? undefined, requestId, owner: `${name}.${++this.#count}`, ...options }
     const sentAt = timeline.now
     asked.liveAttempts++
-    const reply = yield* this.#caller.call({
-      build: (submittedAt) => ({
-        kind: 'acquire',
-        isMultiplexed: false,
-        owner: tag,
-        metadata: null,
-        submittedAt,
-        ...rest,
-        ...share,
-      }),
-      node,
-      waitMs: request.pollMs,
-      timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : request.pollMs + 10_000,
-    })
-    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted'))
-      asked.liveAttempts--
-    if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(tag, reply.code)
-    const none = { reply, until: 0, maxHoldUntil: 0 }
-    if (reply.kind !== 'outcome') return none
-    if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') checks.responses.answered(tag, reply.result)
-    if (reply.result.kind !== 'granted') return none
-    const { token, validForMs, maxValidForMs } = reply.result
-    const until = this.#deps.trackGuarantee({ token, session: request.session, sentAt, validForMs })
-    if (maxValidForMs === undefined) return { reply, until, maxHoldUntil: Infinity }
+    const timeoutMs = random.chance(0.3) ? random.pick(style.timeoutMs) : pollMs + 10_000
+    const response = yield* this.#caller.call({ operation: 'acquireLock', params: { lock }, body }, { node, timeoutMs })
+    if (hasNoGrant(response)) asked.liveAttempts--
+    if (response.kind !== 'ok') return { response, until: 0, maxHoldUntil: 0 }
+    const { token, validForMs, maxValidForMs } = response.body
+    const until = this.#deps.trackGuarantee({ token, session, sentAt, validForMs })
+    if (maxValidForMs === undefined) return { response, until, maxHoldUntil: Infinity }
     const maxHoldUntil = this.#deps.trackGuarantee({ token: null, session: null, sentAt, validForMs: maxValidForMs })
-    return { reply, until, maxHoldUntil }
+    return { response, until, maxHoldUntil }
   }
 
   #granted(granted: GrantResult, asked: Omit<HeldGrant, 'granted' | 'sessionUntil'>): HeldGrant {
@@ -236,22 +216,18 @@ export class Job {
 
   /** Downgrades the grant. Other clients may share the lock from the moment the request is sent. */
   *#downgrade(grant: HeldGrant): Task {
-    const { random, checks, history, style } = this.#deps
+    const { checks, history } = this.#deps
     const { lock, granted } = grant
     const { token } = granted
     const called = history.downgrade(lock, token)
     // A cooldown after a downgraded grant is in shared mode, too.
     if (grant.mayCoolDown) history.acquire(lock, shared)
     grant.share = shared
-    const reply = yield* this.#caller.call({
-      build: () => ({ kind: 'downgrade', lock, token }),
-      waitMs: 0,
-      timeoutMs: random.pick(style.timeoutMs),
-    })
-    if (reply.kind !== 'outcome') return
-    const { result } = reply
-    if (result.kind === 'downgraded') {
-      assert(result.fence > token, () => `S2: token ${token} is shared with the fence ${result.fence}`)
+    const response = yield* this.#caller.call({ operation: 'downgradeLock', params: { lock }, body: { token } })
+    if (!isDecided(response)) return
+    if (response.kind === 'ok') {
+      const { fence } = response.body
+      assert(fence > token, () => `S2: token ${token} is shared with the fence ${fence}`)
       called.answered({ kind: 'downgrade', token, result: 'shared' })
     } else {
       called.answered({ kind: 'downgrade', token, result: 'stale' })
@@ -260,48 +236,35 @@ export class Job {
   }
 
   *#release(grant: HeldGrant): Task {
-    const { timeline, random, checks, name, clockRate, style, history } = this.#deps
-    const { token } = grant.granted
-    const called = history.release(grant.lock, token)
+    const { timeline, random, checks, name, clockRate, history } = this.#deps
+    const { lock, token, session } = grant.granted
+    const called = history.release(lock, token)
     const finish = grant.run?.finish(token)
-    checks.exclusion.end({ client: name, lock: grant.lock, token })
-    for (let attempt = 0; attempt < 4; attempt++) {
-      const session = random.chance(0.5) ? grant.granted.session : null
-      const reply = yield* this.#caller.call({
-        build: () => ({ ...(grant.run?.release ?? { kind: 'release' }), lock: grant.lock, token, session }),
-        waitMs: 0,
-        timeoutMs: random.pick(style.timeoutMs),
-      })
-      if (reply.kind !== 'outcome') continue
-      if (reply.result.kind === 'released') finish?.answered()
-      // The response to a late release does not reveal how the grant had ended.
-      const isLate = 'late' in reply.result
-      if (!isLate) called.answered({ kind: 'release', token, result: wasEnded(reply.result) ? 'released' : 'stale' })
-      if (reply.result.kind === 'released' && !isLate) checks.guarantees.released(token)
-      else
-        assert(
-          timeline.now >= this.#reliesUntil(grant) || clockRate === null,
-          () => `S5: token ${token} is stale before its time`,
-        )
-      return
-    }
+    checks.exclusion.end({ client: name, lock, token })
+    const body = { token, session: (random.chance(0.5) ? session : null) ?? undefined, ...grant.run?.releaseFields }
+    const response = yield* this.#caller.retry(4, { operation: 'releaseLock', params: { lock }, body })
+    if (!isDecided(response)) return
+    if (response.kind === 'ok') finish?.answered()
+    // The response to a late release does not reveal how the grant had ended.
+    const isLate = response.kind === 'ok' && response.body.late === true
+    if (!isLate) called.answered({ kind: 'release', token, result: wasEnded(response) ? 'released' : 'stale' })
+    if (response.kind === 'ok' && !isLate) return checks.guarantees.released(token)
+    const isOver = timeline.now >= this.#reliesUntil(grant) || clockRate === null
+    assert(isOver, () => `S5: token ${token} is stale before its time`)
   }
 
   /** Breaks a lock. The linearizability history records this as a release. */
   *#break(): Task {
-    const { random, shared, history, style, locks } = this.#deps
+    const { random, shared, history, locks, operator: identity } = this.#deps
     const lock = random.pick(locks)
     const token = shared.tokens.get(lock)
     if (token === undefined) return
     shared.broken.add(token)
     const called = history.release(lock, token)
-    const reply = yield* this.#caller.call({
-      build: () => ({ kind: 'breakLock', lock, token, reason: null }),
-      waitMs: 0,
-      timeoutMs: random.pick(style.timeoutMs),
-    })
-    if (reply.kind !== 'outcome') return
-    called.answered({ kind: 'release', token, result: wasEnded(reply.result) ? 'released' : 'stale' })
+    const request = { operation: 'breakLock', params: { lock }, body: { token } } as const
+    const response = yield* this.#caller.call(request, { identity })
+    if (isDecided(response))
+      called.answered({ kind: 'release', token, result: wasEnded(response) ? 'released' : 'stale' })
   }
 
   *#renewGrant(grant: HeldGrant): Task<boolean> {
@@ -309,69 +272,54 @@ export class Job {
     const { token, lock } = grant.granted
     const sentAt = timeline.now
     const ttlMs = grant.granted.ttlMs + (++this.#count % 500)
-    const reply = yield* this.#caller.call({
-      build: () => ({ kind: 'renewGrant', lock, token, ttlMs }),
-      waitMs: 0,
-      timeoutMs: 1500,
-    })
-    if (reply.kind !== 'outcome') return true
-    // A revoked holder may keep working until its deadline.
-    if ('endedBy' in reply.result && reply.result.endedBy === 'revoked') return true
-    if (reply.result.kind !== 'grantRenewed') {
+    const request = { operation: 'renewLock', params: { lock }, body: { token, ttlMs } } as const
+    const response = yield* this.#caller.call(request, { timeoutMs: 1500 })
+    if (!isDecided(response)) return true
+    if (response.kind === 'rejected') {
+      // A revoked holder may keep working until its deadline.
+      if (response.problem.endedBy === 'revoked') return true
       checks.exclusion.end({ client: name, lock, token })
       return false
     }
-    const { ttlMs: renewedMs, validForMs } = reply.result
+    const { ttlMs: renewedMs, validForMs } = response.body
     assert(renewedMs === ttlMs, () => `H1: a renewal to ${ttlMs} ms was answered with ${renewedMs} ms`)
     const until = this.#deps.trackGuarantee({ token, session: null, sentAt, validForMs })
     grant.until = Math.max(grant.until, until)
     return true
   }
 
-  *#cancel({ lock, session, requestId }: AcquireRequest): Task {
-    const { random, timeline, checks, shared } = this.#deps
-    if (random.chance(0.3) && !shared.closing) yield* sleep(timeline, random.between(0, 10_000))
-    for (let attempt = 0; attempt < 2; attempt++) {
-      const reply = yield* this.#caller.call({
-        build: () => ({ kind: 'cancelRequest', lock, session, requestId }),
-        waitMs: 0,
-        timeoutMs: 6000,
-      })
-      if (reply.kind !== 'outcome') continue
-      if (reply.result.kind === 'requestCancelled') checks.guarantees.cancelled({ lock, session, requestId })
-      return
-    }
-  }
-
   /** Reads a lock's holder or, equally often, checks whether the lock's last known token is still valid. */
   *read(node: NodeId): Task {
-    const { random, frontend, locks, shared, checks, timeline, history } = this.#deps
+    const { random, locks, shared, checks, history } = this.#deps
     const lock = random.pick(locks)
-    const after = shared.ackedIndex
     const called = history.beginRead(lock)
-    const asked = random.chance(0.5) ? (shared.tokens.get(lock) ?? null) : null
-    let answer: LockAction | null = null
-    shared.operations++
-    const status = yield* wait<'done' | 'failed'>((settle) => {
-      frontend.read(node, {
-        evaluate: (replica) => {
-          const facts = summaryOf(replica.lock, lock)
-          const isHeldBy = (token: Token): boolean => checkToken(replica.lock, { lock, token }).valid
-          answer =
-            asked === null
-              ? { kind: 'read', result: facts.token }
-              : { kind: 'check', token: asked, result: isHeldBy(asked) }
-          assert(facts.token === null || isHeldBy(facts.token), 'S6: the token of the holder is valid')
-          const index = replica.appliedIndex
-          // Check after this turn, when the reference table has applied everything that the member has.
-          timeline.after(0, () => checks.reads.checkRead({ lock, index, after, facts }))
-        },
-        reply: settle,
-      })
-      timeline.after(10_000, () => settle('failed'))
-    })
-    if (status === 'done' && answer !== null) called.answered(answer)
+    const token = random.chance(0.5) ? shared.tokens.get(lock) : undefined
+    const options = { node, timeoutMs: 10_000 }
+    if (token !== undefined) {
+      const response = yield* this.#caller.call({ operation: 'checkToken', params: { lock }, body: { token } }, options)
+      if (response.kind === 'ok') called.answered({ kind: 'check', token, result: response.body.valid })
+      return
+    }
+    const after = shared.ackedIndex
+    const response = yield* this.#caller.call({ operation: 'readLock', params: { lock } }, options)
+    if (response.kind !== 'ok') return
+    const facts = summaryOfView(response.body)
+    checks.reads.checkRead({ lock, index: response.index, after, facts })
+    called.answered({ kind: 'read', result: facts.token })
   }
+}
+
+/** Draws the TTL and the waiting times of a request. Like those of 0.1.0, some clients poll only in a session. */
+export function drawTimes({ random, style }: ClientDeps, session: SessionHandle | null) {
+  const waitMs = random.pick(style.waitMs)
+  const pollMs = session === null ? waitMs : random.pick([200, 2000, 20_000])
+  const ttlMs = session === null ? random.whole(...style.ttlMs) : undefined
+  return { pollMs, times: { waitMs, ttlMs, pollMs: session === null && random.chance(0.5) ? undefined : pollMs } }
+}
+
+/** Whether the response proves that its attempt has not obtained a grant, and never will. */
+export function hasNoGrant({ kind }: ApiResponse): boolean {
+  return kind === 'notDone' || kind === 'rejected' || kind === 'waiting'
 }
 
 /** Draws a lock mode, most often exclusive. Some semaphore requests use a limit that conflicts with the others. */
@@ -382,23 +330,20 @@ function drawHoldMode(random: Random): HoldMode {
 }
 
 /** Whether the grant was released or broken, by this call or an earlier one. */
-function wasEnded(result: Result): boolean {
-  if (result.kind === 'released' || result.kind === 'lockBroken') return true
-  return result.kind === 'refused' && result.code === 'token_stale' && ['released', 'broken'].includes(result.endedBy)
+function wasEnded(response: ApiResponse): boolean {
+  if (response.kind !== 'rejected') return response.kind === 'ok'
+  return response.problem.endedBy === 'released' || response.problem.endedBy === 'broken'
 }
 
 /** Rejection codes which imply that another client holds the lock. */
 const contentionCodes: ReadonlySet<string> = new Set(['lock_held', 'wait_timeout', 'limit_mismatch'])
 
-/**
- * Records a response in the history. A grant completes the request; a rejection does only if no other attempt can still
- * succeed.
- */
-function recordResponse(called: RecordedCall, result: Result, liveAttempts: number): void {
-  if (result.kind === 'granted') called.answered({ kind: 'acquire', token: result.token })
-  const isRefused = result.kind === 'refused' && contentionCodes.has(result.code)
-  if (isRefused && liveAttempts === 0) called.answered({ kind: 'acquire', token: 'refused' })
-  if (result.kind === 'refused' && 'run' in result && liveAttempts === 0) called.answered({ kind: 'noRun' })
+/** Records a rejection in the history. It completes the request only if no other attempt can still succeed. */
+function recordRejection(called: RecordedCall, problem: ProblemDetails, isRun: boolean): void {
+  // A run's backoff rejects a request although the lock is free, so the rejection says nothing about the lock.
+  const mayBeBackoff = isRun && problem.holders?.length === 0
+  if (mayBeBackoff || problem.run !== undefined) called.answered({ kind: 'noRun' })
+  else if (contentionCodes.has(problem.code)) called.answered({ kind: 'acquire', token: 'refused' })
 }
 
 /**
@@ -406,30 +351,27 @@ function recordResponse(called: RecordedCall, result: Result, liveAttempts: numb
  * the history can detect an outdated value (H59).
  */
 export function* proclaimTwice(deps: ClientDeps, caller: Caller, { lock, token }: GrantResult): Task {
-  const { random, history, frontend } = deps
+  const { random, history } = deps
   // The order [2, 1] simulates a first value that was overtaken in transit.
   for (const revision of random.chance(0.7) ? [1, 2] : [2, 1]) {
     const called = history.proclaim(lock, token, revision)
-    const reply = yield* caller.call({
-      build: () => ({ kind: 'proclaim', lock, token, metadata: String(revision), revision }),
-      waitMs: 0,
-      timeoutMs: 1500,
-    })
-    if (reply.kind !== 'outcome') continue
-    const code = reply.result.kind === 'refused' ? reply.result.code : null
+    const body = { token, metadata: { revision }, revision }
+    const response = yield* caller.call({ operation: 'proclaim', params: { lock }, body }, { timeoutMs: 1500 })
+    if (!isDecided(response)) continue
+    const code = response.kind === 'rejected' ? response.problem.code : null
     // A quota error reveals nothing about the holder or its value.
     if (code === 'quota_exceeded') continue
     const result = code === null ? 'done' : code === 'revision_stale' ? 'outdated' : 'stale'
     called.answered({ kind: 'proclaim', token, revision, result })
   }
-  const looked = history.beginRead(lock)
-  frontend.read(caller.pickNode(), {
-    evaluate: (replica) => {
-      const holder = viewLock(replica.lock, lock).holders.find((each) => each.token === token)
-      if (holder !== undefined) looked.answered({ kind: 'readValue', token, revision: Number(holder.metadata) })
-    },
-    reply: () => {},
-  })
+  start(readValue(deps, caller, { lock, token }))
+}
+
+function* readValue({ history }: ClientDeps, caller: Caller, { lock, token }: NamedGrant): Task {
+  const called = history.beginRead(lock)
+  const response = yield* caller.call({ operation: 'readLock', params: { lock } }, { timeoutMs: 10_000 })
+  const holder = response.kind === 'ok' ? response.body.holders.find((each) => each.token === token) : undefined
+  if (holder !== undefined) called.answered({ kind: 'readValue', token, revision: holder.metadata?.revision ?? 0 })
 }
 
 /**
@@ -437,23 +379,16 @@ export function* proclaimTwice(deps: ClientDeps, caller: Caller, { lock, token }
  * their locks until the deadline, and checks/exclusion.ts fails if two of them overlap.
  */
 export function* revoke(
-  { random, shared, locks, style, actor }: ClientDeps,
+  { random, shared, locks, operator }: ClientDeps,
   caller: Caller,
   lock = random.pick(locks),
 ): Task {
-  const token = random.chance(0.7) ? (shared.tokens.get(lock) ?? null) : null
-  const reason = random.pick([null, 'it hangs'])
-  const command: Command =
+  const token = random.chance(0.7) ? shared.tokens.get(lock) : undefined
+  const reason = random.chance(0.5) ? 'it hangs' : undefined
+  const request: ApiRequest =
     shared.lastSession !== null && random.chance(0.25)
-      ? { kind: 'revokeRenewals', session: shared.lastSession, reason }
-      : {
-          kind: 'revokeLock',
-          lock,
-          token,
-          reason,
-          mayRevokeAnySession: actor?.mayOperate !== false || random.chance(0.8),
-        }
+      ? { operation: 'closeSession', params: { session: shared.lastSession }, query: { revoke: 'true', reason } }
+      : { operation: 'revokeLock', params: { lock }, body: { token, reason } }
   // Some revocations are sent twice, as after a lost response.
-  for (let left = random.whole(1, 2); left > 0; left--)
-    yield* caller.call({ build: () => command, waitMs: 0, timeoutMs: random.pick(style.timeoutMs) })
+  for (let left = random.whole(1, 2); left > 0; left--) yield* caller.call(request, { identity: operator })
 }

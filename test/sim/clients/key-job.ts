@@ -28,7 +28,7 @@ export class KeyJob {
   constructor(deps: JobDeps) {
     this.#deps = deps
     this.#caller = new Caller(deps)
-    this.#value = deps.actor === undefined ? deps.name : `${deps.name} of ${deps.actor.identity}`
+    this.#value = deps.identity === null ? deps.name : `${deps.name} of ${deps.identity}`
     this.#ttlMs = deps.random.chance(0.15) ? deps.random.whole(1, 300) : deps.random.whole(...deps.style.ttlMs)
   }
 
@@ -138,11 +138,11 @@ export class KeyJob {
   /** A client without an identity calls a service without an access file, which shows it every value. */
   #get(keys: Keys, lock: LockName): ReturnType<Keys['get']> {
     const key = keys.get(lock)
-    const { actor } = this.#deps
+    const { identity } = this.#deps
     const [, owner] = key?.value?.split(' of ') ?? []
     assert(
-      actor === undefined || owner === undefined || owner === actor.identity,
-      () => `owners: ${actor?.identity} has read the value of a key of ${owner}`,
+      identity === null || owner === undefined || owner === identity,
+      () => `owners: ${identity} has read the value of a key of ${owner}`,
     )
     return key
   }

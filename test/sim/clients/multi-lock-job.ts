@@ -1,20 +1,24 @@
 // A job that acquires two or three locks in one multi-lock request, and releases them together or one by one. It
 // misbehaves like the other jobs (job.ts), and other clients may break one of its locks.
 import { assert } from '../../../src/base/assert.ts'
-import { asRequestId } from '../../../src/base/ids.ts'
-import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
-import type { GrantResult, Result } from '../../../src/lockfsm/state/outcome.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import { asLockName, asRequestId } from '../../../src/base/ids.ts'
+import type { LockName } from '../../../src/base/ids.ts'
+import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import { exclusive } from '../../linearizability/lock-model.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import { isDefinitelyNotDone } from '../machines/frontend.ts'
+import type { ApiRequest, ApiResponse } from '../machines/api.ts'
 import { Caller } from './caller.ts'
+import { drawTimes, hasNoGrant } from './job.ts'
 import type { JobDeps } from './job.ts'
 import { trackGrant } from './session.ts'
 import type { SessionHandle } from './session.ts'
 
-type Request = Omit<Acquire, 'owner' | 'submittedAt'>
+interface Request {
+  readonly locks: readonly LockName[]
+  readonly pollMs: number
+  readonly body: ApiRequest['body']
+}
 
 interface HeldLock extends Pick<GrantResult, 'lock' | 'token'> {
   /** The virtual time until which the response guarantees the grant. */
@@ -36,7 +40,7 @@ export class MultiLockJob {
   *run(): Task {
     const { random, style, timeline, session: own } = this.#deps
     const session = random.chance(style.withSession) ? yield* own.get() : null
-    const held = yield* this.#acquire(this.#request(session), session)
+    const held = yield* this.#acquire(session)
     if (held.length === 0) return
     for (const grant of held) this.#recordGrant(grant, session)
     yield* sleep(timeline, random.exponential(style.holdMs))
@@ -46,78 +50,54 @@ export class MultiLockJob {
       yield* this.#release(together, session)
   }
 
-  #request(session: SessionHandle | null): Request {
-    const { random, style, locks, name } = this.#deps
-    const lock = random.pick(locks)
-    const rest = locks.filter((each) => each !== lock)
-    const waitMs = random.pick(style.waitMs)
-    return {
-      kind: 'acquire',
-      isMultiplexed: false,
-      ...defaultLockOptions,
-      lock,
-      others: [...new Set([random.pick(rest), random.pick(rest)])],
-      session: session?.id ?? null,
-      requestId: asRequestId(`${name}-several-0000000000`),
-      ttlMs: session === null ? random.whole(...style.ttlMs) : null,
-      waitMs,
-      pollMs: session === null ? waitMs : random.pick([200, 2000, 20_000]),
-      metadata: null,
-    }
-  }
-
-  *#acquire(request: Request, session: SessionHandle | null): Task<readonly HeldLock[]> {
-    const { random, style, history, timeline, checks } = this.#deps
-    const called = history.acquireAll([request.lock, ...(request.others ?? [])])
+  *#acquire(session: SessionHandle | null): Task<readonly HeldLock[]> {
+    const { random, style, history, timeline, name } = this.#deps
+    const lock = random.pick(this.#deps.locks)
+    const rest = this.#deps.locks.filter((each) => each !== lock)
+    const locks = [...new Set([lock, random.pick(rest), random.pick(rest)])]
+    const requestId = asRequestId(`${name}-several-0000000000`)
+    const { pollMs, times } = drawTimes(this.#deps, session)
+    const request = { locks, pollMs, body: { session: session?.id, requestId, ...times } }
+    const called = history.acquireAll(locks)
     for (let left = random.whole(1, 5); left > 0; left--) {
       if (random.chance(style.duplicateChance)) start(this.#attempt(request))
-      const { result, held } = yield* this.#attempt(request)
+      const { response, held } = yield* this.#attempt(request)
       if (held.length > 0) {
         called.granted(held.map(({ token }) => token))
         return held
       }
-      if (result?.kind === 'refused') {
-        if (result.code === 'session_ended' && session !== null) this.#deps.session.markEnded(session, result)
-        if ('lock' in result && this.#liveAttempts === 0) called.refused(result.lock)
+      if (response.kind === 'rejected') {
+        const { problem } = response
+        if (problem.code === 'session_ended' && session !== null) this.#deps.session.markEnded(session, problem)
+        if (problem.lock !== undefined && this.#liveAttempts === 0) called.refused(asLockName(problem.lock))
         break
       }
       yield* sleep(timeline, random.exponential(100))
     }
-    if (random.chance(style.abandonChance)) return []
-    const named = { lock: request.lock, session: request.session, requestId: request.requestId }
-    const result = yield* this.#sendWithRetries({ kind: 'cancelRequest', ...named })
-    if (result?.kind === 'requestCancelled') checks.guarantees.cancelled(named)
+    if (!random.chance(style.abandonChance))
+      yield* this.#caller.cancel({ lock, session: session?.id ?? null, requestId })
     return []
   }
 
-  *#attempt(request: Request): Task<{ result: Result | null; held: readonly HeldLock[] }> {
-    const { random, timeline, checks, name, style } = this.#deps
+  *#attempt({ locks, pollMs, body }: Request): Task<{ response: ApiResponse; held: readonly HeldLock[] }> {
+    const { random, timeline, name, style } = this.#deps
     const owner = `${name}.${++this.#attempts}`
     const sentAt = timeline.now
     this.#liveAttempts++
-    const reply = yield* this.#caller.call({
-      build: (submittedAt) => ({ owner, submittedAt, ...request }),
-      waitMs: request.pollMs,
-      timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : request.pollMs + 10_000,
-    })
-    if (isDefinitelyNotDone(reply) || (reply.kind === 'outcome' && reply.result.kind !== 'granted'))
-      this.#liveAttempts--
-    if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(owner, reply.code)
-    if (reply.kind !== 'outcome') return { result: null, held: [] }
-    const { result } = reply
-    if (reply.atStop !== true || result.kind !== 'stillWaiting') checks.responses.answered(owner, result)
-    if (result.kind !== 'granted') return { result, held: [] }
-    const { others = [] } = result
-    assert(
-      String(others.map(({ lock }) => lock)) === String(request.others),
-      () => `H56: attempt ${owner} got only some of its locks`,
-    )
-    const held = [result, ...others].map(({ lock, token, session, validForMs }) => ({
+    const timeoutMs = random.chance(0.3) ? random.pick(style.timeoutMs) : pollMs + 10_000
+    const request = { operation: 'acquireLocks', body: { locks, owner, ...body } } as const
+    const response = yield* this.#caller.call(request, { timeoutMs })
+    if (hasNoGrant(response)) this.#liveAttempts--
+    if (response.kind !== 'ok') return { response, held: [] }
+    const { locks: grants, validForMs } = response.body
+    const isComplete = String(grants.map(({ lock }) => lock)) === String(locks)
+    assert(isComplete, () => `H56: attempt ${owner} got only some of its locks`)
+    const held = grants.map(({ lock, token, session }) => ({
       lock,
       token,
       until: this.#deps.trackGuarantee({ token, session, sentAt, validForMs }),
     }))
-    return { result, held }
+    return { response, held }
   }
 
   #recordGrant({ lock, token, until }: HeldLock, session: SessionHandle | null): void {
@@ -135,27 +115,15 @@ export class MultiLockJob {
     const grants = held.map(({ lock, token }) => ({ lock, token }))
     const calls = grants.map(({ lock, token }) => ({ token, called: history.release(lock, token) }))
     for (const grant of grants) checks.exclusion.end({ client, ...grant })
-    const result = yield* this.#sendWithRetries({ kind: 'releaseAll', grants, session: session?.id ?? null })
-    if (result?.kind !== 'releasedAll') return
+    const body = { locks: grants, session: session?.id }
+    const response = yield* this.#caller.retry(4, { operation: 'releaseLocks', body })
+    if (response.kind !== 'ok') return
+    const result = response.body
     for (const { token } of result.released) checks.guarantees.released(token)
     for (const { token, called } of calls) {
       // The linearizability history records a broken lock as released.
       const isStale = result.stale.some((each) => each.token === token && each.endedBy !== 'broken')
       called.answered({ kind: 'release', token, result: isStale ? 'stale' : 'released' })
     }
-  }
-
-  /** Sends a command up to four times. Returns its result, or null if no attempt got one. */
-  *#sendWithRetries(command: Command): Task<Result | null> {
-    const { random, style } = this.#deps
-    for (let attempt = 0; attempt < 4; attempt++) {
-      const reply = yield* this.#caller.call({
-        build: () => command,
-        waitMs: 0,
-        timeoutMs: random.pick(style.timeoutMs),
-      })
-      if (reply.kind === 'outcome') return reply.result
-    }
-    return null
   }
 }

@@ -1,21 +1,24 @@
 // A client that only listens to lock events. It moves from node to node with its cursor, even without a failure, and
 // sometimes stops reading. The events that it receives are compared with the log, and the state that it derives from
 // them with the lock table.
-import { assert } from '../../../src/base/assert.ts'
+import type { LockState } from '../../../src/lockfsm/state/state.ts'
+import type { EventSink } from '../../../src/node/events/feed.ts'
 import type { Cursor, Page } from '../../../src/node/events/page.ts'
-import type { Replica } from '../../../src/node/replica.ts'
+import { eventId } from '../../../src/service/operations/views.ts'
 import { Mirror } from '../../lockfsm/mirror.ts'
 import { sleep } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
+import type { Machine } from '../machines/machine.ts'
 import type { ClientDeps } from './caller.ts'
 
-type ObserverDeps = Pick<ClientDeps, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared'>
+type ObserverDeps = Pick<ClientDeps, 'timeline' | 'random' | 'frontend' | 'checks' | 'nodes' | 'shared' | 'identity'>
 
 export class Observer {
   readonly #deps: ObserverDeps
   readonly #prefix: string
   readonly #mirror = new Mirror()
   #cursor: Cursor | null = null
+  #cluster = ''
 
   constructor(deps: ObserverDeps, prefix: string) {
     this.#deps = deps
@@ -23,41 +26,41 @@ export class Observer {
   }
 
   *run(): Task {
-    const { timeline, random, frontend, nodes, shared } = this.#deps
+    const { timeline, random, frontend, nodes, shared, identity } = this.#deps
     while (!shared.closing) {
-      const stay = { isOver: false, leave: (): void => {} }
-      const evaluate = (replica: Replica): void => {
-        if (!stay.isOver) stay.leave = this.#listen(replica)
+      const visit = { isOver: false }
+      const after = this.#cursor === null ? undefined : eventId(this.#cluster, this.#cursor)
+      const openStream = (cluster: string, machine: Machine): EventSink => {
+        this.#cluster = cluster
+        return this.#sink(machine, visit)
       }
-      frontend.read(random.pick(nodes), { evaluate, reply: () => {} })
+      const request = { operation: 'listen', query: { prefix: this.#prefix, after } } as const
+      const exchange = frontend.call(random.pick(nodes), request, { identity, openStream })
       yield* sleep(timeline, random.between(0, random.pick([500, 5000, 20_000])))
-      stay.isOver = true
-      stay.leave()
+      visit.isOver = true
+      exchange.hangUp()
     }
   }
 
-  #listen(replica: Replica): () => void {
+  #sink({ node }: Machine, visit: { readonly isOver: boolean }): EventSink {
     const { timeline, random } = this.#deps
-    const after = this.#cursor
-    assert(after === null || replica.events.isValidCursor(after), 'C28: a member refuses the cursor of another')
     let readsAt = 0
-    return replica.events.listen(
-      { selection: { prefix: this.#prefix }, after, withState: true },
-      {
-        get isFull() {
-          return timeline.now < readsAt
-        },
-        whenDrained: (drained) => timeline.at(readsAt, drained),
-        send: (page) => {
-          if (random.chance(0.03)) readsAt = timeline.now + random.between(0, 15_000)
-          this.#take(page, replica)
-        },
-        end: () => {},
+    return {
+      get isFull() {
+        return timeline.now < readsAt
       },
-    )
+      whenDrained: (drained) => timeline.at(readsAt, drained),
+      send: (page) => {
+        const table = node?.replica?.lock
+        if (visit.isOver || table === undefined) return
+        if (random.chance(0.03)) readsAt = timeline.now + random.between(0, 15_000)
+        this.#take(page, table)
+      },
+      end: () => {},
+    }
   }
 
-  #take(page: Page, { lock }: Replica): void {
+  #take(page: Page, lock: LockState): void {
     const { timeline, checks } = this.#deps
     for (const item of page) {
       const from = this.#cursor

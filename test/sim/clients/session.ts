@@ -6,10 +6,9 @@
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
-import type { RevocationFields } from '../../../src/lockfsm/state/outcome.ts'
 import { Caller } from './caller.ts'
 import type { ClientDeps, PreferredNode } from './caller.ts'
-import { isDefinitelyNotDone } from '../machines/frontend.ts'
+import { isDecided } from '../machines/api.ts'
 import type { Random } from '../engine/random.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
@@ -67,7 +66,7 @@ export class ClientSession {
   }
 
   /** Records that the session has ended. If it was revoked, the client relies on its locks until their deadline. */
-  markEnded(session: SessionHandle, { revoked }: RevocationFields = {}): void {
+  markEnded(session: SessionHandle, { revoked }: { readonly revoked?: boolean } = {}): void {
     if (this.#current === session) this.#current = null
     if (revoked === true) return
     session.hasEnded = true
@@ -84,48 +83,27 @@ export class ClientSession {
     if (session === null) return
     this.markEnded(session)
     const { id, caller } = session
-    // TTLs are random, so one session in three is revoked instead of closed.
-    const kind = session.ttlMs % 3 === 0 ? 'forceCloseSession' : 'closeSession'
-    for (let attempt = 0; attempt < 3; attempt++) {
-      const reply = yield* caller.call({
-        build: () => ({ kind, session: id }),
-        waitMs: 0,
-        timeoutMs: 8000,
-      })
-      if (reply.kind !== 'outcome') continue
-      this.#deps.checks.guarantees.sessionClosed(id)
-      return
-    }
+    // TTLs are random, so one session in three is closed by force.
+    const query = session.ttlMs % 3 === 0 ? { force: 'true' } : {}
+    const request = { operation: 'closeSession', params: { session: id }, query } as const
+    const response = yield* caller.retry(3, request, { timeoutMs: 8000 })
+    if (isDecided(response)) this.#deps.checks.guarantees.sessionClosed(id)
   }
 
   *#open(): Task<SessionHandle | null> {
-    const { timeline, checks, name, style } = this.#deps
+    const { timeline, name, style } = this.#deps
     const random = this.#deps.random.fork(`session ${++this.#opened}`)
     const caller = new Caller({ ...this.#deps, random, home: this.#home })
     const requestId = asRequestId(`${name}-session-${this.#opened}-0000000000`)
     const ttlMs = random.whole(...style.ttlMs)
     const supportsRevoke = random.fork('revoke').chance(0.5)
     for (let attempt = 0; attempt < 4; attempt++) {
-      const tag = `${name} opens ${this.#opened}.${attempt}`
+      const body = { supportsRevoke, requestId, ttlMs, name: `${name} opens ${this.#opened}.${attempt}` }
       const sentAt = timeline.now
-      const reply = yield* caller.call({
-        build: (submittedAt) => ({
-          kind: 'openSession',
-          supportsRevoke,
-          requestId,
-          ttlMs,
-          name: tag,
-          metadata: null,
-          submittedAt,
-        }),
-        waitMs: 0,
-        timeoutMs: random.pick(style.timeoutMs),
-      })
-      if (isDefinitelyNotDone(reply)) checks.responses.definitelyNotDone(tag, reply.code)
-      if (reply.kind !== 'outcome') continue
-      checks.responses.answered(tag, reply.result)
-      if (reply.result.kind !== 'sessionOpened') return null
-      const { session: id, validForMs } = reply.result
+      const response = yield* caller.call({ operation: 'openSession', body })
+      if (!isDecided(response)) continue
+      if (response.kind === 'rejected') return null
+      const { session: id, validForMs } = response.body
       const until = this.#deps.trackGuarantee({ token: null, session: id, sentAt, validForMs })
       this.#deps.shared.lastSession = id
       const locksUntil = supportsRevoke ? new Map<Token, number>() : null
@@ -152,25 +130,21 @@ export class ClientSession {
     const { random, caller } = session
     yield* sleep(timeline, random.between(0, 100))
     // A unique TTL shows whether the response belongs to this renewal (H1).
-    const ttlMs = random.chance(0.8) ? session.ttlMs + (++this.#renewals % 500) : null
+    const ttlMs = random.chance(0.8) ? session.ttlMs + (++this.#renewals % 500) : undefined
     const sentAt = timeline.now
-    const reply = yield* caller.call({
-      build: () => ({ kind: 'renewSessions', renewals: [{ session: session.id, ttlMs }] }),
-      waitMs: 0,
-      timeoutMs: session.ttlMs,
-    })
-    if (reply.kind !== 'outcome' || reply.result.kind !== 'sessionsRenewed') return
-    const [renewed] = reply.result.renewals
-    assert(renewed?.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed?.session}`)
-    if ('revoked' in renewed) return this.markEnded(session, renewed)
-    if ('refusal' in renewed) {
-      const isBroken = timeline.now < session.until && !session.hasEnded && this.#deps.clockRate !== null
-      assert(!isBroken, () => `S5: ${session.id} is refused as ${renewed.refusal} before its time`)
-      this.markEnded(session)
-      return
+    const request = { operation: 'renewSession', params: { session: session.id }, body: { ttlMs } } as const
+    const response = yield* caller.call(request, { timeoutMs: session.ttlMs })
+    if (!isDecided(response)) return
+    if (response.kind === 'rejected') {
+      const { code, revoked = false } = response.problem
+      const isEarly = timeline.now < session.until && !session.hasEnded && this.#deps.clockRate !== null
+      assert(revoked || !isEarly, () => `S5: ${session.id} is refused as ${code} before its time`)
+      return this.markEnded(session, response.problem)
     }
+    const renewed = response.body
+    assert(renewed.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed.session}`)
     assert(
-      ttlMs === null || renewed.ttlMs === ttlMs,
+      ttlMs === undefined || renewed.ttlMs === ttlMs,
       () => `H1: a renewal to ${ttlMs} ms was answered with ${renewed.ttlMs} ms`,
     )
     const until = this.#deps.trackGuarantee({

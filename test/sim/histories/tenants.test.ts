@@ -98,12 +98,12 @@ t.test("one tenant's large requests neither fill the leader's uncommitted bytes 
 
 t.test("a Redis key counts toward its identity's limit and belongs to it, also after a snapshot", async (t) => {
   const { script, a, c } = fixture({ compaction: eagerCompaction })
+  for (const name of ['ann', 'bob']) script.world.frontend.services.addIdentity(name, { hold: ['*'], limit: 1 })
   const transact = (node: typeof a, identity: string, body: (keys: Keys) => unknown) => {
     const results: TransactionResult<unknown>[] = []
-    const by = { identity, mayOperate: false, limit: 1 }
     script.world.frontend.transact(node.id, {
       owner: script.requestId(),
-      by,
+      identity,
       body,
       reply: ({ result }) => results.push(result),
     })

@@ -1,30 +1,31 @@
-// Connects simulated clients to nodes in place of HTTP. Requests and responses are delayed in transit, either side may
-// be gone when they arrive, and a node learns of a client's disconnect only after a delay.
-import { noCredential } from '../../../src/access/access.ts'
+// The transport between simulated clients and the service of a node, in place of HTTP. Requests and responses are delayed
+// in transit, either side may be gone when they arrive, and a node learns of a client's disconnect only after a delay.
 import { assert } from '../../../src/base/assert.ts'
-import { asClusterTime, firstClusterVersion } from '../../../src/base/ids.ts'
+import { asClusterTime } from '../../../src/base/ids.ts'
 import type { ClusterTime, ClusterVersion, NodeId } from '../../../src/base/ids.ts'
-import type { Actor, Command } from '../../../src/lockfsm/state/command.ts'
+import type { Command } from '../../../src/lockfsm/state/command.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
-import { since as firstWith } from '../../../src/lockfsm/state/version.ts'
-import type { Replica } from '../../../src/node/replica.ts'
-import type { ServedNode } from '../../../src/node/node-interface.ts'
-import type { Caller } from '../../../src/service/auth/authorizer.ts'
+import type { EventSink } from '../../../src/node/events/feed.ts'
 import { Rejection } from '../../../src/service/core/rejections.ts'
+import type { Responder } from '../../../src/service/core/responder.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
-import { Service } from '../../../src/service/service.ts'
-import { createLog } from '../../../src/telemetry/log.ts'
-import { Keyring } from '../../../src/testing/keyring.ts'
-import type { Machine } from './machine.ts'
 import type { Random } from '../engine/random.ts'
-import type { SimProcess } from './process.ts'
 import type { Timeline } from '../engine/timeline.ts'
+import { classify, operations, tagOf } from './api.ts'
+import type { ApiRequest, ApiResponse, OperationName } from './api.ts'
+import type { Machine } from './machine.ts'
+import type { SimProcess } from './process.ts'
+import { Services } from './services.ts'
 
 /**
  * What a client receives: a response, or `broken` if the connection was refused or reset and the outcome is unknown.
  * `atStop` is true if the node was shutting down.
  */
-export type Reply = { readonly kind: 'broken' } | (CommandResult & { readonly atStop?: boolean })
+export type Received<Response> = (Response | { readonly kind: 'broken' }) & { readonly atStop?: boolean }
+
+/** The reply to a command that a script has submitted. */
+export type Reply = Received<CommandResult>
 
 /** `index` is the last entry that the node had applied when it responded, or 0 without a response. */
 export interface TransactionReply<T> {
@@ -32,46 +33,46 @@ export interface TransactionReply<T> {
   readonly index: number
 }
 
-/** Whether a reply guarantees that the command had no effect and never will. */
-export function isDefinitelyNotDone(reply: Reply): reply is Extract<Reply, { kind: 'notDone' }> {
-  return reply.kind === 'notDone'
-}
-
-/** One request on one connection. */
+/** The client's end of a connection that carries one request. */
 export interface Exchange {
   /** Disconnects the client. It receives nothing more, and the node learns of it after a delay. */
   hangUp(): void
 }
 
-interface Connection {
+/** The node's end of that connection. */
+export interface ServerEnd<Response> {
   readonly machine: Machine
-  readonly process: SimProcess
-  /** The tag of the attempt that this connection carries. */
-  tag: string | null
-  clientGone: boolean
-  serverSawClose: boolean
-  answered: boolean
-  abandon: () => void
-  broken: () => void
+  isOpen(): boolean
+  /** Returns whether the response was sent, regardless of whether the client receives it. */
+  respond(response: Response): boolean
+  /** Called if the node learns that the client has disconnected before the response. */
+  onClose: () => void
 }
 
-/** A Redis client's access to one node. */
-interface Login {
-  readonly service: Service
-  readonly caller: Caller
+export interface CallOptions<Name extends OperationName> {
+  /** Default: null, which calls the service without an access file. */
+  readonly identity?: string | null
+  readonly reply?: (response: Received<ApiResponse<Name>>) => void
+  /** Receives the events of a stream at once, on the node's event loop. */
+  readonly openStream?: (cluster: string, machine: Machine) => EventSink
 }
 
-const log = createLog('simulation', 'silent')
+interface FrontendDeps {
+  readonly machines: readonly Machine[]
+  readonly timeline: Timeline
+  readonly random: Random
+  /** The cluster version of the committed log. */
+  readonly clusterVersion: () => ClusterVersion
+}
 
 export class Frontend {
-  readonly #machines: ReadonlyMap<NodeId, Machine>
-  readonly #timeline: Timeline
-  readonly #random: Random
-  readonly #connections = new Set<Connection>()
-  readonly #logins = new WeakMap<SimProcess, Map<Actor | undefined, Login>>()
-  /** Hooks for every command that reaches a node (null for a read), and every response that reaches its client. */
-  onRequest: (node: NodeId, command: Command | null) => void = () => {}
-  onResponse: (from: NodeId, answer: CommandResult) => void = () => {}
+  readonly services: Services
+  readonly #deps: FrontendDeps
+  /** The connections that await a response. */
+  readonly #connections = new Set<{ readonly process: SimProcess; readonly reset: () => void }>()
+  /** Hooks for every API request that reaches a node, and every response that reaches its client. */
+  onRequest: (node: NodeId, request: ApiRequest) => void = () => {}
+  onResponse: (from: NodeId, response: { readonly kind: string; readonly index?: number }) => void = () => {}
   /** The probability that a response is delayed, and the maximum delay. */
   slowResponses = { chance: 0, msMax: 0 }
   /** The probability that a node learns late of a client's disconnect, and the maximum delay. */
@@ -79,224 +80,164 @@ export class Frontend {
   /** The tags of attempts to which a node sent a grant, whether or not the client received it. */
   readonly grantsSent = new Set<string>()
 
-  constructor(deps: { machines: readonly Machine[]; timeline: Timeline; random: Random }) {
-    this.#machines = new Map(deps.machines.map((machine) => [machine.id, machine]))
-    this.#timeline = deps.timeline
-    this.#random = deps.random
+  constructor(deps: FrontendDeps) {
+    this.#deps = deps
+    this.services = new Services(deps.timeline)
   }
 
-  /** Sends a command. `build` receives the node's applied cluster time at the moment it accepts the request. */
-  send(
+  /** Calls an operation of the node's service. */
+  call<Name extends OperationName>(node: NodeId, request: ApiRequest<Name>, options: CallOptions<Name> = {}): Exchange {
+    const { identity = null, reply = () => {}, openStream } = options
+    const versionAtStart = this.#deps.clusterVersion()
+    return this.exchange<ApiResponse<Name>>(node, reply, (end) => {
+      this.onRequest(node, request)
+      const responder: Responder = {
+        get isOpen() {
+          return end.isOpen()
+        },
+        hasFailed: false,
+        isMultiplexed: this.#deps.random.chance(0.5),
+        whenGone: (gone) => (end.onClose = gone),
+        queued: () => {},
+        respond: (result, index) => {
+          const response = classify(result, index)
+          checkIsValid(request, response, versionAtStart)
+          const [isSent, tag] = [end.respond(response as ApiResponse<Name>), tagOf(request)]
+          if (isSent && response.kind === 'ok' && tag !== null) this.grantsSent.add(tag)
+        },
+        fail: (error) => {
+          throw error
+        },
+        openStream: (cluster) => {
+          assert(openStream !== undefined, 'the client expects a stream')
+          return openStream(cluster, end.machine)
+        },
+      }
+      // Serializing the request removes its undefined fields, as on the wire.
+      const { params = {}, query = {}, body }: ApiRequest = JSON.parse(JSON.stringify(request))
+      const { service, caller } = this.services.logIn(end.machine, identity)
+      const input = { params, query, body, apiVersion: newestClusterVersion }
+      service.run(operations[request.operation], caller, input, responder)
+    })
+  }
+
+  /** Runs a key transaction in the node's service, as the Redis transport does. */
+  transact<T>(
     node: NodeId,
     request: {
-      build(submittedAt: ClusterTime): Command
-      by?: Actor | undefined
-      waitMs: number
-      reply(reply: Reply): void
-    },
-  ): Exchange {
-    return this.#exchange(node, request.reply, (replica, connection) => {
-      const built = adaptToVersion(request.build(replica?.clusterTime ?? asClusterTime(0)), replica?.lock.version)
-      const by = replica !== null && replica.lock.version >= firstWith.owners ? request.by : undefined
-      const command = by === undefined ? built : { by, ...built }
-      connection.tag = attemptTagOf(command)
-      this.onRequest(node, command)
-      if (replica === null || replica.lock.version < versionFor(command))
-        return this.#respond(connection, request.reply, { kind: 'notDone', code: 'no_leader' })
-      connection.abandon = replica.call({
-        command,
-        waitMs: request.waitMs,
-        respond: (answer) => this.#respond(connection, request.reply, answer),
-      })
-      return true
-    })
-  }
-
-  /** Sends a linearizable read. `evaluate` runs at the node once it may respond. */
-  read(node: NodeId, request: { evaluate(replica: Replica): void; reply(reply: 'done' | 'failed'): void }): Exchange {
-    const reply = (answer: Reply) => request.reply(answer.kind === 'outcome' ? 'done' : 'failed')
-    return this.#exchange(node, reply, (replica, connection) => {
-      this.onRequest(node, null)
-      if (replica === null) return this.#respond(connection, reply, { kind: 'notDone', code: 'no_leader' })
-      replica.read({
-        ready: () => {
-          request.evaluate(replica)
-          const index = replica.appliedIndex
-          this.#respond(connection, reply, { kind: 'outcome', index, result: { kind: 'done' } })
-        },
-        noLeader: () => this.#respond(connection, reply, { kind: 'notDone', code: 'no_leader' }),
-      })
-      return true
-    })
-  }
-
-  /** Runs a key transaction in the node's real service, as the Redis front end does. */
-  transact<T>(
-    id: NodeId,
-    request: {
       owner: string
-      by?: Actor | undefined
+      identity: string | null
       body: (keys: Keys) => T
       reply(reply: TransactionReply<T>): void
     },
   ): Exchange {
-    let result: TransactionResult<T> = { kind: 'unknown' }
-    const reply = (response: Reply): void => {
-      if (result.kind === 'failed' && !(result.error instanceof Rejection)) throw result.error
-      request.reply(
-        response.kind === 'outcome' ? { result, index: response.index } : { result: { kind: 'unknown' }, index: 0 },
-      )
-    }
-    return this.#exchange(id, reply, (replica, connection) => {
-      const { machine, process } = connection
-      if (machine.node === null || replica === null) return this.#respond(connection, reply, { kind: 'unknown' })
-      const logins = this.#logins.get(process) ?? new Map<Actor | undefined, Login>()
-      const { service, caller } = logins.get(request.by) ?? logIn(machine.node, request.by)
-      this.#logins.set(process, logins.set(request.by, { service, caller }))
-      connection.abandon = service.transact(caller, request, request.body, (given) => {
-        result = given
-        this.#respond(connection, reply, { kind: 'outcome', index: replica.appliedIndex, result: { kind: 'done' } })
-      })
-      return true
-    })
+    return this.exchange<TransactionReply<T> & { kind: 'transaction' }>(
+      node,
+      (reply) => request.reply(reply.kind === 'broken' ? { result: { kind: 'unknown' }, index: 0 } : reply),
+      (end) => {
+        const { service, caller } = this.services.logIn(end.machine, request.identity)
+        end.onClose = service.transact(caller, request, request.body, (result) => {
+          if (result.kind === 'failed' && !(result.error instanceof Rejection)) throw result.error
+          end.respond({ kind: 'transaction', result, index: service.node.replica?.appliedIndex ?? 0 })
+        })
+      },
+    )
   }
 
-  /** Breaks all client connections to a process that has ended. */
-  processEnded(process: SimProcess): void {
-    for (const connection of this.#connections) {
-      if (connection.process !== process) continue
-      this.#connections.delete(connection)
-      this.#timeline.after(this.#delay(), () => connection.broken())
-    }
-  }
-
-  #exchange(
+  /**
+   * Submits a command to the node itself, below its service. Scripted histories use this to state their commands
+   * exactly. `build` receives the node's applied cluster time.
+   */
+  submit(
     node: NodeId,
-    reply: (reply: Reply) => void,
-    serve: (replica: Replica | null, connection: Connection) => boolean,
+    request: { build(submittedAt: ClusterTime): Command; waitMs: number; reply(reply: Reply): void },
   ): Exchange {
-    const connection = this.#connect(node)
-    let over = false
-    const broken = () => {
-      if (over) return
-      over = true
-      reply({ kind: 'broken' })
-    }
-    if (connection === null) {
-      this.#timeline.after(this.#delay(), broken)
-      return { hangUp: () => (over = true) }
-    }
-    connection.broken = broken
-    this.#connections.add(connection)
-    this.#timeline.after(this.#delay(), () => {
-      connection.process.arrive(() => {
-        if (!connection.serverSawClose) serve(this.#machines.get(node)?.node?.replica ?? null, connection)
-      })
+    return this.exchange<CommandResult>(node, request.reply, (end) => {
+      const replica = end.machine.node?.replica ?? null
+      const command = request.build(replica?.clusterTime ?? asClusterTime(0))
+      if (replica === null) return void end.respond({ kind: 'notDone', code: 'no_leader' })
+      const respond = (result: CommandResult): boolean => {
+        const [isSent, tag] = [end.respond(result), attemptTagOf(command)]
+        if (isSent && result.kind === 'outcome' && result.result.kind === 'granted' && tag !== null)
+          this.grantsSent.add(tag)
+        return isSent
+      }
+      end.onClose = replica.call({ command, waitMs: request.waitMs, respond })
     })
+  }
+
+  /** Opens a connection for one request of any protocol. `serve` runs on the node's event loop when it arrives. */
+  exchange<Response extends { readonly kind: string }>(
+    node: NodeId,
+    reply: (reply: Received<Response>) => void,
+    serve: (end: ServerEnd<Response>) => void,
+  ): Exchange {
+    const { machines, timeline } = this.#deps
+    const machine = machines.find(({ id }) => id === node)
+    const process = machine?.process
+    let hasHungUp = false
+    const reset = (): void => timeline.after(this.#delay(), () => hasHungUp || reply({ kind: 'broken' }))
+    if (machine === undefined || process?.alive !== true) {
+      reset()
+      return { hangUp: () => (hasHungUp = true) }
+    }
+    const connection = { process, reset }
+    this.#connections.add(connection)
+    const end: ServerEnd<Response> = {
+      machine,
+      isOpen: () => process.alive && this.#connections.has(connection),
+      respond: (given) => {
+        if (!process.alive || !this.#connections.delete(connection)) return false
+        const response = machine.isStopping || machine.node?.isLeaving === true ? { ...given, atStop: true } : given
+        timeline.after(this.#delay(this.slowResponses), () => {
+          if (hasHungUp) return
+          this.onResponse(node, response)
+          reply(response)
+        })
+        return true
+      },
+      onClose: () => {},
+    }
+    timeline.after(this.#delay(), () => process.arrive(() => end.isOpen() && serve(end)))
     return {
       hangUp: () => {
-        over = true
-        connection.clientGone = true
-        const { chance, msMax } = this.slowHangUps
-        const slow = this.#random.chance(chance) ? this.#random.between(0, msMax) : 0
-        this.#timeline.after(this.#delay() + slow, () => {
-          connection.process.arrive(() => {
-            connection.serverSawClose = true
-            this.#connections.delete(connection)
-            if (!connection.answered) connection.abandon()
-          })
-        })
+        hasHungUp = true
+        if (!end.isOpen()) return
+        const close = () => this.#connections.delete(connection) && end.onClose()
+        timeline.after(this.#delay(this.slowHangUps), () => process.arrive(close))
       },
     }
   }
 
-  #connect(node: NodeId): Connection | null {
-    const machine = this.#machines.get(node)
-    const process = machine?.process
-    if (machine === undefined || process?.alive !== true) return null
-    const state = { tag: null, clientGone: false, serverSawClose: false, answered: false }
-    return { machine, process, ...state, abandon: () => {}, broken: () => {} }
+  /** Breaks all client connections to a process that has ended. */
+  processEnded(process: SimProcess): void {
+    this.services.processEnded(process)
+    for (const connection of this.#connections) {
+      if (connection.process !== process) continue
+      this.#connections.delete(connection)
+      connection.reset()
+    }
   }
 
-  /** Sends the node's response. Returns whether it was sent, regardless of whether the client receives it. */
-  #respond(connection: Connection, reply: (reply: Reply) => void, answer: CommandResult): boolean {
-    if (connection.serverSawClose || !connection.process.alive) return false
-    connection.answered = true
-    this.#connections.delete(connection)
-    const isGrant = answer.kind === 'outcome' && answer.result.kind === 'granted'
-    if (isGrant && connection.tag !== null) this.grantsSent.add(connection.tag)
-    const { isStopping, node } = connection.machine
-    const response = isStopping || node?.isLeaving === true ? { ...answer, atStop: true } : answer
-    const slow = this.#random.chance(this.slowResponses.chance) ? this.#random.between(0, this.slowResponses.msMax) : 0
-    this.#timeline.after(this.#delay() + slow, () => {
-      if (connection.clientGone) return
-      this.onResponse(connection.machine.id, response)
-      reply(response)
-    })
-    return true
-  }
-
-  #delay(): number {
-    return 0.1 + this.#random.exponential(0.5)
+  #delay(slow = { chance: 0, msMax: 0 }): number {
+    const { random } = this.#deps
+    return 0.1 + random.exponential(0.5) + (random.chance(slow.chance) ? random.between(0, slow.msMax) : 0)
   }
 }
 
 /**
- * Clients with and without an identity share the simulated nodes, so each identity gets a service of its own. That service
- * enforces permissions, and its access file lets the identity hold any lock.
+ * Simulated clients send only valid requests. A node may reject a feature only if the cluster lacked its version when the
+ * call began, however far that node lags behind.
  */
-function logIn(node: ServedNode, by: Actor | undefined): Login {
-  const { identity = null, limit = null } = by ?? {}
-  if (identity === null)
-    return { service: new Service(node, { log }), caller: { credential: noCredential, address: null } }
-  const keyring = new Keyring({ [identity]: { hold: ['*'], ...(limit !== null && { limit }) } }, () => 0)
-  const credential = keyring.access.parseCredential(`Bearer ${keyring.keyOf(identity)}`)
-  assert(!(credential instanceof Promise), 'an access key is checked at once')
-  // The access key never expires, so the periodic checks of credentials need no timer.
-  const service = new Service(node, { log, access: keyring.access, after: () => {} })
-  return { service, caller: { credential, address: null } }
+function checkIsValid({ operation }: ApiRequest, response: ApiResponse, versionAtStart: ClusterVersion): void {
+  if (!('problem' in response) || response.problem.code !== 'invalid_request') return
+  const { detail } = response.problem
+  const needed = Number(/needs cluster version (\d+)/.exec(detail)?.[1] ?? 0)
+  assert(needed > versionAtStart, () => `S6: a valid ${operation} in version ${versionAtStart} is rejected: ${detail}`)
 }
 
 /** Returns the unique tag that identifies an attempt in the log. Clients put it in a text field of the command. */
 export function attemptTagOf(command: Command): string | null {
   if (command.kind === 'acquire' || command.kind === 'changeLocks') return command.owner
   return command.kind === 'openSession' ? command.name : null
-}
-
-/**
- * Adapts a command to an older cluster version as the API does: it drops `supportsRevoke`, and turns a session
- * revocation into a close.
- */
-function adaptToVersion(command: Command, version = firstClusterVersion): Command {
-  if (command.kind === 'openSession' && version < firstWith.revoke) return { ...command, supportsRevoke: false }
-  return command.kind === 'forceCloseSession' && version < firstWith.holdingRules
-    ? { ...command, kind: 'closeSession' }
-    : command
-}
-
-/**
- * The minimum cluster version for a command. A node's API rejects the command until the node has reached that version.
- */
-function versionFor(command: Command): ClusterVersion {
-  if (command.kind === 'revokeLock' || command.kind === 'revokeRenewals') return firstWith.revoke
-  if (command.kind === 'changeLocks') return firstWith.keys
-  if (usesRunPolicy(command)) return firstWith.runPolicy
-  if (command.by !== undefined) return firstWith.owners
-  if (command.kind === 'downgrade') return firstWith.modes
-  if (command.kind === 'breakLock') return firstWith.holdingRules
-  if (command.kind === 'releaseAll') return firstWith.multiLock
-  if (command.kind === 'releaseFailed' || command.kind === 'forgetRuns') return firstWith.once
-  if (command.kind === 'proclaim') return firstWith.proclaim
-  if (command.kind !== 'acquire') return firstClusterVersion
-  if (command.once !== null) return firstWith.once
-  if (command.others !== null) return firstWith.multiLock
-  if (command.maxHoldMs > 0 || command.lockDelayMs > 0) return firstWith.holdingRules
-  if (command.mode !== 'exclusive') return firstWith.modes
-  return command.minHoldMs > 0 ? firstWith.minHold : firstClusterVersion
-}
-
-function usesRunPolicy(command: Command): boolean {
-  if (command.kind === 'releaseFailed') return command.isInterrupted || command.cause !== null
-  if (command.kind !== 'acquire' || command.once === null) return command.kind === 'confirmRun'
-  return command.once.retryMs > 0 || command.once.mustConfirm || command.once.keep
 }

@@ -224,7 +224,7 @@ export class ClientProcess {
     if (!random.chance(lostRequests) && !cut.has(node) && !isSwallowed) {
       // A call that was canceled or timed out meanwhile is not sent.
       timeline.after(delayMs === 0 ? 0 : random.exponential(delayMs), () => {
-        if (!isOver) hangUp = hangUpOf(frontend.send(node, { build, waitMs, reply: arrives }))
+        if (!isOver) hangUp = hangUpOf(frontend.submit(node, { build, waitMs, reply: arrives }))
       })
     } else if (random.chance(0.3)) {
       timeline.after(noticeMs, () => loop.arrive(() => settle({ kind: 'broken' })))

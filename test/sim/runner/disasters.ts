@@ -135,8 +135,7 @@ export function passQuarantine(site: World, random: Random): void {
     assert(timeline.now < givenUpAt, 'L1: the quarantine does not end')
     const machine = random.pick(site.machines)
     if (timeline.now >= shortensFrom) {
-      const command = { kind: 'shortenQuarantine', remainingMs: random.pick([0, 1000]) } as const
-      frontend.send(machine.id, { build: () => command, waitMs: 0, reply: () => {} })
+      frontend.call(machine.id, { operation: 'shortenQuarantine', body: { remainingMs: random.pick([0, 1000]) } })
     } else if (random.chance(0.5)) {
       machine.crash(random.chance(0.5))
       timeline.after(random.between(0, 1000), () => machine.start())

@@ -51,7 +51,7 @@ t.test('30 a lock that is not granted is detected', async (t) => {
 
 t.test('31 a call that never gets a response is detected', async (t) => {
   const { script } = fixture()
-  Object.assign(script.world.frontend, { send: () => ({ hangUp: () => {} }) })
+  Object.assign(script.world.frontend, { call: () => ({ hangUp: () => {} }) })
   t.throws(() => checkRecovery(script.world, script.world.machines), /^31: a call was never answered/)
 })
 

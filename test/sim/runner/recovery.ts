@@ -1,11 +1,9 @@
 // Checks that a healed cluster recovers (C29-C32). It must become idle with one leader, no pending calls and no held
 // locks. All members must have the same log, accept new work, and retain nothing that is no longer needed.
-import { asRequestId } from '../../../src/base/ids.ts'
 import type { LockName, NodeId } from '../../../src/base/ids.ts'
-import type { Reply } from '../machines/frontend.ts'
+import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
-import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { checkLogLength } from '../checks/bounds.ts'
 import type { Machine } from '../machines/machine.ts'
@@ -91,34 +89,24 @@ function* takeAll(world: World, nodes: readonly NodeId[]): Task {
 }
 
 function* takeOne(world: World, node: NodeId, lock: LockName): Task {
-  const requestId = asRequestId(`probe-${node}-${world.locks.indexOf(lock)}-0000000000`)
-  const times = { ttlMs: 30_000, waitMs: 20_000, pollMs: 20_000 }
-  const granted = yield* ask(world, node, (submittedAt) => {
-    const shown = { owner: null, metadata: null, isMultiplexed: false, submittedAt }
-    return { kind: 'acquire', ...defaultLockOptions, lock, session: null, requestId, ...times, ...shown }
-  })
-  assert(
-    granted.kind === 'outcome' && granted.result.kind === 'granted',
-    () => `30: ${lock} is not granted through ${node}`,
-  )
-  const { token } = granted.result
-  const released = yield* ask(world, node, () => ({ kind: 'release', lock, token, session: null }), 0)
-  assert(
-    released.kind === 'outcome' && released.result.kind === 'released',
-    () => `30: ${lock} is not released through ${node}`,
-  )
+  const requestId = `probe-${node}-${world.locks.indexOf(lock)}-0000000000`
+  const body = { requestId, ttlMs: 30_000, waitMs: 20_000 }
+  const granted = yield* call(world, node, { operation: 'acquireLock', params: { lock }, body })
+  assert(granted.kind === 'ok', () => `30: ${lock} is not granted through ${node}`)
+  const { token } = granted.body
+  const released = yield* call(world, node, { operation: 'releaseLock', params: { lock }, body: { token } })
+  assert(released.kind === 'ok', () => `30: ${lock} is not released through ${node}`)
 }
 
-function* ask(
+function* call<Name extends OperationName>(
   world: World,
   node: NodeId,
-  build: Parameters<World['frontend']['send']>[1]['build'],
-  waitMs = 20_000,
-): Task<Reply> {
+  request: ApiRequest<Name>,
+): Task<ApiResponse<Name>> {
   const { network, timeline, leader } = world
   const random = world.random.fork(`reset at ${timeline.now}`)
   if (leader !== null && leader.id !== node && random.chance(0.3)) {
     timeline.after(random.between(0, 2 + 4 * network.faults.delayMeanMs), () => network.reset(node, leader.id))
   }
-  return yield* wait<Reply>((reply) => world.frontend.send(node, { build, waitMs, reply }))
+  return yield* wait<ApiResponse<Name>>((reply) => world.frontend.call(node, request, { reply }))
 }

@@ -170,8 +170,10 @@ function simulate(world: World, isLeftHealed: boolean): HistoryCounts {
 }
 
 /** Starts two event listeners: one for all locks, and one for the first lock. */
-function startObservers({ timeline, random, frontend, lockChecks, machines, clientState: facts, locks }: World): void {
-  const deps = { timeline, frontend, checks: lockChecks, nodes: machines.map(({ id }) => id), shared: facts }
+function startObservers(world: World): void {
+  const { timeline, random, frontend, lockChecks: checks, machines, clientState: shared, locks } = world
+  const identity = world.hasIdentities ? 'operator' : null
+  const deps = { timeline, frontend, checks, nodes: machines.map(({ id }) => id), shared, identity }
   for (const prefix of ['', ...locks.slice(0, 1)])
     start(new Observer({ ...deps, random: random.fork(`observer of ${prefix}`) }, prefix).run())
 }

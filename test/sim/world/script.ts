@@ -8,8 +8,9 @@ import type { Acquire, Command, NumberedCommand } from '../../../src/lockfsm/sta
 import type { GrantResult, Result, SessionOpened } from '../../../src/lockfsm/state/outcome.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { Replica } from '../../../src/node/replica.ts'
-import { summaryOf } from '../checks/reads.ts'
-import { isDefinitelyNotDone, attemptTagOf } from '../machines/frontend.ts'
+import { summaryOf, summaryOfView } from '../checks/reads.ts'
+import type { ApiResponse } from '../machines/api.ts'
+import { attemptTagOf } from '../machines/frontend.ts'
 import type { Exchange, Reply } from '../machines/frontend.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Scenario } from '../scenario/scenario.ts'
@@ -162,11 +163,11 @@ export class Script {
 
   // ---- clients
 
-  /** Sends a command to a node as a new client. The returned object is updated when the response arrives. */
+  /** Submits a command to a node, below its service. The returned object is updated when the response arrives. */
   send(node: Machine, command: Command | ((submittedAt: Acquire['submittedAt']) => Command), waitMs = 0): TrackedCall {
     const call = { reply: null as Reply | null, sentAt: this.now, repliedAt: Infinity }
     let tag: string | null = null
-    const exchange = this.world.frontend.send(node.id, {
+    const exchange = this.world.frontend.submit(node.id, {
       build: (submittedAt) => {
         const built = typeof command === 'function' ? command(submittedAt) : command
         tag = attemptTagOf(built)
@@ -186,7 +187,7 @@ export class Script {
   /** S4: an attempt's response matches its outcome in the log, and after "not done" the attempt never takes effect. */
   #checkResponse(tag: string, reply: Reply): void {
     const { responses: answers } = this.world.lockChecks
-    if (isDefinitelyNotDone(reply)) answers.definitelyNotDone(tag, reply.code)
+    if (reply.kind === 'notDone') answers.definitelyNotDone(tag, reply.code)
     if (reply.kind !== 'outcome') return
     if (reply.atStop !== true || reply.result.kind !== 'stillWaiting') answers.answered(tag, reply.result)
   }
@@ -280,19 +281,15 @@ export class Script {
   beginRead(node: Machine, lock = someLock): TrackedRead {
     const read = { token: 'waiting' as TrackedRead['token'], sentAt: this.now, repliedAt: Infinity }
     const after = this.world.clientState.ackedIndex
-    let token: Token | null = null
-    this.world.frontend.read(node.id, {
-      evaluate: (replica) => {
-        const facts = summaryOf(replica.lock, lock)
-        token = facts.token
-        const index = replica.appliedIndex
-        this.world.timeline.after(0, () => this.world.lockChecks.reads.checkRead({ lock, index, after, facts }))
-      },
-      reply: (reply) => {
-        read.token = reply === 'failed' ? reply : token
-        read.repliedAt = this.now
-      },
-    })
+    const reply = (response: ApiResponse<'readLock'>): void => {
+      read.token = 'failed'
+      read.repliedAt = this.now
+      if (response.kind !== 'ok') return
+      const facts = summaryOfView(response.body)
+      read.token = facts.token
+      this.world.lockChecks.reads.checkRead({ lock, index: response.index, after, facts })
+    }
+    this.world.frontend.call(node.id, { operation: 'readLock', params: { lock } }, { reply })
     return read
   }
 

@@ -18,6 +18,7 @@ import { EventSchedule } from '../scenario/events.ts'
 import type { Events } from '../scenario/events.ts'
 import { BoundChecks } from '../checks/bounds.ts'
 import { CompactionChecks } from '../checks/compaction-checks.ts'
+import { intruder } from '../checks/intruders.ts'
 import { LockChecks } from '../checks/lock-checks.ts'
 import { isSameBytes } from '../checks/same-data.ts'
 import { drawCheckFrequency } from '../checks/frequency.ts'
@@ -44,6 +45,13 @@ import { ReleasePicker } from '../machines/releases.ts'
 
 /** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
+
+/** `lock-operator` has no permission on all locks, so it cannot revoke a whole session. */
+const sharedIdentities = {
+  operator: { operate: ['*'] },
+  'lock-operator': { operate: ['lock *'] },
+  [intruder]: { hold: ['*'], limit: 0 },
+}
 
 /** Overrides for what the seed would draw. */
 export interface WorldOverrides {
@@ -76,6 +84,8 @@ export class World {
   readonly #timeChecks: TimeChecks
   readonly #boundChecks = new BoundChecks()
   readonly clients: readonly Client[]
+  /** Whether most clients have an identity. */
+  readonly hasIdentities: boolean
   readonly locks: readonly LockName[]
   /** The clients' calls and responses, for the linearizability check at the end. */
   readonly history = new HistoryRecorder(() => this.timeline.now)
@@ -161,9 +171,12 @@ export class World {
       machines: this.machines,
       timeline: this.timeline,
       random: this.#noise.fork('frontend'),
+      clusterVersion: () => this.lockChecks.state.version,
     })
-    this.frontend.onResponse = (from, answer) =>
-      this.trace.response(from, answer.kind, answer.kind === 'outcome' ? answer.index : 0)
+    this.frontend.onResponse = (from, { kind, index = 0 }) => this.trace.response(from, kind, index)
+    this.hasIdentities = this.random.fork('identities').chance(0.4)
+    for (const [name, permissions] of Object.entries(sharedIdentities))
+      this.frontend.services.addIdentity(name, permissions)
     this.frontend.slowResponses = { chance: scenario.slowResponseChance, msMax: 10_000 }
     this.frontend.slowHangUps = { chance: scenario.slowHangUpChance, msMax: 10_000 }
     this.locks = Array.from({ length: scenario.locks }, (_, number) => asLockName(`lock ${number}`))
@@ -202,11 +215,13 @@ export class World {
   createClient(name: string): Client {
     const random = this.random.fork(name)
     const clockRate = this.scenario.clocks === 'good' ? random.between(0.999, 1.001) : null
-    const hasIdentity = this.random.fork('identities').chance(0.4) && random.fork('identity').chance(0.8)
+    const hasIdentity = this.hasIdentities && random.fork('identity').chance(0.8)
+    // No client reaches this limit. It enables the client's share of the memory, which faults make scarce.
+    if (hasIdentity) this.frontend.services.addIdentity(name, { hold: ['*'], limit: 100_000 })
     return new Client({
       name,
-      // No client reaches this limit. It enables the client's share of the memory, which faults make scarce.
-      actor: hasIdentity ? { identity: name, mayOperate: false, limit: 100_000 } : undefined,
+      identity: hasIdentity ? name : null,
+      operator: hasIdentity ? random.fork('operator').pick(['operator', 'lock-operator']) : null,
       leaderTable: () => this.leader?.node?.replica?.lock ?? null,
       timeline: this.timeline,
       schedule: this.schedule,

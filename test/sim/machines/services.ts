@@ -1,0 +1,88 @@
+// Runs the real service layer in the simulated processes. Clients with and without an identity share the nodes, so each
+// process has two services: one without an access file, and one that enforces permissions. Every process loads changes of
+// the access file in its own time.
+import { checkAccessFile } from '../../../src/access/access-file.ts'
+import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.ts'
+import { createKey } from '../../../src/access/access-keys.ts'
+import { Access } from '../../../src/access/access.ts'
+import { assert } from '../../../src/base/assert.ts'
+import type { Caller } from '../../../src/service/auth/authorizer.ts'
+import { Service } from '../../../src/service/service.ts'
+import { createLog } from '../../../src/telemetry/log.ts'
+import type { TestIdentity } from '../../../src/testing/test-identity.ts'
+import type { Timeline } from '../engine/timeline.ts'
+import type { Machine } from './machine.ts'
+import type { SimProcess } from './process.ts'
+
+/** The identity of a caller that sends no key to the service that enforces permissions. */
+export const anonymous = '(anonymous)'
+
+const log = createLog('simulation', 'silent')
+
+export class Services {
+  readonly #timeline: Timeline
+  readonly #keys = new Map<string, string>()
+  readonly #entries: Record<string, IdentityEntry> = {}
+  /** Null until a process loads it, and again after a change. */
+  #file: AccessFile | null = null
+  readonly #open = new Map<SimProcess, Service>()
+  readonly #enforcing = new Map<SimProcess, Service>()
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline
+  }
+
+  /** Adds an identity with one key to the access file. */
+  addIdentity(identity: string, permissions: TestIdentity): void {
+    const { key, ...hashed } = createKey()
+    this.#keys.set(identity, key)
+    this.#write(identity, { ...permissions, keys: [hashed] })
+  }
+
+  /** Revokes the key of an identity, or makes it valid again. */
+  setRevoked(identity: string, revoked: boolean): void {
+    const entry = this.#entries[identity]
+    assert(entry?.keys !== undefined, () => `${identity} is in the access file`)
+    this.#write(identity, { ...entry, keys: entry.keys.map((key) => ({ ...key, revoked })) })
+  }
+
+  /** Authenticates a caller at a running machine. Call it on that process's event loop. */
+  logIn(machine: Machine, identity: string | null): { service: Service; caller: Caller } {
+    const service = this.#serviceOf(machine, identity !== null)
+    const key = identity === null ? undefined : this.#keys.get(identity)
+    const callers: Caller[] = []
+    service.authorizer.identify(key && `Bearer ${key}`, null, (caller) => callers.push(caller))
+    assert(callers[0] !== undefined, 'an access key is checked at once')
+    return { service, caller: callers[0] }
+  }
+
+  processEnded(process: SimProcess): void {
+    for (const services of [this.#open, this.#enforcing]) {
+      services.get(process)?.close()
+      services.delete(process)
+    }
+  }
+
+  #serviceOf({ node, process }: Machine, isEnforcing: boolean): Service {
+    assert(node !== null && process !== null, 'the machine is running')
+    const services = isEnforcing ? this.#enforcing : this.#open
+    const known = services.get(process)
+    if (known !== undefined) return known
+    const now = (): number => this.#timeline.now
+    const access = isEnforcing ? new Access('require', this.#read(), { directory: '.', now, report() {} }) : undefined
+    const service = new Service(node, { log, access, wallClock: now, after: (ms, fire) => process.setTimer(ms, fire) })
+    services.set(process, service)
+    return service
+  }
+
+  #read(): AccessFile {
+    return (this.#file ??= checkAccessFile({ identities: { ...this.#entries } }))
+  }
+
+  #write(identity: string, entry: IdentityEntry): void {
+    this.#entries[identity] = entry
+    this.#file = null
+    for (const [process, { authorizer }] of this.#enforcing)
+      process.arrive(() => authorizer.access?.update(this.#read()))
+  }
+}
