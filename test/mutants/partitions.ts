@@ -27,35 +27,41 @@ export const partitionMutants: readonly Mutant[] = [
     'src/client/partitions/assignment.ts',
     { ...ofGroups, tests: ['client/partitions/assignment'] },
     {
-      'partitions: the larger shares ignore the current holders': ['hasMore(b) - hasMore(a)', '0'],
-      'partitions: the larger shares change during a rebalancing': [
-        'Number(member.held.length > even)',
-        'member.held.length',
-      ],
-      "partitions: a worker's maximum is ignored": ['member.max > left / uncapped.size', 'true'],
+      'partitions: the larger shares ignore the current holders': ['rankOf(a) - rankOf(b)', '0'],
+      'partitions: the larger shares change during a rebalancing': ['Number(held.length <= even)', '-held.length'],
+      "partitions: a worker's maximum is ignored": ['taker.max > left / uncapped.size', 'true'],
     },
   ),
   ...mutantsOf('src/client/partitions/group.ts', ofGroups, {
-    'partitions: workers with different lists balance with each other': ['!dissenters.has(id)', 'true'],
     'partitions: the order of a list matters': ['[...partitions.keys()].sort()', '[...partitions.keys()]'],
   }),
-  ...mutantsOf('src/client/partitions/membership.ts', ofGroups, {
+  ...mutantsOf('src/client/partitions/plan.ts', ofGroups, {
+    'partitions: an unresponsive member keeps its share': ['!isUnresponsive(member, closedRound)', 'true'],
+    'partitions: a restarted process takes another share': ['isNewest && ', 'false && '],
+    'partitions: a host in a crash loop is not recognized': ['neighbors.length > 0', 'false'],
+    'partitions: a standby takes an even share': ["member.status === 'standby'", 'false'],
+    'partitions: nothing moves between lists': ['others.length === 0', 'true'],
+    'partitions: small groups stay with the oldest members': ['drawsLots ? member.lot : undefined', 'undefined'],
+  }),
+  ...mutantsOf('src/client/partitions/claims.ts', ofGroups, {
+    'partitions: a withdrawn grant causes a new request': ['state.holders.get(name)?.session === session.id', 'false'],
+    'partitions: hung work is started a second time': ['workload.isRunning(name) || ', ''],
+    'partitions: a worker gives a partition up because of an outdated plan': [
+      'isListed && this.#isAheadOfEvents(claim)',
+      'false',
+    ],
+  }),
+  ...mutantsOf('src/client/partitions/workload.ts', ofGroups, {
     'partitions: a lock is released before its work has returned': [
-      'await this.#workOnce(claim, lock)',
-      'await Promise.race([this.#workOnce(claim, lock), new Promise((resolve) => listenTo(lock.signal, resolve))])',
+      'void running.then(resolve);',
+      'listenTo(lock.signal, resolve);',
     ],
-    'partitions: failed work is restarted without backoff': ['Math.min(failures, retryDoublingsMax)', '0'],
-    'partitions: a worker joins again while its old work is running': ['await Promise.all(this.#pending)', ''],
-    'partitions: a revoked partition is not acquired again': ['this.#claim(name, failuresNow)', 'void 0'],
-    'partitions: a withdrawn grant causes a new request': [
-      'this.state.holderOf(name)?.session === this.session.id',
-      'false',
-    ],
+    'partitions: failed work is restarted without backoff': ['failures - 1)', '0)'],
+    'partitions: hung work is not published': ['this.hung.add(name);', ''],
+  }),
+  ...mutantsOf('src/client/partitions/membership.ts', ofGroups, {
     'partitions: a membership ends at the maximum hold time': ['maxHoldMs: 0, ', ''],
-    'partitions: a worker gives a partition up because of an outdated assignment': [
-      'lock !== null && lock.token !== this.state.holderOf(name)?.token',
-      'false',
-    ],
+    'partitions: an unclaimed partition stays idle': ['this.#watchForUnclaimed(plan);', ''],
   }),
   ...mutantsOf(
     'src/client/jobs/cron.ts',

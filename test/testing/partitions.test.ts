@@ -3,12 +3,21 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
 import { Call } from '../../src/client/calls/call.ts'
-import type { PartitionList, PartitionOptions, PartitionWork, Trouble } from '../../src/client/index.ts'
+import type {
+  PartitionList,
+  PartitionOptions,
+  PartitionWork,
+  PartitionWorker,
+  Trouble,
+} from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import type { TestClientOptions, TestClusterOptions } from '../../src/testing/index.ts'
 import { gate } from '../support/client/client-world.ts'
+import { eventBlocker } from '../support/client/event-blocker.ts'
 
 const untilAborted: PartitionWork = ({ signal }) => once(signal, 'abort')
+
+const sizesOf = (workers: readonly PartitionWorker[]) => workers.map(({ partitions }) => partitions.length)
 
 interface WorkerSetup extends PartitionOptions {
   readonly work?: PartitionWork
@@ -166,21 +175,25 @@ t.test('an onError that throws does not end the worker', async (t) => {
   t.match(warnings(), { length: 2, 0: { args: [/^partition 0 of orders failed/] } })
 })
 
-t.test('a lost session is reported once, and the worker joins again when all its work has returned', async (t) => {
-  const { cluster, log, errors, join } = await groupOf(t)
-  const { work, finish } = slowWork(0)
-  const reasons: unknown[] = []
-  const noted: PartitionWork = async (held) => (await work(held), reasons.push(held.signal.reason))
-  const worker = join('a', 2, { work: noted })
-  await cluster.untilBalanced([worker])
-  await cluster.loseLock('orders/partitions/0')
-  await cluster.advance(5000)
-  t.same([log, worker.partitions], [['+a0', '+a1', '-a0'], []])
-  t.match(reasons, [{ code: 'lock_lost' }])
-  finish()
-  await cluster.untilBalanced([worker])
-  t.match(errors, { length: 1, 0: [{ code: 'lock_lost' }, null] })
-})
+t.test(
+  'a lost session is reported at once, and the worker joins again without the partition whose work hangs',
+  async (t) => {
+    const { cluster, log, errors, join } = await groupOf(t)
+    const { work, finish } = slowWork(0)
+    const reasons: unknown[] = []
+    const noted: PartitionWork = async (held) => (await work(held), reasons.push(held.signal.reason))
+    const worker = join('a', 2, { work: noted })
+    await cluster.untilBalanced([worker])
+    await cluster.loseLock('orders/partitions/0')
+    await cluster.advance(0)
+    t.match([errors, reasons], [[[{ code: 'lock_lost' }, null]], [{ code: 'lock_lost' }]])
+    await cluster.advance(5000)
+    t.same([log, worker.partitions], [['+a0', '+a1', '-a0', '+a0'], [0]])
+    finish()
+    await cluster.untilBalanced([worker])
+    t.match(errors, { length: 1, 0: [{ code: 'lock_lost' }, null] })
+  },
+)
 
 t.test('a revoked or broken partition restarts with a new token, and the others keep running', async (t) => {
   const { cluster, log, errors, join } = await groupOf(t)
@@ -240,22 +253,185 @@ t.test("the client's maximum hold time restarts partitions, but does not end the
   t.match(errors, { length: 1, 0: [{ details: { endedBy: 'max_hold' } }, 0] })
 })
 
-t.test('workers with different lists report that once, and run every partition of either list', async (t) => {
-  const { cluster, log, troubles, join } = await groupOf(t)
+t.test('workers with different lists report that once, and share the partitions of both lists evenly', async (t) => {
+  const { cluster, troubles, join } = await groupOf(t)
   const old = join('old', ['a', 'b', 'c'])
   await cluster.untilBalanced([old])
   const added = [join('new', ['b', 'c', 'd', 'e']), join('new', ['b', 'c', 'd', 'e'])]
   await cluster.untilBalanced([old, ...added])
-  t.same(
-    [old, ...added].map(({ partitions }) => partitions.length),
-    [3, 1, 1],
-  )
-  t.notOk(log.some((line) => line.startsWith('-old')))
+  t.same(sizesOf([old, ...added]), [2, 2, 1])
   t.match(troubles, { length: 3, 0: { kind: 'partitions_differ' } })
   t.ok(troubles.some(({ message }) => message.includes('3 here, 4 at "new"')))
   await old.stop()
   await cluster.untilBalanced(added)
   t.same(added.flatMap(({ partitions }) => partitions.map(String)).sort(), ['b', 'c', 'd', 'e'])
+})
+
+t.test('a rolling deployment that adds a partition keeps the shares even', async (t) => {
+  const { cluster, join } = await groupOf(t)
+  const tenants = (length: number) => Array.from({ length }, (_, index) => `tenant-${index}`)
+  const workers = ['a', 'b', 'c', 'd'].map((owner) => join(owner, tenants(16)))
+  await cluster.untilBalanced(workers)
+  for (const [index, old] of workers.entries()) {
+    await old.stop()
+    workers[index] = join(`new-${index}`, tenants(17))
+    await cluster.untilBalanced(workers)
+    t.match(sizesOf(workers).join(''), /^4*54*$/)
+  }
+})
+
+t.test('a new list stops the removed partitions, starts the added ones, and leaves the others running', async (t) => {
+  const { cluster, log, errors, join } = await groupOf(t)
+  const reasons: unknown[] = []
+  const work: PartitionWork = async (held) => (await untilAborted(held), reasons.push(held.signal.reason))
+  const workers = [join('a', ['w', 'x', 'y', 'z'], { work }), join('b', ['w', 'x', 'y', 'z'], { work })]
+  await cluster.untilBalanced(workers)
+  log.length = reasons.length = 0
+  t.throws(() => workers[0]?.setPartitions([]), { code: 'invalid_option' })
+  for (const worker of workers) worker.setPartitions(['v', 'w', 'x', 'y'])
+  await cluster.untilBalanced(workers)
+  t.same([log.map((line) => line.replace(/[ab]/, '')).sort(), sizesOf(workers), errors], [['+v', '-z'], [2, 2], []])
+  t.match(reasons, [{ code: 'aborted', message: 'orders/partitions/z was removed from the list' }])
+})
+
+for (const how of ['revokeLock', 'breakLock', 'maxHoldMs'] as const) {
+  t.test(`work that hangs past ${how} is reported, and another worker takes its partition`, async (t) => {
+    const { cluster, log, errors, join } = await groupOf(t)
+    const { work, finish } = slowWork()
+    const a = join('a', 2, { work, maxPartitions: 1, maxHoldMs: how === 'maxHoldMs' ? 3000 : 0 })
+    await cluster.untilBalanced([a])
+    const b = join('b', 2)
+    await cluster.untilBalanced([a, b])
+    if (how !== 'maxHoldMs') await cluster[how]('orders/partitions/0')
+    await cluster.advance(4000)
+    t.same(
+      [log, b.partitions],
+      [
+        ['+a0', '+b1', '+b0'],
+        [0, 1],
+      ],
+    )
+    t.match(errors, { length: 1, 0: [{ code: 'lock_lost' }, 0] })
+    finish()
+    await cluster.advance(100)
+    t.same(sizesOf([a, b]), [1, 1], 'the worker takes a share again when the work has returned')
+  })
+}
+
+for (const how of ['throws', 'releases its lock'] as const) {
+  t.test(`a partition whose work always ${how} moves to another worker, and returns ever more rarely`, async (t) => {
+    const { cluster, join } = await groupOf(t)
+    const startedAt: number[] = []
+    const work: PartitionWork = ({ lock }) => {
+      startedAt.push(cluster.now())
+      return how === 'throws' ? Promise.reject(new Error('no broker')) : lock.release()
+    }
+    const healthy = join('a', 2)
+    await cluster.untilBalanced([healthy])
+    join('b', 2, { work })
+    await cluster.advance(3500)
+    t.same(healthy.partitions, [0, 1])
+    await cluster.advance(120_000)
+    const delays = startedAt.slice(1).map((at, index) => Math.round((at - Number(startedAt[index])) / 1000))
+    t.same(
+      [delays, healthy.partitions],
+      [
+        [1, 2, 16, 32, 64],
+        [0, 1],
+      ],
+    )
+  })
+}
+
+t.test('a host whose process crashes every eight seconds gets partitions only once', async (t) => {
+  const { cluster, join } = await groupOf(t)
+  const healthy = ['a:1', 'b:1'].map((owner) => join(owner, 12, { ttlMs: 30_000 }))
+  await cluster.untilBalanced(healthy)
+  const running: number[] = []
+  for (let pid = 1; pid <= 7; pid++) {
+    const { client } = join(`c:${pid}`, 12, { ttlMs: 30_000 })
+    await cluster.advance(8000)
+    running.push(healthy.flatMap(({ partitions }) => partitions).length)
+    cluster.crash(client)
+  }
+  t.same(running, [8, 8, 8, 12, 12, 12, 12], 'all run again once the first session has expired')
+})
+
+t.test('a healthy new worker gets its share of the running partitions during a crash loop', async (t) => {
+  const { cluster, join } = await groupOf(t)
+  const healthy = [join('a', 12, { ttlMs: 30_000 })]
+  await cluster.untilBalanced(healthy)
+  for (let restarts = 0; restarts < 4; restarts++) {
+    const { client } = join('bad', 12, { ttlMs: 30_000 })
+    await cluster.advance(2000)
+    cluster.crash(client)
+    if (restarts === 1) healthy.push(join('b', 12, { ttlMs: 30_000 }))
+    await cluster.advance(1000)
+  }
+  t.same(sizesOf(healthy), [3, 3], 'the first crashed process still blocks the other six')
+})
+
+t.test('a process that restarts after one crash inherits its partitions, and nothing else moves', async (t) => {
+  const { cluster, log, join } = await groupOf(t)
+  const [a, b] = [join('a', 4, { ttlMs: 10_000 }), join('b', 4, { ttlMs: 10_000 })]
+  await cluster.untilBalanced([a, b])
+  const inherited = b.partitions
+  log.length = 0
+  cluster.crash(b.client)
+  await cluster.untilBalanced([a, join('c', 4, { ttlMs: 10_000 })])
+  t.same(
+    log,
+    inherited.map((partition) => `+c${partition}`),
+  )
+})
+
+t.test('a worker without events reports that, and joins only when they arrive', async (t) => {
+  const { cluster, errors, join } = await groupOf(t)
+  const blockEvents = eventBlocker(t)
+  const workers = [join('a', 4), join('b', 4)] as const
+  const unblock = await blockEvents(workers[1].client)
+  await cluster.advance(60_000)
+  t.same(sizesOf(workers), [4, 0])
+  t.match(errors, { length: 1, 0: [{ code: 'unreachable', message: /receives no events.*proxy/ }, null] })
+  unblock()
+  await cluster.untilBalanced(workers)
+})
+
+t.test('a member that loses its events keeps its partitions, and the others take what it does not claim', async (t) => {
+  const { cluster, join } = await groupOf(t)
+  const blockEvents = eventBlocker(t)
+  const [a, b, c] = [join('a', 6), join('b', 6), join('c', 6)]
+  await cluster.untilBalanced([a, b, c])
+  const unblock = await blockEvents(b.client)
+  await c.stop()
+  await cluster.advance(5500)
+  t.same(sizesOf([a, b]), [4, 2])
+  unblock()
+  await cluster.advance(12_000)
+  t.same(sizesOf([a, b]), [3, 3])
+})
+
+t.test('many small groups spread over the processes', async (t) => {
+  const { cluster } = await groupOf(t)
+  const processes: PartitionWorker[][] = []
+  for (const owner of ['a', 'b', 'c']) {
+    const client = cluster.client({ owner })
+    processes.push(Array.from({ length: 24 }, (_, group) => client.partitions(`feed-${group}`, 1, untilAborted)))
+    await cluster.advance(100)
+  }
+  const loads = processes.map((workers) => workers.flatMap(({ partitions }) => partitions).length)
+  t.ok(loads.every((load) => load >= 4) && loads.reduce((a, b) => a + b) === 24, loads.join())
+})
+
+t.test('after an outage that outlasts the TTL, the group resumes without waiting for its old sessions', async (t) => {
+  const { cluster, join } = await groupOf(t, { nodes: 3 })
+  const workers = ['a', 'b'].map((owner) => join(owner, 4, { ttlMs: 30_000 }))
+  await cluster.untilBalanced(workers)
+  const cuts = [cluster.partition(['n1']), cluster.partition(['n2'])]
+  await cluster.advance(45_000)
+  for (const cut of cuts) await cut.heal()
+  await cluster.advance(10_000)
+  t.same(sizesOf(workers), [2, 2])
 })
 
 t.test('keys that are limited to the prefix of the group suffice, and a missing permission is reported', async (t) => {

@@ -1,17 +1,13 @@
-// A partition group as the cluster stores it, and a worker's copy of its state. The group `orders` consists of locks:
-//
-// - `orders/partitions/<partition>`, held by the worker that runs the partition;
-// - `orders/workers/<session>`, held by each member. Its metadata has the worker's maximum and a digest of its list.
-//
-// Workers with different lists cannot compute each other's shares. Each worker therefore balances only with the members
-// that have its own list, and leaves alone the partitions that the other members hold.
+// A worker's list of partitions, and its copy of the group's state. src/base/partition-groups.ts describes the locks
+// that make up a group.
 import { createHash } from 'node:crypto'
+import { memberLockOf, parseMemberRecord, partitionPrefixOf } from '../../base/partition-groups.ts'
+import type { MemberRecord } from '../../base/partition-groups.ts'
 import { invalid, mustBe } from '../shared/errors.ts'
 import type { Holder } from '../shared/errors.ts'
-import type { WatchEvent } from '../shared/event-types.ts'
+import type { HolderEvent, WaiterEvent, WatchEvent } from '../shared/event-types.ts'
 import { checkLockName } from '../shared/options.ts'
 import type { PartitionList } from '../shared/partition-types.ts'
-import { assign } from './assignment.ts'
 
 /** Every worker receives the events of all partitions, and recomputes the whole assignment when they change. */
 const partitionsMax = 10_000
@@ -20,10 +16,11 @@ const nameBytesMax = 256
 
 export interface Group {
   readonly name: string
-  /** The partitions by the names of their locks, in the order of the caller's list. */
+  /** The caller's partitions by their names, in the order of the caller's list. */
   readonly partitions: ReadonlyMap<string, number | string>
-  /** The names of those locks, sorted, so that the order of a list does not matter. */
-  readonly locks: readonly string[]
+  /** The names, sorted, so that the order of a list does not matter. */
+  readonly names: readonly string[]
+  readonly isNumbered: boolean
   readonly digest: string
 }
 
@@ -33,95 +30,90 @@ export function groupOf(name: string, list: PartitionList): Group {
   const count = Array.isArray(list) ? list.length : Number.isInteger(list) ? Number(list) : 0
   if (count < 1 || count > partitionsMax)
     throw mustBe('partitions', `a whole number from 1 to ${partitionsMax}, or an array of that many names`, list)
+  const prefix = partitionPrefixOf(name)
+  const isNumbered = typeof list === 'number'
   const partitions = new Map<string, number | string>()
-  for (const partition of typeof list === 'number' ? Array(list).keys() : list) {
-    if (typeof list !== 'number' && (typeof partition !== 'string' || partition === ''))
+  for (const partition of isNumbered ? Array(list).keys() : list) {
+    if (!isNumbered && (typeof partition !== 'string' || partition === ''))
       throw mustBe('partitions', 'an array of non-empty strings', list)
-    const lock = `${name}/partitions/${partition}`
-    checkLockName(lock)
-    if (partitions.has(lock)) throw invalid('partitions', `${JSON.stringify(partition)} is named twice`)
-    partitions.set(lock, partition)
+    checkLockName(prefix + partition)
+    if (partitions.has(String(partition))) throw invalid('partitions', `${JSON.stringify(partition)} is named twice`)
+    partitions.set(String(partition), partition)
   }
-  const locks = [...partitions.keys()].sort()
-  return { name, partitions, locks, digest: createHash('sha256').update(locks.join('\n')).digest('hex').slice(0, 16) }
+  const names = [...partitions.keys()].sort()
+  const digest = hashOf(names.map((partition) => prefix + partition).join('\n')).slice(0, 16)
+  return { name, partitions, names, isNumbered, digest }
 }
 
-export function memberLockOf({ name }: Group, session: string): string {
-  return `${name}/workers/${session}`
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex')
 }
 
-export function memberMetadataOf({ locks, digest }: Group, max: number | undefined): Record<string, unknown> {
-  return { partitions: locks.length, digest, maxPartitions: max }
+export interface Member extends MemberRecord {
+  readonly session: string
+  readonly owner: string | null
+  /** The token of the member lock, which orders the members by the time at which they joined. */
+  readonly token: number
+  /** A pseudorandom number on which all workers agree. */
+  readonly lot: number
 }
 
-/** The holders of a group's locks, mirrored from its events. */
+/** The members, holders and waiters of a group, mirrored from its events. */
 export class GroupState {
-  readonly #group: Group
-  readonly #members = new Map<string, Holder>()
-  readonly #partitions = new Map<string, Holder>()
-  #isSynced = false
+  isSynced = false
+  /** The latest roll call that is known to have ended. It is kept when the member that ended it leaves. */
+  closedRound = 0
+  /** The holder of each partition, including partitions that are not in this worker's list. */
+  readonly holders = new Map<string, Holder>()
+  /** For each partition with a queue, the sessions of the waiters by their sequence numbers. */
+  readonly queues = new Map<string, Map<number, string | null>>()
+  readonly #name: string
+  readonly #members = new Map<string, Member>()
 
-  constructor(group: Group) {
-    this.#group = group
+  constructor(name: string) {
+    this.#name = name
   }
 
-  /** Applies the events, and returns whether the assignment must be recomputed. */
-  apply(events: readonly WatchEvent[]): boolean {
-    let hasChanged = false
-    for (const event of events) {
-      if (event.type === 'reset') {
-        this.#members.clear()
-        this.#partitions.clear()
-        this.#isSynced = false
-      } else if (event.type === 'synced') {
-        this.#isSynced = true
-        hasChanged = true
-      } else if ('holder' in event && event.holder.mode === 'exclusive') {
-        const { lock, holder } = event
-        const isMember = lock === memberLockOf(this.#group, holder.session ?? '')
-        if (!isMember && !this.#group.partitions.has(lock)) continue
-        const holders = isMember ? this.#members : this.#partitions
-        if (event.endedBy === undefined) holders.set(lock, holder)
-        else holders.delete(lock)
-        hasChanged = true
-      }
-    }
-    return hasChanged && this.#isSynced
-  }
-
-  /** The holders of the member locks, in the order in which they joined. */
-  get members(): readonly Holder[] {
+  /** The members, in the order in which they joined. */
+  get members(): readonly Member[] {
     return [...this.#members.values()].sort((a, b) => a.token - b.token)
   }
 
-  /** The members whose list differs from this worker's. */
-  get dissenters(): readonly Holder[] {
-    return this.members.filter(({ metadata }) => metadata?.['digest'] !== this.#group.digest)
+  memberOf(session: string): Member | undefined {
+    return this.#members.get(session)
   }
 
-  holderOf(lock: string): Holder | undefined {
-    return this.#partitions.get(lock)
+  apply(events: readonly WatchEvent[]): void {
+    const prefix = partitionPrefixOf(this.#name)
+    for (const event of events) {
+      if (!('lock' in event)) {
+        this.isSynced = event.type === 'synced'
+        if (!this.isSynced) for (const map of [this.#members, this.holders, this.queues]) map.clear()
+      } else if ('holder' in event && event.lock === memberLockOf(this.#name, event.holder.session ?? ''))
+        this.#applyToMember(event)
+      else if (event.lock.startsWith(prefix)) this.#applyToPartition(event.lock.slice(prefix.length), event)
+    }
   }
 
-  /**
-   * Returns the locks that a member should hold. A partition whose holder is no member, such as a worker that is
-   * leaving, is assigned as if it were free, so that its next worker is already queued when it is released.
-   */
-  assignedTo(session: string): ReadonlySet<string> {
-    const dissenters = new Set(this.dissenters.map((holder) => holder.session))
-    const members = new Map<string | null, { max: number; held: string[] }>()
-    for (const { session: id, metadata } of this.members) {
-      const max = metadata?.['maxPartitions']
-      if (!dissenters.has(id))
-        members.set(id, { max: Number.isSafeInteger(max) && Number(max) >= 1 ? Number(max) : Infinity, held: [] })
-    }
-    const excluded = new Set<string>()
-    for (const [lock, holder] of [...this.#partitions].sort(([, a], [, b]) => a.token - b.token)) {
-      if (dissenters.has(holder.session)) excluded.add(lock)
-      else members.get(holder.session)?.held.push(lock)
-    }
-    const self = members.get(session)
-    const locks = this.#group.locks.filter((lock) => !excluded.has(lock))
-    return new Set(self && assign(locks, [...members.values()]).get(self))
+  #applyToMember({ lock, holder, endedBy }: HolderEvent): void {
+    const { session, owner, token, mode, metadata } = holder
+    if (session === null || mode !== 'exclusive') return
+    if (endedBy !== undefined) return void this.#members.delete(session)
+    const record = parseMemberRecord(metadata)
+    const lot = this.#members.get(session)?.lot ?? Number.parseInt(hashOf(lock).slice(0, 8), 16)
+    this.#members.set(session, { session, owner, token, lot, ...record })
+    this.closedRound = Math.max(this.closedRound, record.closedRound)
+  }
+
+  #applyToPartition(partition: string, event: HolderEvent | WaiterEvent): void {
+    const queue = this.queues.get(partition) ?? new Map<number, string | null>()
+    if ('holder' in event) {
+      queue.delete(event.holder.sequence)
+      if (event.endedBy === undefined && event.holder.mode === 'exclusive') this.holders.set(partition, event.holder)
+      else this.holders.delete(partition)
+    } else if (event.type === 'left') queue.delete(event.waiter.sequence)
+    else queue.set(event.waiter.sequence, event.waiter.session)
+    if (queue.size > 0) this.queues.set(partition, queue)
+    else this.queues.delete(partition)
   }
 }

@@ -1,188 +1,251 @@
-// A worker's membership in its group, which lasts for one session. The member follows the group's events, queues for the
-// partitions that are assigned to it, and gives up the others.
-//
-// Safety does not depend on the assignment: work runs only under its partition's lock, which is released after the work
-// has returned. An outdated assignment can only delay a partition or move it needlessly.
+// A worker's membership in its group, which lasts for one session. The member follows the group's events, publishes its
+// own record, and passes its part of the plan to its claims.
+import { isDeepStrictEqual } from 'node:util'
+import { memberLockOf } from '../../base/partition-groups.ts'
+import type { MemberRecord } from '../../base/partition-groups.ts'
 import type { ClientContext } from '../locks/context.ts'
-import { backOffCampaign } from '../locks/election.ts'
+import type { HeldLock } from '../locks/lock.ts'
 import type { HeldSession } from '../locks/session.ts'
-import { elapsedMs } from '../shared/clock.ts'
-import { closed, HoldfastError } from '../shared/errors.ts'
-import type { PartitionOptions, PartitionWork } from '../shared/partition-types.ts'
-import { allowManyListeners, listenTo, pause } from '../shared/stop-signal.ts'
-import type { ClientLock } from '../shared/types.ts'
+import { retry } from '../shared/backoff.ts'
+import type { Timer } from '../shared/clock.ts'
+import { categoryOf, closed, HoldfastError } from '../shared/errors.ts'
+import { listenTo, Stopper } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
 import { subscribe } from '../watching/watch.ts'
-import { GroupState, memberLockOf, memberMetadataOf } from './group.ts'
+import { Claims } from './claims.ts'
+import { GroupState } from './group.ts'
 import type { Group } from './group.ts'
+import { planOf } from './plan.ts'
+import type { Plan } from './plan.ts'
+import { RollCall } from './roll-call.ts'
+import type { Workload } from './workload.ts'
 
-const retryDefaultMs = 1000
-const retryDoublingsMax = 5
+/** How long a partition may stay unclaimed before the other members call the roll. */
+const unclaimedMaxMs = 2000
+/** How long events may stay away when they are due, before that is reported. It outlasts a change of node. */
+const eventDelayMaxMs = 20_000
+/** The budget for each list in a member's record. A lock's metadata has at most 4096 bytes. */
+const listBytesMax = 1200
+const publishBackoff = { firstMs: 100, maxMs: 5000 }
 
 export interface MembershipDeps {
   readonly context: ClientContext
-  readonly group: Group
-  readonly work: PartitionWork
-  readonly options: Pick<PartitionOptions, 'maxPartitions' | 'retryMs'>
-  readonly report: (error: unknown, partition: number | string) => void
-}
-
-/** A partition that this member waits for or holds. */
-interface Claim {
-  readonly partition: number | string
-  readonly stopping: AbortController
-  lock: ClientLock | null
+  readonly workload: Workload
+  readonly maxPartitions: number | undefined
+  /** The worker's current list. */
+  readonly group: () => Group
+  readonly hasOtherGroups: () => boolean
+  readonly report: (error: unknown, partition: number | string | null) => void
 }
 
 export class Membership {
   readonly session: HeldSession
   readonly state: GroupState
+  readonly claims: Claims
   readonly #deps: MembershipDeps
-  /** By lock name. A claim is removed only when it has ended, so a partition never runs twice in one worker. */
-  readonly #claims = new Map<string, Claim>()
-  readonly #pending = new Set<Promise<void>>()
-  /** The locks that this member should hold; null until the group's state is known, and again once it leaves. */
-  #assigned: ReadonlySet<string> | null = null
-  /** Settles when the member lock has been released or lost. */
-  #left: Promise<void> = Promise.resolve()
+  readonly #rollCall: RollCall
+  readonly #ending = new Stopper()
+  /** Settles when the events have ended. It rejects if the cluster has rejected the subscription. */
+  #following: Promise<void> = Promise.resolve()
+  #lock: HeldLock | null = null
+  #published: MemberRecord | null = null
+  #isPublishing = false
+  #eventsDue: Timer | null = null
+  #unclaimed: Timer | null = null
   #isDissentReported = false
 
   constructor(deps: MembershipDeps, session: HeldSession) {
     this.#deps = deps
     this.session = session
-    this.state = new GroupState(deps.group)
+    const state = new GroupState(deps.group().name)
+    this.state = state
+    this.claims = new Claims({ session, state, workload: deps.workload, report: deps.report })
+    const onChange = (): void => this.update()
+    this.#rollCall = new RollCall({ timers: deps.context.environment, state, probationMs: session.ttlMs, onChange })
   }
 
-  /** Takes part until `signal` aborts, or rejects when the membership is lost. Either way, all work has returned. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { group, options } = this.#deps
-    const metadata = memberMetadataOf(group, options.maxPartitions)
-    const name = memberLockOf(group, this.session.id)
-    const lockOptions = { signal, metadata, maxHoldMs: 0, lockDelayMs: 0 }
-    this.#left = this.session.withLock(name, (held) => this.#follow(held.signal), lockOptions)
+  /** Becomes a member, but only once events arrive: a member without them could not take its share. */
+  async join(signal: StopSignal): Promise<void> {
+    const { session } = this
+    const unsubscribes = [signal, session.signal].map((each) => listenTo(each, () => this.#ending.stop()))
     try {
-      await this.#left
+      await new Promise<void>((onSynced, reject) => {
+        this.#following = this.#follow(onSynced)
+        this.#following.then(onSynced, reject)
+      })
+      this.#rollCall.start()
+      const metadata = this.#record()
+      const name = memberLockOf(this.#deps.group().name, session.id)
+      this.#lock = await session.take(name, { signal, metadata, maxHoldMs: 0, lockDelayMs: 0 })
+      this.#published = metadata
+    } catch (error) {
+      this.#ending.stop()
+      throw error
     } finally {
-      await Promise.all(this.#pending)
+      for (const unsubscribe of unsubscribes) unsubscribe()
     }
   }
 
-  holds(lock: string): boolean {
-    return (this.#claims.get(lock)?.lock?.remainingMs() ?? 0) > 0
+  /**
+   * Takes part until `signal` aborts or the membership is lost, which is reported at once. Resolves when the locks of
+   * all partitions have been released or lost.
+   */
+  async serve(signal: AbortSignal): Promise<void> {
+    const { group, report } = this.#deps
+    const lock = this.#lock
+    if (lock === null) return
+    const unsubscribes = [signal, lock.signal].map((each) => listenTo(each, () => this.#ending.stop()))
+    if (signal.aborted || lock.signal.aborted) this.#ending.stop()
+    this.update()
+    const failure = await new Promise((resolve) => {
+      listenTo(this.#ending, () => resolve(null))
+      this.#following.then(() => resolve(null), resolve)
+    })
+    this.#ending.stop()
+    for (const unsubscribe of unsubscribes) unsubscribe()
+    this.#rollCall.stop()
+    this.#unclaimed?.cancel()
+    const error = failure ?? lock.loss ?? lock.revocation
+    const left = lock.release().catch(() => {})
+    const released = this.claims.leave(lock.loss ?? closed(`this worker of ${group().name}`), left)
+    if (error !== null) report(error, null)
+    await Promise.all([left, released])
   }
 
-  /** Whether this member works on exactly the partitions that are assigned to it. */
+  /** Whether the group knows this member's current record, and the member works on exactly its share. */
   get isSettled(): boolean {
-    const isRunning = ([name, { lock }]: [string, Claim]): boolean =>
-      lock !== null && !lock.signal.aborted && lock.token === this.state.holderOf(name)?.token
-    return this.#claims.size === this.#assigned?.size && [...this.#claims].every(isRunning)
+    const own = this.state.memberOf(this.session.id)
+    const isCurrent = own !== undefined && isDeepStrictEqual(own, { ...own, ...this.#record() })
+    return isCurrent && own.status !== 'joining' && !this.#ending.aborted && this.claims.isSettled
   }
 
-  async #follow(signal: AbortSignal): Promise<void> {
-    const { context, group } = this.#deps
+  /** Acts on the group's state, the worker's list and its health. Call it whenever one of them has changed. */
+  update(): void {
+    const { state, session } = this
+    const own = state.memberOf(session.id)
+    if (this.#lock === null || own === undefined || !state.isSynced || this.#ending.aborted) return
+    const group = this.#deps.group()
+    this.#rollCall.update(own.round)
+    void this.#publish(this.#lock)
+    // Plan with the answer and the list that this member is about to publish. It would otherwise drop its partitions.
+    const self = { ...own, round: this.#rollCall.round, digest: group.digest }
+    const { holders, queues, closedRound } = state
+    const members = state.members.map((member) => (member === own ? self : member))
+    const plan = planOf(group, { members, holders, queues, closedRound })
+    this.claims.follow(group, plan.get(session.id) ?? [])
+    this.#watchForUnclaimed(plan)
+    this.#reportDissent(group)
+  }
+
+  async #follow(onSynced: () => void): Promise<void> {
+    const watched = { prefix: `${this.#deps.group().name}/` }
+    // The record that a roll call publishes shows whether only the events are failing, or the whole cluster.
+    const onOutage = (): void => void (this.#lock !== null && this.#callRoll())
+    this.#expectEvents()
     try {
-      for await (const events of subscribe(context, { watched: { prefix: `${group.name}/` }, signal })) {
-        if (!this.state.apply(events) || signal.aborted) continue
-        this.#rebalance()
-        this.#reportDissent()
+      for await (const events of subscribe(this.#deps.context, { watched, signal: this.#ending, onOutage })) {
+        this.state.apply(events)
+        if (!this.state.isSynced) continue
+        this.#eventsDue?.cancel()
+        this.#eventsDue = null
+        onSynced()
+        this.update()
       }
     } finally {
-      this.#assigned = null
-      const reason = closed(`this worker of ${group.name}`)
-      for (const { stopping } of this.#claims.values()) stopping.abort(reason)
+      this.#eventsDue?.cancel()
     }
   }
 
-  #rebalance(): void {
-    const assigned = this.state.assignedTo(this.session.id)
-    this.#assigned = assigned
-    for (const [name, { lock, stopping }] of this.#claims) {
-      // An assignment that predates the grant is no reason to give a partition up. Two workers could otherwise pass it
-      // back and forth, each acting on the other's previous grant.
-      if (assigned.has(name) || (lock !== null && lock.token !== this.state.holderOf(name)?.token)) continue
-      stopping.abort(new HoldfastError('aborted', `${name} moves to another worker`, { details: { lock: name } }))
-    }
-    for (const name of assigned) this.#claim(name)
+  #expectEvents(): void {
+    const { context, group, report } = this.#deps
+    const message =
+      `this worker of ${group().name} reaches the cluster but receives no events, so it takes no new partitions: ` +
+      'check that no proxy buffers or blocks /v1/events'
+    this.#eventsDue ??= context.environment.setTimer(eventDelayMaxMs, () =>
+      report(new HoldfastError('unreachable', message), null),
+    )
   }
 
-  #reportDissent(): void {
-    const { context, group } = this.#deps
-    const [other] = this.state.dissenters
+  #record(): MemberRecord {
+    const { workload, maxPartitions, group, hasOtherGroups } = this.#deps
+    const { names, digest, isNumbered } = group()
+    const { status, round, closedRound } = this.#rollCall
+    return {
+      partitions: names.length,
+      digest,
+      maxPartitions,
+      status: status === 'joining' || workload.isHealthy ? status : 'standby',
+      round,
+      closedRound,
+      hasOtherGroups: hasOtherGroups(),
+      isNumbered,
+      names: isNumbered ? [] : fitting(names),
+      failing: fitting(workload.failing),
+      hung: fitting(workload.hung),
+    }
+  }
+
+  /** Publishes the member's record until it is current. Changes during a request are combined into the next one. */
+  async #publish(lock: HeldLock): Promise<void> {
+    if (this.#isPublishing) return
+    this.#isPublishing = true
+    const { context, report } = this.#deps
+    const signal = this.#ending
+    const shouldRetry = (error: unknown, failures: number): boolean => {
+      // Outages and the loss of the session are reported elsewhere.
+      const isNews = categoryOf(error) !== 'outage' && categoryOf(error) !== 'ended'
+      if (failures === 1 && isNews && !signal.aborted && !lock.signal.aborted) report(error, null)
+      return !signal.aborted
+    }
+    while (!signal.aborted && !isDeepStrictEqual(this.#record(), this.#published)) {
+      const record = this.#record()
+      const send = (): Promise<void> => lock.proclaim(record)
+      await retry(context.environment, { backoff: publishBackoff, signal, shouldRetry }, send).catch(() => {})
+      this.#published = record
+      if (!signal.aborted && (this.state.memberOf(this.session.id)?.round ?? 0) < record.round) this.#expectEvents()
+    }
+    this.#isPublishing = false
+  }
+
+  #callRoll(): void {
+    this.#rollCall.start()
+    if (this.#lock !== null) void this.#publish(this.#lock)
+  }
+
+  /** Calls the roll if another member does not even queue for its partitions. They then go to the members that answer. */
+  #watchForUnclaimed(plan: Plan): void {
+    const { holders, queues } = this.state
+    const isUnclaimed = (name: string): boolean => !holders.has(name) && !queues.has(name)
+    if ([...plan].some(([session, names]) => session !== this.session.id && names.some(isUnclaimed))) {
+      this.#unclaimed ??= this.#deps.context.environment.setTimer(unclaimedMaxMs, () => {
+        this.#unclaimed = null
+        this.#callRoll()
+      })
+    } else {
+      this.#unclaimed?.cancel()
+      this.#unclaimed = null
+    }
+  }
+
+  #reportDissent({ name, names, digest }: Group): void {
+    const other = this.state.members.find((member) => member.digest !== digest && member.session !== this.session.id)
     const isNew = other !== undefined && !this.#isDissentReported
     this.#isDissentReported = other !== undefined
     if (!isNew) return
-    const counts = `${group.locks.length} here, ${Number(other.metadata?.['partitions'])} at ${JSON.stringify(other.owner)}`
-    const message = `the workers of ${group.name} have different partitions (${counts}), so their shares may be uneven until all have the same list`
-    context.options.onTrouble({ kind: 'partitions_differ', message })
+    const counts = `${names.length} here, ${other.partitions} at ${JSON.stringify(other.owner)}`
+    const message = `the workers of ${name} have different partitions (${counts}), which is normal only during a deployment`
+    this.#deps.context.options.onTrouble({ kind: 'partitions_differ', message })
   }
+}
 
-  #claim(name: string, failures = 0): void {
-    // A grant of this session without a claim was given up, and the event of its end will follow. Requesting the lock
-    // because of that grant would displace another request, whose withdrawn grant would do the same, without end.
-    if (this.#claims.has(name) || this.state.holderOf(name)?.session === this.session.id) return
-    const partition = this.#deps.group.partitions.get(name) ?? name
-    const claim: Claim = { partition, stopping: new AbortController(), lock: null }
-    this.#claims.set(name, claim)
-    const ended = this.#hold(name, claim, failures).then((failuresNow) => {
-      this.#claims.delete(name)
-      this.#pending.delete(ended)
-      if (this.#assigned?.has(name) === true && !this.#deps.context.scope.hasEnded) this.#claim(name, failuresNow)
-    })
-    this.#pending.add(ended)
+/** As many of the names as fit into a member's record. */
+function fitting(names: Iterable<string>): readonly string[] {
+  const list: string[] = []
+  let bytes = 0
+  for (const name of names) {
+    bytes += Buffer.byteLength(JSON.stringify(name)) + 1
+    if (bytes > listBytesMax) break
+    list.push(name)
   }
-
-  /** Waits for a partition's lock and works under it. Returns the number of consecutive failures to acquire it. */
-  async #hold(name: string, claim: Claim, failures: number): Promise<number> {
-    const { context, report } = this.#deps
-    const { signal } = claim.stopping
-    try {
-      await this.session.withLock(name, ({ lock }) => this.#keepWorking(claim, lock), { signal, waitMs: Infinity })
-      return 0
-    } catch (error) {
-      // The loss of the session is reported once for the worker, not for each partition.
-      if (signal.aborted || this.session.signal.aborted) return 0
-      report(error, claim.partition)
-      const before = claim.lock === null ? failures : 0
-      claim.lock = null
-      await backOffCampaign(context, { failures: before, signal })
-      return before + 1
-    }
-  }
-
-  /** Restarts the work until the lock's signal aborts. The lock is kept meanwhile, so that a failure moves nothing. */
-  async #keepWorking(claim: Claim, lock: ClientLock): Promise<void> {
-    const { environment } = this.#deps.context
-    const { retryMs = retryDefaultMs } = this.#deps.options
-    claim.lock = lock
-    for (let failures = 0; !lock.signal.aborted && lock.remainingMs() > 0;) {
-      const from = environment.clock.now()
-      const hasFailed = await this.#workOnce(claim, lock)
-      const ranLong = elapsedMs({ from, to: environment.clock.now() }) > retryMs * 2 ** retryDoublingsMax
-      if (!hasFailed || ranLong) failures = 0
-      const delayMs = retryMs * 2 ** Math.min(failures, retryDoublingsMax)
-      if (hasFailed) failures++
-      await pause(environment, { delayMs, signal: lock.signal }).catch(() => {})
-    }
-    // Leave the group before releasing partitions, or the other workers would first rebalance with this one included.
-    if (this.#assigned === null || this.session.signal.aborted) await this.#left.catch(() => {})
-  }
-
-  /** Calls the work with a signal of its own, which also stops what the work leaves behind. Returns whether it failed. */
-  async #workOnce({ partition, stopping }: Claim, lock: ClientLock): Promise<boolean> {
-    const call = new AbortController()
-    const { signal } = call
-    allowManyListeners(signal)
-    const unsubscribe = listenTo(lock.signal, () => call.abort(stopping.signal.reason ?? lock.signal.reason))
-    try {
-      await this.#deps.work({ partition, lock, token: lock.token, signal })
-      return false
-    } catch (error) {
-      const isAbort = error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason)
-      const wasStopped = signal.aborted && (isAbort || error === signal.reason || error === lock.signal.reason)
-      if (!wasStopped) this.#deps.report(error, partition)
-      return true
-    } finally {
-      unsubscribe()
-      call.abort()
-    }
-  }
+  return list
 }

@@ -1,15 +1,24 @@
 // Implements `partitions`. A worker joins its group with a session, and joins again with a new one whenever it loses
-// its membership. It first waits for all work of the old session, so stuck work keeps the worker out of the group
-// instead of blocking partitions that other workers could run.
+// its membership.
+import { runCampaign } from '../locks/campaign.ts'
+import type { TermEnd } from '../locks/campaign.ts'
 import type { ClientContext } from '../locks/context.ts'
-import { backOffCampaign } from '../locks/election.ts'
 import { HeldSession } from '../locks/session.ts'
-import { isHoldfastError } from '../shared/errors.ts'
 import type { PartitionList, PartitionOptions, PartitionWork, PartitionWorker } from '../shared/partition-types.ts'
-import { listenTo } from '../shared/stop-signal.ts'
+import { report } from '../shared/report.ts'
+import { listenTo, pause, Stopper } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
 import { groupOf } from './group.ts'
 import type { Group } from './group.ts'
 import { Membership } from './membership.ts'
+import { Workload } from './workload.ts'
+
+const retryDefaultMs = 1000
+/** How long a worker waits for the work of a lost session before it joins again without those partitions. */
+const drainMaxMs = 3000
+
+/** The running workers of each client. */
+const workersOf = new WeakMap<ClientContext, Set<RunningWorker>>()
 
 export interface WorkerRequest {
   readonly name: string
@@ -21,24 +30,37 @@ export interface WorkerRequest {
 export class RunningWorker implements PartitionWorker {
   readonly name: string
   readonly #context: ClientContext
-  readonly #request: WorkerRequest
-  readonly #group: Group
+  readonly #options: PartitionOptions
+  readonly #workload: Workload
   readonly #stopping = new AbortController()
   readonly #ended: Promise<void>
+  #group: Group
   #membership: Membership | null = null
 
   /** Throws `invalid_option` or `closed`. */
-  constructor(context: ClientContext, request: WorkerRequest) {
+  constructor(context: ClientContext, { name, list, work, options }: WorkerRequest) {
     context.scope.throwIfEnded()
-    this.name = request.name
+    this.name = name
     this.#context = context
-    this.#request = request
-    this.#group = groupOf(request.name, request.list)
+    this.#options = options
+    this.#group = groupOf(name, list)
+    this.#workload = new Workload({
+      environment: context.environment,
+      work,
+      retryMs: options.retryMs ?? retryDefaultMs,
+      report: this.#report,
+      onChange: () => this.#membership?.update(),
+    })
     this.#ended = this.#run()
   }
 
   get partitions(): readonly (number | string)[] {
-    return [...this.#group.partitions].filter(([lock]) => this.#membership?.holds(lock)).map(([, each]) => each)
+    return [...this.#group.partitions].filter(([name]) => this.#membership?.claims.holds(name)).map(([, each]) => each)
+  }
+
+  setPartitions(list: PartitionList): void {
+    this.#group = groupOf(this.name, list)
+    this.#membership?.update()
   }
 
   stop(): Promise<void> {
@@ -61,56 +83,65 @@ export class RunningWorker implements PartitionWorker {
   }
 
   async #run(): Promise<void> {
-    const { signal: caller } = this.#request.options
-    const { signal } = this.#stopping
-    const isStopped = (): boolean => signal.aborted || caller?.aborted === true || this.#context.scope.hasEnded
+    const context = this.#context
+    const { signal: caller } = this.#options
     const unsubscribe = caller === undefined ? () => {} : listenTo(caller, () => this.#stopping.abort())
-    let lastCode: string | null = null
-    for (let failures = 0; !isStopped(); failures++) {
-      try {
-        await this.#join()
-      } catch (error) {
-        if (isStopped()) break
-        // A lost membership had been established. Any other error recurs with every retry, and is reported once.
-        const code = isHoldfastError(error) ? error.code : null
-        if (code === 'lock_lost') failures = 0
-        if (code === 'lock_lost' || code === null || code !== lastCode) this.#report(error, null)
-        lastCode = code
-      }
-      await backOffCampaign(this.#context, { failures, signal })
-    }
+    if (caller?.aborted === true) this.#stopping.abort()
+    const siblings = workersOf.get(context) ?? new Set()
+    workersOf.set(context, siblings.add(this))
+    await runCampaign(context, {
+      signal: this.#stopping.signal,
+      enter: (signal) => this.#join(signal, () => [...siblings].some(({ name }) => name !== this.name)),
+      serve: (membership) => this.#serve(membership),
+      onError: (error) => this.#report(error, null),
+    }).catch((error: unknown) => this.#report(error, null))
+    siblings.delete(this)
     unsubscribe()
+    this.#workload.stop()
+    await this.#workload.drained()
   }
 
-  async #join(): Promise<void> {
+  async #join(signal: StopSignal, hasOtherGroups: () => boolean): Promise<Membership> {
     const context = this.#context
-    const { work, options } = this.#request
-    const { ttlMs, onLost, owner, maxHoldMs, lockDelayMs } = options
-    const { signal } = this.#stopping
+    const { ttlMs, onLost, owner, maxHoldMs, lockDelayMs, maxPartitions } = this.#options
     const sessionOptions = { ttlMs, onLost, owner, maxHoldMs, lockDelayMs, signal }
     const session = await HeldSession.open(context, sessionOptions, (opened) => context.resources.add(opened))
-    this.#membership = new Membership({ context, group: this.#group, work, options, report: this.#report }, session)
+    const group = (): Group => this.#group
+    const deps = { context, workload: this.#workload, maxPartitions, group, hasOtherGroups, report: this.#report }
+    const membership = new Membership(deps, session)
     try {
-      await this.#membership.run(signal)
-    } finally {
-      this.#membership = null
-      // A closing client closes the session itself. It also reports a session whose close was not confirmed.
-      if (!context.scope.hasEnded) await session.close().catch(() => {})
+      await membership.join(signal)
+      return membership
+    } catch (error) {
+      await this.#close(session)
+      throw error
     }
   }
 
-  /** Passes an error to `onError`. An exception from that callback must not end the worker. */
+  async #serve(membership: Membership): Promise<TermEnd> {
+    this.#membership = membership
+    await membership.serve(this.#stopping.signal)
+    this.#membership = null
+    await this.#close(membership.session)
+    return 'lost'
+  }
+
+  async #close(session: HeldSession): Promise<void> {
+    const { scope, environment } = this.#context
+    const { signal } = this.#stopping
+    // A closing client closes the session itself. It also reports a session whose close was not confirmed.
+    if (scope.hasEnded) return
+    if (session.loss === null) return session.close().catch(() => {})
+    // Closing a lost session frees its partitions before they expire, so it must wait for their work.
+    const waiting = new Stopper()
+    const closed = this.#workload.drained().then(() => session.closeLost(signal))
+    void closed.then(() => waiting.stop())
+    await pause(environment, { delayMs: drainMaxMs, signal: waiting }).catch(() => {})
+  }
+
   readonly #report = (error: unknown, partition: number | string | null): void => {
-    const warn = (unheard: unknown): void => {
-      const what = partition === null ? 'a worker' : `partition ${partition}`
-      const why = unheard instanceof Error ? (unheard.stack ?? unheard.message) : String(unheard)
-      process.emitWarning(`${what} of ${this.name} failed and will be restarted: ${why}`, 'HoldfastWarning')
-    }
-    const { onError = warn } = this.#request.options
-    try {
-      onError(error, partition)
-    } catch (thrown) {
-      warn(thrown)
-    }
+    const { onError } = this.#options
+    const subject = `${partition === null ? 'a worker' : `partition ${partition}`} of ${this.name} failed`
+    report(subject, error, onError && ((reported) => onError(reported, partition)))
   }
 }

@@ -25,13 +25,17 @@ export interface PartitionOptions<Partition = number | string> extends Omit<
 > {
   /** The most partitions that this worker takes. Workers may have different maximums. Default: no limit. */
   readonly maxPartitions?: number | undefined
-  /** The delay before work is restarted. It doubles with each consecutive failure, up to 32 times. Default: 1000. */
+  /**
+   * The delay before work is restarted. It doubles with each consecutive failure, up to 32 times. From the third
+   * failure on, another worker takes the partition if one has room. Default: 1000.
+   */
   readonly retryMs?: number | undefined
   /** Stops the worker when it aborts, like `stop`. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Called when the work throws or a lock is lost. `partition` is null if the error concerns the whole worker, such as
-   * a lost session or a missing permission. The worker continues in every case. Default: a process warning.
+   * Called when the work throws, and as soon as a lock is lost, even if its work is still running. `partition` is null
+   * if the error concerns the whole worker, such as a lost session or a missing permission. The worker continues unless
+   * no retry can succeed, as after `invalid_request`. Default: a process warning.
    */
   readonly onError?: ((error: unknown, partition: Partition | null) => void) | undefined
 }
@@ -42,6 +46,11 @@ export interface PartitionWorker<Partition = number | string> extends AsyncDispo
   readonly name: string
   /** The partitions whose locks this worker holds now, in the order of its list. */
   readonly partitions: readonly Partition[]
+  /**
+   * Replaces this worker's list, and stops the work on partitions that are no longer in it. Give every worker the new
+   * list: a partition runs while any worker has it. Throws `invalid_option`, and then keeps the old list.
+   */
+  setPartitions(partitions: Partition extends number ? number : readonly string[]): void
   /**
    * Leaves the group, and hands over each partition as soon as its work has returned. Resolves when all work has
    * returned, so the work itself must not await it. It never rejects: a lock that cannot be released expires.

@@ -34,8 +34,8 @@ t.test('a worker gives a partition up only because of an assignment that include
     (held) => new Promise(() => started.push(held)),
   )
 
-  await grant('g/workers/a', 'a', 1)
   await send({ type: 'synced' })
+  await grant('g/workers/a', 'a', 1)
   await grant('g/workers/b', 'b', 2)
   t.same(stopped(), [false, false])
   for (const [partition, { token }] of started.entries()) await grant(`g/partitions/${partition}`, 'a', token)

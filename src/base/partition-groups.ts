@@ -1,0 +1,78 @@
+// How a partition group is stored in the cluster. Workers write this format, and nodes read it to show a group to
+// operators. The group `orders` consists of ordinary locks:
+//
+// - `orders/partitions/<partition>`, held by the worker that runs the partition;
+// - `orders/workers/<session>`, held by each member, with a `MemberRecord` as its metadata.
+
+export function partitionPrefixOf(group: string): string {
+  return `${group}/partitions/`
+}
+
+export function memberLockOf(group: string, session: string): string {
+  return `${group}/workers/${session}`
+}
+
+/**
+ * - `joining`: it has not completed its first roll call, and gets no partitions.
+ * - `probation`: it joined while another member was unresponsive, so it may be that member's restarted process.
+ * - `active`: it takes an even share.
+ * - `standby`: its work hangs or keeps failing, so it takes only partitions for which no active member has room.
+ */
+export const memberStatuses = ['joining', 'probation', 'active', 'standby'] as const
+export type MemberStatus = (typeof memberStatuses)[number]
+
+/** What a member publishes about itself. Release 0.3.0 publishes and reads only the first three fields. */
+export type MemberRecord = {
+  /** The length of the member's list. */
+  readonly partitions: number
+  /** A hash of the list, which can be too long to publish. */
+  readonly digest: string
+  readonly maxPartitions: number | undefined
+  /** Undefined for a worker of release 0.3.0. */
+  readonly status: MemberStatus | undefined
+  /** The latest roll call that the member has answered. */
+  readonly round: number
+  /** The latest roll call that the member has closed. */
+  readonly closedRound: number
+  /** Whether the member's client also works in other groups. */
+  readonly hasOtherGroups: boolean
+  /** Whether the list consists of the numbers from 0 to `partitions` - 1. */
+  readonly isNumbered: boolean
+  /** The names in the list, or as many as fit. */
+  readonly names: readonly string[]
+  /** Partitions whose work keeps failing on this member. */
+  readonly failing: readonly string[]
+  /** Partitions whose work is still running on this member although their locks were lost. */
+  readonly hung: readonly string[]
+}
+
+/** Reads a member's metadata. Any client can write it, so a missing or malformed field gets a harmless default. */
+export function parseMemberRecord(metadata: Readonly<Record<string, unknown>> | null | undefined): MemberRecord {
+  const { partitions, digest, maxPartitions, status, round, closedRound, names, failing, hung } = metadata ?? {}
+  return {
+    partitions: countOf(partitions),
+    digest: typeof digest === 'string' ? digest : '',
+    maxPartitions: countOf(maxPartitions) || undefined,
+    status: memberStatuses.find((known) => known === status),
+    round: countOf(round),
+    closedRound: countOf(closedRound),
+    hasOtherGroups: metadata?.['hasOtherGroups'] === true,
+    isNumbered: metadata?.['isNumbered'] === true,
+    names: namesOf(names),
+    failing: namesOf(failing),
+    hung: namesOf(hung),
+  }
+}
+
+/** Whether the member has missed a roll call: it has crashed, its event loop is blocked, or it gets no events. */
+export function isUnresponsive({ status, round }: MemberRecord, closedRound: number): boolean {
+  return status !== undefined && round < closedRound
+}
+
+function countOf(value: unknown): number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value > 0 ? value : 0
+}
+
+function namesOf(value: unknown): readonly string[] {
+  return Array.isArray(value) ? value.filter((name) => typeof name === 'string') : []
+}

@@ -1,0 +1,155 @@
+// Runs a worker's work under the locks of its partitions, restarts it, and tracks its health: which partitions keep
+// failing, and which hang. The worker publishes both, so that other members take those partitions.
+//
+// A workload outlives the worker's sessions, because hung work does.
+import type { Environment } from '../locks/context.ts'
+import { whenLost } from '../locks/lock.ts'
+import { backoffMs } from '../shared/backoff.ts'
+import { elapsedMs } from '../shared/clock.ts'
+import type { Timer } from '../shared/clock.ts'
+import type { PartitionWork } from '../shared/partition-types.ts'
+import { allowManyListeners, listenTo, pause, Stopper } from '../shared/stop-signal.ts'
+import type { StopSignal } from '../shared/stop-signal.ts'
+import type { ClientLock } from '../shared/types.ts'
+
+/** After this many consecutive failures, a partition is offered to the other workers. */
+const failuresMax = 3
+/** Work counts as hung if it is still running this long after the loss of its lock. */
+const hungAfterMs = 500
+
+export interface WorkloadDeps {
+  readonly environment: Environment
+  readonly work: PartitionWork
+  readonly retryMs: number
+  readonly report: (error: unknown, partition: number | string) => void
+  /** Called when the health has changed, or work has returned after the loss of its lock. */
+  readonly onChange: () => void
+}
+
+export interface Task {
+  readonly name: string
+  readonly partition: number | string
+  /** Aborts when the worker gives the partition up. */
+  readonly signal: AbortSignal
+}
+
+export class Workload {
+  readonly failing = new Set<string>()
+  readonly hung = new Set<string>()
+  readonly #deps: WorkloadDeps
+  /** The partitions whose work is running or waits for its restart. */
+  readonly #running = new Map<string, Promise<void>>()
+  /** Consecutive failures by partition. They are kept when a partition moves, so that its next stay here is shorter. */
+  readonly #failures = new Map<string, number>()
+  #standby: Timer | null = null
+
+  constructor(deps: WorkloadDeps) {
+    this.#deps = deps
+  }
+
+  get isHealthy(): boolean {
+    return this.#standby === null && this.hung.size === 0
+  }
+
+  isRunning(name: string): boolean {
+    return this.#running.has(name)
+  }
+
+  /** Resolves when all work that is running now has returned. */
+  async drained(): Promise<void> {
+    await Promise.all(this.#running.values())
+  }
+
+  /** Cancels the timer that would keep the process alive. */
+  stop(): void {
+    this.#standby?.cancel()
+  }
+
+  /** Works until the partition is given up. Resolves when the work has returned, or as soon as the lock is lost. */
+  run(task: Task, lock: ClientLock): Promise<void> {
+    const { environment, onChange } = this.#deps
+    const { name } = task
+    let watchdog: Timer | null = null
+    const running = this.#keepWorking(task, lock).then(() => {
+      this.#running.delete(name)
+      this.hung.delete(name)
+      watchdog?.cancel()
+      if (watchdog !== null) onChange()
+    })
+    this.#running.set(name, running)
+    return new Promise((resolve) => {
+      void running.then(resolve)
+      whenLost(lock, () => {
+        if (this.#running.get(name) !== running) return
+        watchdog = environment.setTimer(hungAfterMs, () => {
+          this.hung.add(name)
+          onChange()
+        })
+        resolve()
+      })
+    })
+  }
+
+  /** Counts a failure, and waits for the delay before the next attempt. Meanwhile, another worker may take over. */
+  async backOff(name: string, signal: StopSignal): Promise<void> {
+    const { environment, retryMs, onChange } = this.#deps
+    const failures = (this.#failures.get(name) ?? 0) + 1
+    this.#failures.set(name, failures)
+    if (failures >= failuresMax) {
+      this.failing.add(name)
+      this.#standby?.cancel()
+      const standbyMs = backoffMs({ firstMs: 16 * retryMs, maxMs: 128 * retryMs }, failures - failuresMax)
+      this.#standby = environment.setTimer(standbyMs, () => {
+        this.#standby = null
+        this.failing.clear()
+        onChange()
+      })
+      onChange()
+    }
+    const delayMs = backoffMs({ firstMs: retryMs, maxMs: this.#delayMaxMs }, failures - 1)
+    await pause(environment, { delayMs, signal }).catch(() => {})
+  }
+
+  get #delayMaxMs(): number {
+    return 32 * this.#deps.retryMs
+  }
+
+  /** Restarts the work under the same lock, so that an occasional failure moves nothing. */
+  async #keepWorking(task: Task, lock: ClientLock): Promise<void> {
+    const { environment, retryMs, onChange } = this.#deps
+    const { name } = task
+    // The lock's signal alone is not enough, because it no longer aborts once the work has released the lock.
+    const stopper = new Stopper()
+    const unsubscribes = [task.signal, lock.signal].map((signal) => listenTo(signal, () => stopper.stop()))
+    while (!lock.signal.aborted && lock.remainingMs() > 0) {
+      if (this.failing.delete(name)) queueMicrotask(onChange)
+      const from = environment.clock.now()
+      const hasThrown = await this.#workOnce(task, lock)
+      const hasFailed = !stopper.aborted && (hasThrown || lock.remainingMs() === 0)
+      if (!hasFailed || elapsedMs({ from, to: environment.clock.now() }) > this.#delayMaxMs) this.#failures.delete(name)
+      if (hasFailed) await this.backOff(name, stopper)
+      else await pause(environment, { delayMs: retryMs, signal: stopper }).catch(() => {})
+    }
+    for (const unsubscribe of unsubscribes) unsubscribe()
+  }
+
+  /** Calls the work with a signal of its own, which also stops what the work leaves behind. Returns whether it threw. */
+  async #workOnce({ partition, signal: stopping }: Task, lock: ClientLock): Promise<boolean> {
+    const call = new AbortController()
+    const { signal } = call
+    allowManyListeners(signal)
+    const unsubscribe = listenTo(lock.signal, () => call.abort(stopping.reason ?? lock.signal.reason))
+    try {
+      await this.#deps.work({ partition, lock, token: lock.token, signal })
+      return false
+    } catch (error) {
+      const isAbort = error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason)
+      const wasStopped = signal.aborted && (isAbort || error === signal.reason || error === lock.signal.reason)
+      if (!wasStopped) this.#deps.report(error, partition)
+      return true
+    } finally {
+      unsubscribe()
+      call.abort()
+    }
+  }
+}
