@@ -124,7 +124,7 @@ export const suites = [
     name: 'redis',
     tier: 'long',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
-    paths: ['redis/differential', 'redis/example', 'redis/libraries', 'redis/secure'],
+    paths: ['redis/differential', 'redis/example', 'redis/libraries', 'redis/pauses', 'redis/secure'],
     needs: [
       debian('redis-server'),
       debianLibraries([

@@ -7,6 +7,7 @@ export type ServedReplica = Pick<
   Replica,
   | 'call'
   | 'read'
+  | 'logBarrier'
   | 'longReads'
   | 'reruns'
   | 'transfer'
@@ -14,6 +15,7 @@ export type ServedReplica = Pick<
   | 'hasState'
   | 'leader'
   | 'leaderChanges'
+  | 'endedLeaderships'
   | 'clusterTime'
   | 'appliedIndex'
   | 'lock'

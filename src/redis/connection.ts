@@ -3,13 +3,16 @@
 //
 // Libraries put all callers of a process on one connection, so commands on different keys run concurrently. A command
 // waits for the earlier ones on its keys. A command without keys runs alone.
-import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import type { Timer } from '../node/host/host.ts'
+import type { Clock } from './clock.ts'
 import { redisLimits } from './protocol/limits.ts'
 import { encode, ErrorReply } from './protocol/reply.ts'
 import type { ProtocolVersion, Reply } from './protocol/reply.ts'
 import { RequestReader } from './protocol/request-reader.ts'
 import type { Words } from './protocol/request-reader.ts'
 import type { TimeSlice } from './time-slice.ts'
+import type { WriteWindow } from './write-window.ts'
 
 /** Interprets the commands of one connection. */
 export interface Handler {
@@ -39,9 +42,21 @@ interface Slot {
 
 /** How long a connection stays open after either side has ended it, so that the last commands and replies arrive. */
 const lingerMs = 1000
+/** Node.js reads at most this much at once, so more input may follow a chunk of this size. */
+const fullChunkBytes = 64 * 1024
+
+export interface ConnectionDeps {
+  readonly clock: Clock
+  readonly slice: TimeSlice
+  /** Null on the Sentinel port, where no command writes. */
+  readonly window: WriteWindow | null
+  createHandler(connection: Connection): Handler
+}
 
 export class Connection {
-  readonly #socket: Socket
+  readonly window: WriteWindow | null
+  readonly #socket: Duplex
+  readonly #clock: Clock
   readonly #handler: Handler
   readonly #slice: TimeSlice
   readonly #reader = new RequestReader()
@@ -54,24 +69,24 @@ export class Connection {
   #outputBytes = 0
   #isAdvanceDue = false
   #isClosing = false
-  #requestTimer: NodeJS.Timeout | null = null
+  #requestTimer: Timer | null = null
 
-  constructor(socket: Socket, slice: TimeSlice, createHandler: (connection: Connection) => Handler) {
+  constructor(socket: Duplex, { clock, slice, window, createHandler }: ConnectionDeps) {
+    this.window = window
     this.#socket = socket
+    this.#clock = clock
     this.#slice = slice
     this.#handler = createHandler(this)
-    socket.on('data', (chunk: Buffer) => {
-      if (this.#isClosing) return
-      this.#reader.push(chunk.toString('latin1'))
-      this.#advance()
-    })
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk))
     socket.on('end', () => {
+      window?.clientClosed()
       this.#destroySoon()
       this.#advance()
     })
     socket.on('error', () => {})
     socket.once('close', () => {
       this.#isClosing = true
+      window?.close()
       this.#stopRequestTimer()
       this.#handler.closed()
     })
@@ -83,11 +98,23 @@ export class Connection {
     if (!this.#isClosing) this.#complete(this.#addSlot(), replies, then)
   }
 
+  #receive(chunk: Buffer): void {
+    if (this.#isClosing) return
+    if (this.#slots.length === 0 && this.#next === null && !this.#reader.hasInput) this.window?.beganWaiting()
+    this.#reader.push(chunk.toString('latin1'))
+    if (this.window?.endsWithClose !== true || chunk.length >= fullChunkBytes) return this.#advance()
+    // The client may have closed the connection behind this old input. Only the next poll of the sockets shows that.
+    this.#advanceSoon((advance) => this.#clock.defer(() => this.#clock.defer(advance)))
+  }
+
   readonly #advance = (): void => {
     const isStarved = this.#startCommands()
     this.#flush()
-    if (this.#isClosing || isStarved) this.#socket.resume()
-    else this.#socket.pause()
+    if (!this.#isClosing && !isStarved) this.#socket.pause()
+    else if (this.#socket.isPaused()) {
+      this.window?.resumedReading()
+      this.#socket.resume()
+    }
     if (isStarved && this.#socket.readableEnded && this.#running === 0) this.#end()
   }
 
@@ -132,7 +159,7 @@ export class Connection {
       return { keys: [], start: (done) => done([error], 'close') }
     }
     if (words !== null || !this.#reader.hasInput) this.#stopRequestTimer()
-    else this.#requestTimer ??= setTimeout(() => this.push([tooSlow()], 'close'), redisLimits.requestMs)
+    else this.#requestTimer ??= this.#clock.setTimer(redisLimits.requestMs, () => this.push([tooSlow()], 'close'))
     return words === null ? null : this.#handler.plan(words)
   }
 
@@ -178,22 +205,24 @@ export class Connection {
     this.#slots.splice(0, count)
     this.#outputBytes -= output.length
     this.#socket.write(output, 'latin1')
+    this.window?.replied()
     if (isLast) this.#end()
     else if (wasFull) this.#advanceSoon(queueMicrotask)
   }
 
   #end(): void {
     this.#isClosing = true
+    this.window?.close()
     this.#socket.end()
     this.#destroySoon()
   }
 
   #destroySoon(): void {
-    setTimeout(() => this.#socket.destroy(), lingerMs).unref()
+    this.#clock.setTimer(lingerMs, () => this.#socket.destroy())
   }
 
   #stopRequestTimer(): void {
-    if (this.#requestTimer !== null) clearTimeout(this.#requestTimer)
+    this.#requestTimer?.cancel()
     this.#requestTimer = null
   }
 }

@@ -24,6 +24,8 @@ export interface LockCommandsDeps {
   readonly service: Service
   readonly sandbox: Sandbox
   readonly scripts: ScriptCache
+  /** Called for each command that was dropped, because its client may have given up on it. */
+  dropped(): void
 }
 
 /** A command on keys or a script, ready to run in a transaction. */
@@ -155,9 +157,9 @@ export class LockCommands implements PortCommands {
   }
 
   #transact(statement: Statement, watched: readonly WatchedKey[] | undefined, done: Done): void {
-    const { caller, owner } = this.#session
+    const { caller, owner, timeLeftMs } = this.#session
     const database = this.#database
-    const options = { owner, watched, deletesByName: statement.deletesByName }
+    const options = { owner, watched, timeLeftMs, deletesByName: statement.deletesByName }
     const body = (keys: Keys): Reply => statement.run(inDatabase(keys, database), new Budget())
     this.#call(
       (settled) => this.#deps.service.transact(caller, options, body, settled),
@@ -193,8 +195,18 @@ export class LockCommands implements PortCommands {
     const { code } = error.problem
     // Clients pass an error to the application, but send an unanswered command again, so a restart goes unnoticed.
     if (code === 'no_leader' && this.#deps.service.node.isLeaving) return done([], 'close')
+    if (code === 'no_leader' && this.#isTooLate) {
+      this.#deps.dropped()
+      return done([], 'close')
+    }
     // A client asks Sentinel for another node, or authenticates again, only when it has to reconnect.
     done([errorOf(error.problem)], code === 'no_leader' || code === 'unauthenticated' ? 'close' : undefined)
+  }
+
+  /** The node could serve the command by now, but only if the client shows that it still wants it, by sending it again. */
+  get #isTooLate(): boolean {
+    const leader = this.#deps.service.node.replica?.leader ?? null
+    return leader !== null && (this.#session.timeLeftMs?.() ?? Infinity) <= 0
   }
 
   #select(index: number): Reply {

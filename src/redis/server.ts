@@ -3,11 +3,15 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
 import type { Address } from '../base/address.ts'
+import type { Timer } from '../node/host/host.ts'
 import type { Caller } from '../service/auth/authorizer.ts'
 import { loginDenial } from '../service/auth/key-permissions.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
+import { processClock } from './clock.ts'
+import type { Clock } from './clock.ts'
 import { errorOf } from './commands/problems.ts'
 import { Connection } from './connection.ts'
 import { LockCommands } from './lock-commands.ts'
@@ -20,24 +24,43 @@ import { Session } from './session.ts'
 import type { SessionDeps } from './session.ts'
 import type { Subscribers } from './subscriptions.ts'
 import { TimeSlice } from './time-slice.ts'
+import { acceptBacklog, PortWatch } from './write-window.ts'
+import type { WriteWindow } from './write-window.ts'
 
 /** After this much silence the kernel begins to probe a connection, because a machine that is gone never closes it. */
 const keepAliveProbeMs = 15_000
 const lingerMs = 1000
 
+interface Port {
+  readonly createCommands: SessionDeps['createCommands']
+  /** Null for the Sentinel port, whose connections outlast a failover. */
+  readonly watch: PortWatch | null
+}
+
 export class RedisServer {
   readonly #service: Service
   readonly #tls: TlsPort | null
-  readonly #slice = new TimeSlice()
+  readonly #clock: Clock
+  readonly #slice: TimeSlice
+  readonly #watch: PortWatch
   readonly #subscribers: Subscribers = new Set()
   readonly #servers: Server[] = []
   readonly #connections = new Set<Connection>()
   #sentinel: Sentinel | null = null
   #lastId = 0
+  #droppedCommands = 0
 
-  constructor(service: Service, tls: TlsPort | null) {
+  constructor(service: Service, tls: TlsPort | null, clock = processClock) {
     this.#service = service
     this.#tls = tls
+    this.#clock = clock
+    this.#slice = new TimeSlice(clock)
+    this.#watch = new PortWatch(clock, service.node, () => this.#closeOutdated())
+    service.metrics.counter(
+      'redis_dropped_commands_total',
+      'Redis commands that were not executed because of a stall or a leader change. Their connections were closed.',
+      () => this.#droppedCommands,
+    )
     service.metrics.gauge(
       'redis_connections',
       'Open connections on the Redis and Sentinel ports.',
@@ -47,29 +70,53 @@ export class RedisServer {
 
   /** Opens the port for locks, and returns its number. */
   serveLocks(address: Address): Promise<number> {
-    const sandbox = new Sandbox()
-    const deps = { service: this.#service, slice: this.#slice, sandbox, scripts: new ScriptCache(sandbox) }
-    return this.#listen(address, (session) => new LockCommands(session, deps))
+    return this.#listen(address, this.#lockPort(new Sandbox()))
+  }
+
+  /** Returns a function that serves a connection like the port for locks does. The simulator has no real ports. */
+  acceptLocks(sandbox: Sandbox): (socket: Duplex) => void {
+    const port = this.#lockPort(sandbox)
+    return (socket) => this.#serve(socket, null, port, this.#watch.accept())
   }
 
   /** Opens the Sentinel port, and returns its number. */
   serveSentinel(address: Address): Promise<number> {
     const sentinel = new Sentinel(this.#service.node, this.#subscribers)
     this.#sentinel = sentinel
-    return this.#listen(address, () => sentinel)
+    return this.#listen(address, { createCommands: () => sentinel, watch: null })
   }
 
   /** Closes each connection after the replies to the commands that have started. */
   async close(): Promise<void> {
     this.#sentinel?.stop()
+    this.#watch.stop()
     this.#tls?.close()
     for (const connection of this.#connections) connection.push([], 'close')
     await Promise.all(this.#servers.map((server) => once(server.close(), 'close')))
   }
 
-  async #listen(address: Address, createCommands: SessionDeps['createCommands']): Promise<number> {
+  #lockPort(sandbox: Sandbox): Port {
+    const service = this.#service
+    const dropped = (): void => {
+      this.#droppedCommands++
+      service.log.warn(
+        'closed a Redis connection instead of executing a command that a stall or a leader change had delayed',
+      )
+    }
+    const deps = { service, sandbox, scripts: new ScriptCache(sandbox), dropped }
+    return { createCommands: (session) => new LockCommands(session, deps), watch: this.#watch }
+  }
+
+  /** These connections can no longer write. Closing them also makes their clients ask Sentinel for the master again. */
+  #closeOutdated(): void {
+    for (const connection of this.#connections) if (connection.window?.hasPeriodEnded) connection.push([], 'close')
+  }
+
+  async #listen(address: Address, port: Port): Promise<number> {
     const { log, connections } = this.#service
-    const serve = (socket: Socket, counted = socket): void => this.#serve(socket, counted, createCommands)
+    // A window opens with the TCP connection, because the first byte or the handshake may be delayed.
+    const windows = new WeakMap<Socket, WriteWindow>()
+    const serve = (socket: Socket, tcp = socket): void => this.#serve(socket, tcp, port, windows.get(tcp) ?? null)
     const accept =
       this.#tls?.connectionHandler({
         secure: serve,
@@ -78,29 +125,30 @@ export class RedisServer {
       }) ?? serve
     const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveProbeMs }
     const server = createServer(options, (socket) => {
+      if (port.watch !== null) windows.set(socket, port.watch.accept())
       if (connections.add(socket)) accept(socket)
       else reject(socket, 'ERR max number of clients reached', 0)
     })
-    await once(server.listen(address), 'listening')
+    await once(server.listen({ backlog: acceptBacklog, ...address }), 'listening')
     server.on('error', (error) => log.warn({ err: error }, 'failed to accept a connection'))
     this.#servers.push(server)
     return (server.address() as AddressInfo).port
   }
 
-  /** `counted` is the TCP socket, which differs from `socket` if that is encrypted. */
-  #serve(socket: Socket, counted: Socket, createCommands: SessionDeps['createCommands']): void {
+  /** `tcp` differs from `socket` if that is encrypted, and is null in the simulator. */
+  #serve(socket: Duplex, tcp: Socket | null, { createCommands }: Port, window: WriteWindow | null): void {
     const { authorizer, connections } = this.#service
-    const address = counted.remoteAddress ?? null
-    let lifetime: NodeJS.Timeout | undefined
+    const address = tcp?.remoteAddress ?? null
+    let lifetime: Timer | undefined
     // The next command may be a renewal or a release, which the quota of connections must not prevent.
     const admit = (caller: Caller): Caller | ErrorReply => {
       const denial = loginDenial(authorizer, caller)
       if (denial !== null) return errorOf(denial, denial.code === 'unauthenticated' ? 'WRONGPASS' : undefined)
-      if (connections.assign(counted, caller) !== null)
-        lifetime ??= setTimeout(() => connection.push([], 'close'), redisLimits.overQuotaMs).unref()
+      if (tcp !== null && connections.assign(tcp, caller) !== null)
+        lifetime ??= this.#clock.setTimer(redisLimits.overQuotaMs, () => connection.push([], 'close'))
       return caller
     }
-    const createSession = (connection: Connection): Session =>
+    const createHandler = (connection: Connection): Session =>
       new Session({
         id: ++this.#lastId,
         address,
@@ -111,7 +159,7 @@ export class RedisServer {
         authenticate: (password, done) =>
           authorizer.identify(`Bearer ${password}`, address, (caller) => done(admit(caller))),
       })
-    const connection = new Connection(socket, this.#slice, createSession)
+    const connection = new Connection(socket, { clock: this.#clock, slice: this.#slice, window, createHandler })
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
   }

@@ -85,6 +85,11 @@ export class Session implements Handler {
     return this.#name ?? `${this.#library}@${this.#deps.address ?? 'unknown'}`
   }
 
+  /** How long a write of this client may still take to enter the log. Undefined on the Sentinel port. */
+  get timeLeftMs(): (() => number) | undefined {
+    return this.#deps.connection.window?.leftMs
+  }
+
   plan(words: Words): Plan {
     const own = Session.#commands.get(words[0].toLowerCase())
     const dismissal = this.#dismissal(own)

@@ -1,13 +1,19 @@
 // Limits the time that Redis clients take from one iteration of the event loop, which also runs Raft. Work that does
 // not fit waits for the next iteration, in order of arrival. The service paces the transactions that it runs again.
+import type { Clock } from './clock.ts'
 
 /** No further command starts after this time. */
 const sliceMs = 2
 
 export class TimeSlice {
+  readonly #clock: Clock
   #spentMs = 0
   #isScheduled = false
   #waiting: (() => void)[] = []
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
 
   /** Whether a new command may start. */
   get hasTime(): boolean {
@@ -16,9 +22,9 @@ export class TimeSlice {
 
   /** Runs `work`, and charges its time to this iteration. */
   measure<T>(work: () => T): T {
-    const start = performance.now()
+    const start = this.#clock.now()
     const result = work()
-    this.#spentMs += performance.now() - start
+    this.#spentMs += this.#clock.now() - start
     this.#schedule()
     return result
   }
@@ -31,7 +37,7 @@ export class TimeSlice {
   #schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
-    setImmediate(() => this.#renew())
+    this.#clock.defer(() => this.#renew())
   }
 
   #renew(): void {

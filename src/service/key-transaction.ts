@@ -42,6 +42,11 @@ export interface TransactionOptions {
   readonly watched?: readonly WatchedKey[] | undefined
   /** The body deletes keys whatever their values are. A rerun then spares a key that another client has just created. */
   readonly deletesByName?: boolean | undefined
+  /**
+   * For a client that may abandon the call and continue elsewhere. A write that cannot enter the log in this time fails
+   * with `no_leader`, and a read waits for the uncommitted writes that the client may have abandoned before.
+   */
+  readonly timeLeftMs?: (() => number) | undefined
 }
 
 export type TransactionResult<T> =
@@ -207,7 +212,8 @@ export class KeyTransaction<T> implements Writer {
   }
 
   #awaitReadRound(auth: AuthContext): void {
-    this.#context.backend.reads.awaitBarrier(auth, (problem) => {
+    const barrier = this.#request.timeLeftMs === undefined ? 'committed' : 'appended'
+    this.#context.backend.reads.awaitBarrier(auth, barrier, (problem) => {
       if (problem !== null) return this.#reject(problem)
       this.#isFresh = true
       this.wake()
@@ -286,15 +292,17 @@ export class KeyTransaction<T> implements Writer {
   #submit(replica: ServedReplica, command: UnstampedCommand, settled: (result: CommandResult) => void): void {
     if (!this.#charge(callResourceOf(command))) return
     this.#isSubmitted = true
+    const timeLeftMs = command.kind === 'changeLocks' && command.keys.length > 0 ? this.#request.timeLeftMs : undefined
+    const isLate = (): boolean => replica.leader !== null && timeLeftMs !== undefined && timeLeftMs() <= 0
     const respond = (result: CommandResult): boolean => {
       this.#isSubmitted = false
       if (result.kind === 'outcome') this.#isFresh = this.#hasFreshTime = true
-      else if (result.kind === 'unknown' || result.code === 'no_leader') this.#rejectWaiters()
+      else if (result.kind === 'unknown' || (result.code === 'no_leader' && !isLate())) this.#rejectWaiters()
       if (this.#isOver) this.#leaveQueues()
       settled(result)
       return true
     }
-    replica.call({ command, waitMs: 0, respond })
+    replica.call({ command, waitMs: 0, timeLeftMs, respond })
   }
 
   /** During an outage, each waiting call would otherwise begin its own timeout when the call before it has failed. */

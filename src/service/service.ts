@@ -135,11 +135,11 @@ export class Service implements Backend {
    */
   transact<T>(
     caller: Caller,
-    { owner, watched, deletesByName }: TransactionOptions,
+    { owner, watched, deletesByName, timeLeftMs }: TransactionOptions,
     body: (keys: Keys) => T,
     done: (result: TransactionResult<T>) => void,
   ): () => void {
-    return new KeyTransaction(this.#keys, { caller, owner, watched, deletesByName, body, done }).begin()
+    return new KeyTransaction(this.#keys, { caller, owner, watched, deletesByName, timeLeftMs, body, done }).begin()
   }
 
   /** Reads the current state of these keys, for the `watched` option of `transact`. Cancels like `transact`. */

@@ -108,7 +108,7 @@ export const commands: Variants<Command> = {
   cancelRequest: [{ lock, session: null, requestId }],
   withdraw: [{ attempts: [] }],
   changeLocks: [
-    { keys: [], owner: null, submittedAt: time },
+    { keys: [], owner: null, submittedAt: time, validity: undefined },
     {
       keys: [
         { lock, expected: 'native', change: null },
@@ -119,7 +119,9 @@ export const commands: Variants<Command> = {
       ],
       owner: 'worker',
       submittedAt: time,
+      validity: undefined,
     },
+    { keys: [], owner: null, submittedAt: time, validity: { term: asTerm(7), until: asClusterTime(9) } },
   ],
 }
 

@@ -10,7 +10,8 @@ import type { CommandResult } from '../../src/node/commands/submission.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
-import { frame, startRedis } from './in-process.ts'
+import { startRedis } from './in-process.ts'
+import { frame } from './resp.ts'
 
 const { app, open } = await startRedis(t)
 const anonymous = { credential: noCredential, address: null }

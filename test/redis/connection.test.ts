@@ -6,14 +6,16 @@ import { mock } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
+import { processClock } from '../../src/redis/clock.ts'
 import { Connection } from '../../src/redis/connection.ts'
-import type { Done } from '../../src/redis/connection.ts'
+import type { Done, Handler } from '../../src/redis/connection.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
 import { TimeSlice } from '../../src/redis/time-slice.ts'
-import { frame, openRaw } from './in-process.ts'
+import { openRaw } from './in-process.ts'
+import { frame } from './resp.ts'
 
 /** A command is its label, followed by its keys. `onStart` may complete it at once. */
-async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice = new TimeSlice()) {
+async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice = new TimeSlice(processClock)) {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const accepted = once(server, 'connection')
@@ -22,11 +24,12 @@ async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice 
   server.close()
   t.teardown(() => void socket.destroy())
   const running = new Map<string, Done>()
-  void new Connection(socket, slice, () => ({
+  const createHandler = (): Handler => ({
     protocol: 2,
     plan: ([label, ...keys]) => ({ keys, start: (done) => (running.set(label, done), onStart(done)) }),
     closed: () => {},
-  }))
+  })
+  void new Connection(socket, { clock: processClock, slice, window: null, createHandler })
   const finish = async (label: string, then?: 'close') => {
     running.get(label)?.(then === undefined ? [label] : [], then)
     running.delete(label)
@@ -47,7 +50,7 @@ async function until(condition: () => boolean): Promise<void> {
 }
 
 /** A slice that never runs out, so that commands start in the iteration in which they can. */
-const endless = () => Object.defineProperty(new TimeSlice(), 'hasTime', { value: true })
+const endless = () => Object.defineProperty(new TimeSlice(processClock), 'hasTime', { value: true })
 
 t.test('D9: commands on different keys run together, and replies keep the order of the commands', async (t) => {
   const { client, send, finish, running } = await connect(t, undefined, endless())
@@ -122,7 +125,7 @@ t.test('a half-sent command times out, even if its bytes keep trickling in', asy
 })
 
 t.test('slow commands of all connections share one slice of each iteration of the event loop', async (t) => {
-  const slice = new TimeSlice()
+  const slice = new TimeSlice(processClock)
   let [inIteration, most, total] = [0, 0, 0]
   const oneMillisecond = (done: Done) => {
     for (const end = performance.now() + 1; performance.now() < end;);

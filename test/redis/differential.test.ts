@@ -9,7 +9,8 @@ import t from 'tap'
 import { fc } from '../support/fast-check.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { openRaw, startRedis } from './in-process.ts'
-import type { RawClient, Word } from './in-process.ts'
+import type { RawClient } from './in-process.ts'
+import type { Word } from './resp.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-redis-'))
 const socket = join(directory, 'socket')

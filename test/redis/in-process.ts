@@ -3,18 +3,22 @@ import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
+import { processClock } from '../../src/redis/clock.ts'
 import { RedisServer } from '../../src/redis/server.ts'
 import { Service } from '../../src/service/service.ts'
 import type { ServiceOptions } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import { startOneMember } from '../http/one-member.ts'
+import { endOfReply, frame } from './resp.ts'
+import type { Word } from './resp.ts'
 
 const host = '127.0.0.1'
 
 export async function startRedis(t: Test, options: Partial<ServiceOptions> = {}) {
   const member = await startOneMember()
   const service = new Service(member.node, { log: createLog('n1', 'silent'), ...options })
-  const server = new RedisServer(service, null)
+  // The clock stands still, or a stall of the test's process would close its connections.
+  const server = new RedisServer(service, null, { ...processClock, now: () => 0 })
   const port = await server.serveLocks({ host, port: 0 })
   t.teardown(async () => {
     await member[Symbol.asyncDispose]()
@@ -22,13 +26,6 @@ export async function startRedis(t: Test, options: Partial<ServiceOptions> = {})
     service.close()
   })
   return { app: member.app, node: member.node, service, server, port, open: () => openRaw(t, port) }
-}
-
-export type Word = string | number
-
-/** Strings have one byte per character. */
-export function frame(...words: readonly Word[]): string {
-  return `*${words.length}\r\n${words.map((word) => `$${String(word).length}\r\n${word}\r\n`).join('')}`
 }
 
 export type RawClient = ReturnType<typeof rawClient>
@@ -64,15 +61,4 @@ export function rawClient(t: Test, socket: Socket) {
   /** Resolves to the reply with spaces for its line breaks, such as `$5 hello`. */
   const next = async () => (await read()).replaceAll('\r\n', ' ').trimEnd()
   return { socket, write, read, next, send: (...words: Word[]) => (write(frame(...words)), next()) }
-}
-
-function endOfReply(input: string, start: number): number | null {
-  const lineEnd = input.indexOf('\r\n', start)
-  if (lineEnd === -1) return null
-  const [type = '', count] = [input[start], Number(input.slice(start + 1, lineEnd))]
-  let end: number | null = lineEnd + 2
-  if (type === '$' && count >= 0) return end + count + 2 <= input.length ? end + count + 2 : null
-  const items = type === '%' ? 2 * count : '*>'.includes(type) ? count : 0
-  for (let item = 0; item < items && end !== null; item++) end = endOfReply(input, end)
-  return end
 }

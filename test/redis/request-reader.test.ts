@@ -4,7 +4,7 @@ import { redisLimits } from '../../src/redis/protocol/limits.ts'
 import { ErrorReply } from '../../src/redis/protocol/reply.ts'
 import { RequestReader } from '../../src/redis/protocol/request-reader.ts'
 import { fc } from '../support/fast-check.ts'
-import { frame } from './in-process.ts'
+import { frame } from './resp.ts'
 
 /** Returns the commands in the chunks, followed by the error that ended them, if any. */
 function read(...chunks: string[]): unknown[] {

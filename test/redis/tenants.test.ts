@@ -6,8 +6,10 @@ import type { Test } from 'tap'
 import { checkAccessFile } from '../../src/access/access-file.ts'
 import type { HoldfastNode } from '../../src/node/node.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
-import { frame, startRedis } from './in-process.ts'
-import type { RawClient, Word } from './in-process.ts'
+import { startRedis } from './in-process.ts'
+import { frame } from './resp.ts'
+import type { RawClient } from './in-process.ts'
+import type { Word } from './resp.ts'
 
 async function start(t: Test, clientsMax: number | null = null) {
   const keyring = new Keyring({ ann: { hold: ['ann:*'] }, bob: { hold: ['bob:*'] } }, Date.now)

@@ -41,7 +41,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   },
   redis: {
     values: ['service', 'api/limits.ts', 'access/access.ts'],
-    types: ['api', 'node/node-interface.ts', 'codec/status-frame.ts', 'tls'],
+    types: ['api', 'node/node-interface.ts', 'node/host/host.ts', 'codec/status-frame.ts', 'tls'],
   },
   server: { values: ['tls/flags.ts', 'access/flags.ts', 'storage', 'codec', 'raft', 'lockfsm', 'node'] },
   'main.ts': { types: ['start.ts'] },
@@ -72,7 +72,7 @@ const layers: Record<string, string[]> = {
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
-    ...['calls', 'histories', 'properties'],
+    ...['calls', 'redis', 'histories', 'properties'],
   ],
 }
 

@@ -34,7 +34,7 @@ export const keyTtlMaxMs = 1e13
 export function changeLocks(step: ApplyContext, command: ChangeLocks & WithActor): Result {
   const { state } = step
   const { keys } = command
-  if (isTooOld(state, command.submittedAt)) return rejected({ code: 'too_old' })
+  if (isTooOld(state, command.submittedAt) || !isValid(step, command)) return rejected({ code: 'too_old' })
   if (!isWellFormed(keys) || !keys.every((key) => isConditionMet(state, key))) return rejected({ code: 'conflict' })
   const added = keys.filter(({ expected, change }) => expected === 'free' && change !== null)
   if (!clearExpiredHolders(step, added)) return deferred
@@ -52,6 +52,11 @@ export function changeLocks(step: ApplyContext, command: ChangeLocks & WithActor
   }
   serveAll(step, freed)
   return done
+}
+
+/** Cluster time stands still during an election, so the time alone would not limit a command across terms (H83). */
+function isValid({ state, term }: ApplyContext, { validity }: ChangeLocks): boolean {
+  return validity === undefined || (validity.term === term && state.time <= validity.until)
 }
 
 /** The service builds only well-formed commands, but `apply` must accept any. */

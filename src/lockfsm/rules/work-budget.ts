@@ -5,6 +5,7 @@
 // cost. All other work, such as cleaning up a session or granting the lock after a release, is charged to the budget of
 // the entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at
 // once.
+import type { Term } from '../../base/ids.ts'
 import { firstDue } from '../collections/deadline-heap.ts'
 import { isQuarantined } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
@@ -14,6 +15,8 @@ import type { Outcome } from '../state/outcome.ts'
 /** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
 export interface ApplyContext {
   readonly state: LockState
+  /** The term of the entry. */
+  readonly term: Term | undefined
   readonly outcomes: Outcome[]
   /** The remaining budget of the current phase. It is unlimited before cluster version 5. */
   workLeft: number

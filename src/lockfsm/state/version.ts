@@ -44,4 +44,5 @@ export const since = {
   quotas: asClusterVersion(5),
   scopedRequestIds: asClusterVersion(5),
   multiplexedWaits: asClusterVersion(5),
+  keyValidity: asClusterVersion(6),
 } as const

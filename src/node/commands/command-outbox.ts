@@ -11,7 +11,9 @@ import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts
 import { consumesSpace, costOf, createsRequest, renewsOrReleases } from '../../lockfsm/rules/commands.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
+import { isOutOfTime } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
+import type { ValidityStamp } from './validity.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
@@ -41,6 +43,8 @@ export interface CommandOutboxDeps {
   epoch(): ProcessEpoch
   /** The cluster time of the last entry that this node applied. */
   clusterTime(): ClusterTime
+  /** Stamps a command whose submission has a time limit. */
+  limitValidity(leftMs: number): ValidityStamp
   /**
    * Batch numbers start after this value. It must be far from those used by earlier processes of this node: a rejection
    * identifies only the batch, so one meant for an earlier process could be mistaken for ours.
@@ -94,7 +98,7 @@ export class CommandOutbox implements Submitter {
     const batch: OpenBatch = { batch: number, commands: [], infos: [], onlyBatch: [number] }
     while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {
       const command = this.#sent[this.#position++]
-      if (command !== undefined && !command.abandoned && command.onRoute === null) this.#put(command, batch)
+      if (command !== undefined && command.onRoute === null && mayResend(command)) this.#put(command, batch)
     }
     if (this.#position === this.#sent.length) this.#putUnsent(ready, batch)
     if (batch.commands.length === 0) return null
@@ -210,10 +214,16 @@ export class CommandOutbox implements Submitter {
   #putUnsent(ready: boolean, batch: OpenBatch): void {
     const { node } = this.#deps
     const epoch = this.#deps.epoch()
-    const submittedAt = this.#deps.clusterTime()
+    const plainStamp = { submittedAt: this.#deps.clusterTime() }
     const kept: OutboxCommand[] = []
+    const late: OutboxCommand[] = []
     for (const command of this.#unsent) {
       if (command.isCanceled) continue
+      const leftMs = command.submission.timeLeftMs?.()
+      if (leftMs !== undefined && leftMs <= 0) {
+        late.push(command)
+        continue
+      }
       if (!this.#hasRoomFor(command) || (!ready && createsRequest(command.submission.command))) {
         kept.push(command)
         continue
@@ -222,13 +232,16 @@ export class CommandOutbox implements Submitter {
       const commandId = { node, epoch, number: command.number }
       // Stamp the command on its first send; resent copies have the same bytes (H15). A stamp taken at submission could
       // be far in the past, because this node may still have been catching up.
-      command.bytes = encodeCommand({ commandId, command: stamped(command.submission.command, submittedAt) })
+      const stamp = leftMs === undefined ? plainStamp : this.#deps.limitValidity(leftMs)
+      command.bytes = encodeCommand({ commandId, command: stamped(command.submission.command, stamp) })
       this.#sent.push(command)
       this.#put(command, batch)
     }
     this.#unsent = kept
     this.#canceled = 0
     this.#position = this.#sent.length
+    for (const command of late) command.isCanceled = true
+    for (const { submission } of late) submission.settled({ kind: 'notDone', code: 'no_leader' })
   }
 
   /** Compacts `#unsent` once more than half is canceled. Otherwise it would keep growing while there is no leader. */
@@ -310,9 +323,15 @@ export class CommandOutbox implements Submitter {
   }
 }
 
-/** Adds `submittedAt` in place, because copying an acquire command takes longer than encoding it. */
-function stamped(command: UnstampedCommand, submittedAt: ClusterTime): Command {
-  return createsRequest(command) ? Object.assign(command, { submittedAt }) : command
+/** Without `validity`, which needs cluster version 6, the lock table would accept a late copy in a later term. */
+function mayResend({ abandoned, submission }: OutboxCommand): boolean {
+  const { command } = submission
+  return !abandoned && !(command.kind === 'changeLocks' && command.validity === undefined && isOutOfTime(submission))
+}
+
+/** Adds the stamp in place, because copying an acquire command takes longer than encoding it. */
+function stamped(command: UnstampedCommand, stamp: ValidityStamp): Command {
+  return createsRequest(command) ? Object.assign(command, stamp) : command
 }
 
 const noBytes = new Uint8Array(0)

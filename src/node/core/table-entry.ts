@@ -7,7 +7,7 @@ import type { LockState } from '../../lockfsm/state/state.ts'
 import type { Entry } from '../../raft/entry.ts'
 
 /** Converts the next entry to apply. `lock` must have applied all earlier entries. */
-export function tableEntry(lock: LockState, { time, payload, note }: Entry): TableEntry {
+export function tableEntry(lock: LockState, { time, term, payload, note }: Entry): TableEntry {
   switch (note?.kind) {
     case 'memberReplaced':
       return { time, commands: [diskReplaced(lock, note.member)] }
@@ -16,8 +16,8 @@ export function tableEntry(lock: LockState, { time, payload, note }: Entry): Tab
       // (H24).
       return { time, commands: note.change === 'remove' ? [diskReplaced(lock, note.member)] : [] }
     case 'versionRaised':
-      return { time, commands: decodePayload(payload), version: note.version }
+      return { time, term, commands: decodePayload(payload), version: note.version }
     default:
-      return { time, commands: decodePayload(payload) }
+      return { time, term, commands: decodePayload(payload) }
   }
 }

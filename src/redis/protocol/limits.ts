@@ -10,6 +10,12 @@ export const redisLimits = {
   inlineBytes: 8 * 1024,
   /** The time for sending the rest of a command. */
   requestMs: 30_000,
+  /** A write must enter the log within this time after its client may have begun to wait (write-window.ts). */
+  writeMs: 1000,
+  /** The same once the client has closed the connection. */
+  writeAfterCloseMs: 200,
+  /** A node that has not run for this long closes its connections. */
+  stallMs: 1500,
   /** Commands of one connection that have started and whose replies have not been sent. */
   pipelined: 1024,
   /** Replies that a client has not read. Its connection is closed beyond this size. */

@@ -90,8 +90,11 @@ export class Reads {
     }
   }
 
-  /** Calls `passed` with null once the lock table has everything that was committed before now. */
-  awaitBarrier(user: PoolUser, passed: (problem: ProblemDetails | null) => void): void {
+  /**
+   * Calls `passed` with null once the lock table has everything that was committed before now, and with `appended` also
+   * the entries that have been waiting for their commit (node/calls/log-barrier.ts).
+   */
+  awaitBarrier(user: PoolUser, upTo: 'committed' | 'appended', passed: (problem: ProblemDetails | null) => void): void {
     const { replica } = this.#node
     if (replica === null) return passed(noLeader(this.#node))
     const rejection = this.#admit(user)
@@ -100,7 +103,8 @@ export class Reads {
       this.pools.reads.add(user.identity, -1)
       passed(problem)
     }
-    replica.read({ ready: () => end(null), noLeader: () => end(noLeader(this.#node)) })
+    const barrier = upTo === 'committed' ? replica : replica.logBarrier
+    barrier.read({ ready: () => end(null), noLeader: () => end(noLeader(this.#node)) })
   }
 
   /** Runs a part of a call that has already passed the barrier, so that `requireBarrier` returns. */

@@ -1,6 +1,7 @@
 // Tests `changeLocks`: conditions, atomicity, deadlines, and how keys meet the other rules of the lock table.
 import t from 'tap'
-import { asClusterTime, asToken } from '../../../src/base/ids.ts'
+import { asClusterTime, asTerm, asToken } from '../../../src/base/ids.ts'
+import { apply } from '../../../src/lockfsm/apply.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { keyStateOf } from '../../../src/lockfsm/rules/key-conditions.ts'
 import { keyTtlMaxMs } from '../../../src/lockfsm/rules/keys.ts'
@@ -50,6 +51,17 @@ class KeyTable extends Table {
     return this.send({ kind: 'revokeLock', lock: x, token: null, reason: null, mayRevokeAnySession: true }).result
   }
 }
+
+t.test('H83 a command with a validity takes effect only in its term and up to its time', async (t) => {
+  const resultAt = (term: number, time: number) => {
+    const table = new KeyTable()
+    const validity = { term: asTerm(3), until: asClusterTime(table.state.time + 1000) }
+    const commands = [table.numbered(Object.assign(table.command(table.step('x', create())), { validity }), 'n1')]
+    return apply(table.state, { term: asTerm(term), time: asClusterTime(table.state.time + time), commands })[0]?.result
+  }
+  const tooOld = { kind: 'refused', code: 'too_old' }
+  t.same([resultAt(3, 1000), resultAt(3, 1001), resultAt(4, 0)], [done, tooOld, tooOld])
+})
 
 t.test('S1 a command changes nothing unless every lock is in its expected state', async (t) => {
   const table = new KeyTable()

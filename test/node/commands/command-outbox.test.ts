@@ -262,7 +262,13 @@ t.test('commands that were sent before are resent even if the node is not ready'
 })
 
 t.test('a caller whose command failed can submit it again immediately', async (t) => {
-  const commands = new CommandOutbox({ node, epoch: () => epoch, clusterTime: () => asClusterTime(0), lastBatch: 0 })
+  const commands = new CommandOutbox({
+    node,
+    epoch: () => epoch,
+    clusterTime: () => asClusterTime(0),
+    limitValidity: () => ({ submittedAt: asClusterTime(0) }),
+    lastBatch: 0,
+  })
   const submit = (): void => {
     commands.submit({
       command: release,

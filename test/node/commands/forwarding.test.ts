@@ -29,6 +29,7 @@ class Harness {
     node: self,
     epoch: () => epoch,
     clusterTime: () => asClusterTime(0),
+    limitValidity: () => ({ submittedAt: asClusterTime(0) }),
     lastBatch: 0,
   })
   readonly renewals = new RenewalBatcher(this.commands)

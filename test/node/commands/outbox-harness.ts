@@ -40,7 +40,13 @@ export const acquire: Acquire = {
 /** One node's outbox, with the results reported for each command. */
 export class OutboxHarness {
   time = asClusterTime(0)
-  readonly commands = new CommandOutbox({ node, epoch: () => epoch, clusterTime: () => this.time, lastBatch: 0 })
+  readonly commands = new CommandOutbox({
+    node,
+    epoch: () => epoch,
+    clusterTime: () => this.time,
+    limitValidity: () => ({ submittedAt: asClusterTime(0) }),
+    lastBatch: 0,
+  })
   readonly results: string[][] = []
 
   submit(command: Command = release): CommandHandle {

@@ -1,0 +1,19 @@
+// Turns the time that a client is still waiting into a limit that the lock table enforces, so that it holds however long
+// the command is delayed on its way to the leader.
+import { asClusterTime } from '../../base/ids.ts'
+import { ageMaxMs } from '../../lockfsm/rules/admission.ts'
+import type { ChangeLocks } from '../../lockfsm/state/command.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import type { RaftState } from '../../raft/state.ts'
+
+export type ValidityStamp = Pick<ChangeLocks, 'submittedAt' | 'validity'>
+
+/** Returns the fields with which a command is valid for at most `leftMs` from now. */
+export function limitValidity({ role, currentTerm }: RaftState, table: LockState, leftMs: number): ValidityStamp {
+  // A follower's time lags behind the leader's, which only makes the limit earlier.
+  const until = asClusterTime(Math.floor((role.kind === 'leader' ? role.clock.time : table.time) + leftMs))
+  if (table.version >= since.keyValidity) return { submittedAt: table.time, validity: { term: currentTerm, until } }
+  // Earlier versions know only the maximum age of a command, so it is backdated to reach that age at the same time.
+  return { submittedAt: asClusterTime(Math.max(0, until - ageMaxMs)) }
+}
