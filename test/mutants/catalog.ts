@@ -18,6 +18,7 @@ import { partitionMutants } from './partitions.ts'
 import { quotaMutants } from './quotas.ts'
 import { replicationMutants } from './replication.ts'
 import { recoveryMutants } from './recovery.ts'
+import { redisMutants } from './redis.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
 import { multiLockMutants } from './multi-lock.ts'
@@ -41,6 +42,7 @@ export const mutants: readonly Mutant[] = [
   ...partitionMutants,
   ...multiLockMutants,
   ...keyMutants,
+  ...redisMutants,
   ...backlogMutants,
   ...commandMutants,
   ...nodeMutants,

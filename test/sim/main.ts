@@ -10,6 +10,7 @@
 //   run of many seeds shrinks its first few failures automatically.
 // - `--calls` simulates real HTTP servers and clients with multiplexed connections. It can be combined with `--seeds`,
 //   `--seed`, `--twice` and `--quiet`.
+// - `--redis` simulates Redis clients that time out and resend. It can be combined with `--seeds` and `--seed`.
 import { availableParallelism } from 'node:os'
 import { runSeeds } from './runner/workers.ts'
 import type { SeedOptions } from './runner/workers.ts'
@@ -34,6 +35,7 @@ const { values } = readFlags(import.meta.url, {
     twice: { type: 'boolean', default: false },
     faults: { type: 'string', default: 'all' },
     calm: { type: 'boolean', default: false },
+    redis: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
   },
 })
@@ -46,9 +48,19 @@ const manner: SeedOptions = {
 /** The time limits for `--shrink` and for each automatic shrink, and the maximum number of automatic shrinks. */
 const [shrinkMs, autoShrinkMs, autoShrinksMax] = [600_000, 60_000, 3]
 
-if (values.calls) await runCalls()
+if (values.redis) await runRedis()
+else if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
 else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs') })
+
+async function runRedis(): Promise<void> {
+  const { runRedisSeeds } = await import('./redis/run.ts')
+  const hasPassed =
+    values.seed === undefined
+      ? await runRedisSeeds(integerFlag('from'), integerFlag('seeds'))
+      : await runRedisSeeds(integerFlag('seed'), 1, console.log)
+  if (!hasPassed) process.exitCode = 1
+}
 
 async function runCalls(): Promise<void> {
   const hasPassed =

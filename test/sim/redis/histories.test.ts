@@ -1,0 +1,187 @@
+// Scripted histories in which a Redis client abandons a command. Its close never reaches the node unless a test says so.
+import t from 'tap'
+import type { Test } from 'tap'
+import { assert } from '../../../src/base/assert.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import type { Word } from '../../redis/resp.ts'
+import { RedisCluster } from './cluster.ts'
+import type { RedisNode } from './cluster.ts'
+import type { Wire } from './wire.ts'
+
+const acquire = ['SET', 'x', 'alice', 'NX']
+const release = ['DELEX', 'x', 'IFEQ', 'alice']
+const shortestTimeoutMs = 1500
+
+async function start(t: Test, version = newestClusterVersion) {
+  const cluster = await RedisCluster.start(1, version)
+  t.teardown(() => cluster.remove())
+  const { time, leader } = cluster
+  const [follower, other] = cluster.nodes.filter((node) => node !== leader)
+  assert(leader !== null && follower !== undefined && other !== undefined, 'there are three nodes')
+
+  async function call(wire: Wire, words: readonly Word[], timeoutMs?: number): Promise<string> {
+    let reply: string | null = null
+    void wire.call(words, timeoutMs).then((text) => (reply = text))
+    await time.until(() => reply !== null, 'the call has ended')
+    return reply ?? ''
+  }
+  const open = async (node: RedisNode): Promise<Wire> => {
+    const wire = cluster.connect(node)
+    await call(wire, ['PING'])
+    return wire
+  }
+  /** Sends a command on a new connection. */
+  const callAt = (node: RedisNode, words: readonly Word[]) => call(cluster.connect(node), words)
+  const settledValue = async () => {
+    await time.advance(3000)
+    return cluster.read('x').value
+  }
+
+  // A key with a TTL keeps cluster time running. Version 5 can only limit commands once it has passed 20 seconds.
+  await callAt(leader, ['SET', 'clock', 'running', 'NX', 'EX', 600])
+  await time.advance(version < newestClusterVersion ? 21_000 : 200)
+  t.equal(leader.member.node?.replica?.lock.version, version)
+  return { cluster, time, leader, follower, other, call, open, callAt, settledValue }
+}
+
+for (const version of [newestClusterVersion, asClusterVersion(5)]) {
+  for (const role of ['leader', 'follower'] as const)
+    t.test(`H82 a release that waited at a paused ${role} spares the next grant, in version ${version}`, async (t) => {
+      const world = await start(t, version)
+      const { other, call, callAt, open, settledValue } = world
+      const wire = await open(world[role])
+      await call(wire, acquire)
+      world[role].party.pause()
+      t.equal(await call(wire, release, shortestTimeoutMs), 'timeout')
+      t.same([await callAt(other, release), await callAt(other, acquire)], [':1', '+OK'])
+      world[role].party.resume()
+      t.equal(await settledValue(), 'alice')
+    })
+
+  t.test(`H83 an acquire that is delayed on its way to the leader has no effect, in version ${version}`, async (t) => {
+    const { cluster, leader, follower, call, callAt, open, settledValue } = await start(t, version)
+    const wire = await open(follower)
+    const deliver = cluster.hold(follower, leader)
+    t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
+    t.equal(await callAt(leader, release), ':0')
+    deliver()
+    t.equal(await settledValue(), null)
+  })
+
+  t.test(`H83 an acquire is not carried into the next term, in version ${version}`, async (t) => {
+    const { cluster, leader, other, call, callAt, open, settledValue } = await start(t, version)
+    const wire = await open(leader)
+    const deliver = [cluster.hold(leader, null), cluster.hold(null, leader)]
+    void wire.call(acquire)
+    // Cluster time stands still until the next leader commits, so only the term shows that the command is old.
+    await cluster.time.until(() => cluster.leader !== leader && cluster.leader !== null, 'there is a new leader')
+    t.equal(await callAt(other, release), ':0')
+    for (const each of deliver) each()
+    t.equal(await settledValue(), null)
+    t.equal(await call(wire, ['PING']), 'closed')
+  })
+}
+
+t.test('H82 a command that waited in the backlog of a paused node has no effect', async (t) => {
+  const { cluster, leader, follower, call, callAt, settledValue } = await start(t)
+  follower.party.pause()
+  t.equal(await call(cluster.connect(follower), acquire, 1100), 'timeout')
+  t.equal(await callAt(leader, release), ':0')
+  follower.party.resume()
+  t.equal(await settledValue(), null)
+})
+
+t.test('H82 the window of a write begins before the pause that delayed its reading', async (t) => {
+  const { leader, follower, call, callAt, open, time, settledValue } = await start(t)
+  const wire = await open(follower)
+  await time.advance(200)
+  follower.party.pause()
+  t.equal(await call(wire, acquire, 1100), 'timeout')
+  t.equal(await callAt(leader, release), ':0')
+  follower.party.resume()
+  t.equal(await settledValue(), null)
+})
+
+t.test('H82 a client with a short timeout is safe from a pause if its close arrives', async (t) => {
+  const { leader, follower, call, callAt, open, settledValue } = await start(t)
+  const wire = await open(follower)
+  follower.party.pause()
+  t.equal(await call(wire, acquire, 200), 'timeout')
+  wire.close('sent')
+  t.equal(await callAt(leader, release), ':0')
+  follower.party.resume()
+  t.equal(await settledValue(), null)
+})
+
+for (const role of ['leader', 'follower'] as const)
+  t.test(`H84 a release that TCP delivers after a partition of the ${role} spares the next grant`, async (t) => {
+    const world = await start(t)
+    const { cluster, other, call, callAt, open, settledValue } = world
+    const wire = await open(world[role])
+    await call(wire, acquire)
+    const heal = cluster.isolate(world[role])
+    t.equal(await call(wire, release, 2000), 'timeout')
+    t.same([await callAt(other, release), await callAt(other, acquire)], [':1', '+OK'])
+    heal(() => 2000)
+    t.equal(await settledValue(), 'alice')
+  })
+
+t.test('H84 a command that TCP delivers after a frozen machine has resumed has no effect', async (t) => {
+  const { time, leader, follower, call, callAt, open, settledValue } = await start(t)
+  const wire = await open(follower)
+  follower.party.pause()
+  follower.isReachable = false
+  t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
+  t.equal(await callAt(leader, release), ':0')
+  follower.party.resume()
+  await time.advance(500)
+  follower.isReachable = true
+  wire.retransmitIn(1)
+  t.equal(await settledValue(), null)
+})
+
+t.test('H85 a release waits for an abandoned acquire that is in the log but not committed', async (t) => {
+  const { cluster, time, leader, follower, other, call, open, settledValue } = await start(t)
+  const wire = await open(leader)
+  const finishWrites = [follower, other].map(stallDisk)
+  t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
+  const released = cluster.connect(leader).call(release)
+  await time.advance(200)
+  for (const finish of finishWrites) finish()
+  t.equal(await settledValue(), null)
+  t.equal(await released, ':1')
+})
+
+t.test('a short pause, an idle connection and a close right after the last command lose no write', async (t) => {
+  const { time, follower, call, open, settledValue } = await start(t)
+  const wire = await open(follower)
+  await time.advance(5000)
+  follower.party.pause()
+  time.setTimer(400, () => follower.party.resume())
+  t.equal(await call(wire, acquire), '+OK')
+  void wire.call(release)
+  wire.close('sent')
+  t.equal(await settledValue(), null)
+})
+
+t.test('a pipeline may take longer than the window while its replies keep coming', async (t) => {
+  const { cluster, time, leader, follower, open } = await start(t)
+  const wire = await open(follower)
+  const replies = Promise.all([acquire, release, acquire, release, acquire].map((words) => wire.call(words)))
+  for (let step = 0; step < 10; step++) {
+    const deliver = cluster.hold(follower, leader)
+    await time.advance(300)
+    deliver()
+  }
+  await time.advance(100)
+  t.same(await replies, ['+OK', ':1', '+OK', ':1', '+OK'])
+})
+
+/** The node still answers heartbeats, but stores no entry. Returns a function that lets it continue. */
+function stallDisk({ member }: RedisNode): () => void {
+  const disk = member.node?.replica?.core.disk
+  assert(disk !== undefined, 'the node runs')
+  disk.start = () => {}
+  return () => void Reflect.deleteProperty(disk, 'start')
+}

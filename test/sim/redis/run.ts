@@ -1,0 +1,100 @@
+// Runs seeds of the Redis simulation: lock libraries contend while one fault follows another. The checks take the
+// clients' side, because the log of a cluster that executes an abandoned command is perfectly consistent.
+import { assert } from '../../../src/base/assert.ts'
+import { createRandom } from '../engine/random.ts'
+import type { Random } from '../engine/random.ts'
+import { LockLibrary, timeoutMs } from './client.ts'
+import { RedisCluster } from './cluster.ts'
+
+export type RedisCounts = LockLibrary['counts']
+
+const checkEveryMs = 25
+const faultsPerSeed = 3
+
+/** Each injects a fault, and returns the function that ends it. */
+const faults: Record<
+  string,
+  (cluster: RedisCluster, node: RedisCluster['nodes'][number], random: Random) => () => void
+> = {
+  pause: (_, { party }) => (party.pause(), () => party.resume()),
+  crash: (_, node) => (node.crash(), () => node.start()),
+  'held output': (cluster, node) => cluster.hold(node, null),
+  'held input': (cluster, node) => cluster.hold(null, node),
+  transfer: (_, { member }) => (member.node?.replica?.transfer({ to: null, done: () => {} }), () => {}),
+  partition: (cluster, node, random) => {
+    const [since, heal] = [cluster.time.now(), cluster.isolate(node)]
+    // A partition too short for the node to notice is only a slow network, against which Redis has no defense either.
+    return () => heal(() => (cluster.time.now() - since > timeoutMs ? random.between(0, 1500) : random.between(0, 300)))
+  },
+}
+
+/** Rejects if a guarantee is violated. */
+export async function runRedisSeed(seed: number, print: (line: string) => void = () => {}): Promise<RedisCounts> {
+  const random = createRandom(`redis ${seed}`)
+  const cluster = await RedisCluster.start(seed)
+  const log = (line: string): void => print(`${(cluster.time.now() / 1000).toFixed(3)} ${line}`)
+  const keys = random.whole(2, 4)
+  const clients = Array.from({ length: random.whole(4, 7) }, (_, number) => {
+    const value = `client-${number}`
+    return new LockLibrary({ cluster, log, value, random: random.fork(value), key: `key-${number % keys}` })
+  })
+  let seenIndex = 0
+  const pass = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += checkEveryMs) {
+      await cluster.time.advance(checkEveryMs)
+      for (const client of clients) {
+        const { index, value } = cluster.read(client.key)
+        // After a crash, the other tables may lag behind the replies of the crashed node.
+        if (index >= seenIndex) check(cluster.time.now(), client, clients, value)
+        seenIndex = Math.max(seenIndex, index)
+      }
+    }
+  }
+  try {
+    for (const client of clients) void client.run()
+    await pass(300)
+    for (let count = 0; count < faultsPerSeed; count++) {
+      const [name, inject] = random.pick(Object.entries(faults))
+      const node = (random.chance(0.5) ? cluster.leader : null) ?? random.pick(cluster.nodes)
+      log(`fault: ${name}, ${node.member.id}`)
+      const end = inject(cluster, node, random)
+      await pass(random.chance(0.7) ? random.between(2200, 3500) : random.between(50, 1200))
+      log('the fault ends')
+      end()
+      await pass(random.between(1000, 2000))
+    }
+    const total = (name: keyof RedisCounts): number => clients.reduce((sum, { counts }) => sum + counts[name], 0)
+    return { grants: total('grants'), timeouts: total('timeouts'), closes: total('closes') }
+  } catch (cause) {
+    const at = (cluster.time.now() / 1000).toFixed(3)
+    throw new Error(`seed ${seed} at ${at} s: ${String(cause)}\n  npm run sim -- --redis --seed ${seed}`, { cause })
+  } finally {
+    await cluster.remove()
+  }
+}
+
+function check(now: number, client: LockLibrary, clients: readonly LockLibrary[], stored: string | null): void {
+  const { key, value } = client
+  assert(!client.hasReleased || stored !== value, () => `S4: ${key} came back after ${value} released it`)
+  if (client.holdsUntil <= now) return
+  const rival = clients.find((other) => other !== client && other.key === key && other.holdsUntil > now)
+  assert(rival === undefined, () => `S5: ${value} and ${rival?.value} both hold ${key}`)
+  assert(stored === value, () => `S5: ${value} relies on ${key}, which has the value ${stored}`)
+}
+
+/** Implements `npm run sim -- --redis`. Returns whether all seeds passed. */
+export async function runRedisSeeds(from: number, count: number, log?: (line: string) => void): Promise<boolean> {
+  const totals = { grants: 0, timeouts: 0, closes: 0, failed: 0 }
+  for (let seed = from; seed < from + count; seed++) {
+    try {
+      const counts = await runRedisSeed(seed, log)
+      for (const name of ['grants', 'timeouts', 'closes'] as const) totals[name] += counts[name]
+    } catch (error) {
+      totals.failed++
+      console.log(error instanceof Error ? error.message : error)
+    }
+  }
+  const { grants, timeouts, closes, failed } = totals
+  console.log(`${count} seeds: ${grants} grants, ${timeouts} timeouts, ${closes} closed connections, ${failed} failed`)
+  return failed === 0
+}

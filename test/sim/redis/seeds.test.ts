@@ -1,0 +1,15 @@
+// The seeds of the Redis simulation that run with every `npm test`.
+import t from 'tap'
+import { runRedisSeed } from './run.ts'
+
+t.setTimeout(600_000)
+
+t.test('S4 S5 Redis clients that time out and resend never share a lock, and no released key comes back', async (t) => {
+  const runs = []
+  for (let seed = 1; seed <= 10; seed++) runs.push(await runRedisSeed(seed))
+  for (const event of ['grants', 'timeouts', 'closes'] as const)
+    t.ok(
+      runs.some((counts) => counts[event] > 0),
+      `there were ${event}`,
+    )
+})
