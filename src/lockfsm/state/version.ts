@@ -13,7 +13,7 @@
 //                     work per entry; the quarantine and the kept job runs of a restored cluster; shares of the table per identity; request ids scoped by identity; Redis keys
 //                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
 //                     a waiter on a multiplexed connection counts less toward the memory limit
-//   6        0.4.0    the entries of `since` that name it
+//   6        0.4.0    a write to Redis keys is valid only in one term and up to a time
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
