@@ -50,7 +50,7 @@ export interface ConnectionDeps {
   readonly slice: TimeSlice
   /** Null on the Sentinel port, where no command writes. */
   readonly window: WriteWindow | null
-  createHandler(connection: Connection): Handler
+  readonly createHandler: (connection: Connection) => Handler
 }
 
 export class Connection {

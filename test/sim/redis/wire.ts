@@ -19,9 +19,9 @@ export class Wire {
   readonly #node: Endpoint
   readonly #socket = new Duplex({
     read: () => {},
-    write: (chunk: Buffer, _, done) => done(void this.#send(() => this.#receive(chunk.toString('latin1')))),
-    final: (done) => done(void this.#send(() => this.#closed())),
-    destroy: (_, done) => done(void this.#send(() => this.#closed())),
+    write: (chunk: Buffer, _, done) => this.#send(() => this.#receive(chunk.toString('latin1')), done),
+    final: (done) => this.#send(() => this.#closed(), done),
+    destroy: (_, done) => this.#send(() => this.#closed(), done),
   })
   /** The packets of both directions that are on their way. */
   #packets: (() => void)[] = []
@@ -76,9 +76,10 @@ export class Wire {
     this.#send(() => this.#node.party.soon(() => void (this.#socket.destroyed || packet())))
   }
 
-  #send(packet: () => void): void {
+  #send(packet: () => void, sent?: () => void): void {
     this.#packets.push(packet)
     this.#time.setTimer(1, this.#deliver)
+    sent?.()
   }
 
   readonly #deliver = (): void => {
