@@ -20,6 +20,10 @@ import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgres
  */
 
 const newestNode = nodejs(26)
+const oldestPython = conda('holdfast-python/oldest', 'python', [
+  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'python-build', 'flit-core'],
+  ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
+])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
 
 /** @type {Suite[]} */
@@ -119,6 +123,14 @@ export const suites = [
     about: 'the guards against PostgreSQL and Redis',
     paths: ['guards-real/'],
     needs: [postgresql, debian('redis-server')],
+  },
+  {
+    name: 'python',
+    tier: 'long',
+    about: 'the Python client: its linters, its wheel, and real clusters and databases',
+    paths: ['python/'],
+    needs: [oldestPython, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
+    coverage: false,
   },
   {
     name: 'redis',

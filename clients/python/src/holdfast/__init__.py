@@ -1,0 +1,43 @@
+"""The Python client of Holdfast: distributed locks, semaphores, leader election and run-once jobs.
+
+    with holdfast.Client() as client, client.lock("invoices") as lock:
+        write(fencing_token=lock.token)
+
+`Client` blocks, and `AsyncClient` is for asyncio. `holdfast.postgres` checks fencing tokens in PostgreSQL.
+"""
+
+from ._asyncio import AsyncClient, AsyncLock
+from ._blocking import Client, Lock
+from ._clock import now
+from ._core import OnceResult
+from ._election import Leader
+from ._errors import (
+    AccessDenied,
+    AttemptsExhausted,
+    ClientClosed,
+    HoldfastError,
+    LockBusy,
+    LockLost,
+    StaleToken,
+    Unavailable,
+)
+
+__version__ = "0.4.0"
+
+__all__ = [
+    "AccessDenied",
+    "AsyncClient",
+    "AsyncLock",
+    "AttemptsExhausted",
+    "Client",
+    "ClientClosed",
+    "HoldfastError",
+    "Leader",
+    "Lock",
+    "LockBusy",
+    "LockLost",
+    "OnceResult",
+    "StaleToken",
+    "Unavailable",
+    "now",
+]

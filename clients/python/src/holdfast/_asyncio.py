@@ -1,0 +1,264 @@
+"""The asyncio interface. Its methods never block the event loop, and a lost lock cancels the task that holds it."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import inspect
+import math
+import sys
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import date
+from typing import TYPE_CHECKING
+
+from ._clock import Duration, now
+from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
+from ._election import Campaign, ErrorHandler, Leader, leader_call, leader_in, leaders
+from ._errors import HoldfastError, LockBusy
+from ._options import HoldOptions, LockOptions, RunOptions, election_fields, lock_fields, run_fields, wait_seconds
+from ._request import Request
+from ._transport import Cancellation
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class AsyncLostEvent:
+    """The reading side of an `asyncio.Event`. Other threads may call `is_set` too."""
+
+    def __init__(self, request: Request) -> None:
+        self._request = request
+
+    def __bool__(self) -> bool:
+        return self.is_set()
+
+    def is_set(self) -> bool:
+        return self._request.is_stopped()
+
+    async def wait(self, timeout: Duration | None = None) -> bool:
+        """Returns True as soon as the event is set, or False after the timeout."""
+        return await _wait_for(self._request, self.is_set, wait_seconds(timeout))
+
+
+class AsyncLock(BaseLock):
+    """A held lock."""
+
+    @property
+    def lost(self) -> AsyncLostEvent:
+        """An event that is set when the work must stop: the lock is lost, revoked or released, or the client closes."""
+        return AsyncLostEvent(self._request)
+
+    async def proclaim(self, value: object) -> None:
+        """Replaces the value that `leader` and `observe` report for this holder."""
+        cancellation = self._client._cancellation()
+        await _in_thread(lambda: self._proclaim(value, cancellation), cancellation)
+
+    async def release(self) -> None:
+        """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
+        await _finish(self._request, None)
+        self._request.conclude(must_confirm=True)
+
+
+class AsyncClient(BaseClient):
+    """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    @contextlib.asynccontextmanager
+    async def lock(
+        self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]
+    ) -> AsyncIterator[AsyncLock]:
+        """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
+        async with self._hold(self._request(name, lock_fields(options), wait_seconds(wait))) as lock:
+            yield lock
+
+    @contextlib.asynccontextmanager
+    async def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncIterator[AsyncLock | None]:
+        """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
+        async with contextlib.AsyncExitStack() as stack:
+            lock = None
+            with contextlib.suppress(LockBusy):
+                lock = await stack.enter_async_context(self._hold(self._request(name, lock_fields(options), 0)))
+            yield lock
+
+    async def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncLock:
+        """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
+        request = self._request(name, lock_fields(options), wait_seconds(wait))
+        try:
+            self._start(request, holder=None)
+            return await self._take(request)
+        except BaseException as error:
+            await _finish(request, error)
+            raise
+
+    async def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[AsyncLock], Awaitable[T] | T],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]:
+        """Executes one run of a job, or waits as a standby until another client has completed it."""
+        request = self._request(job, run_fields(run, options), wait_seconds(wait))
+        try:
+            async with self._hold(request) as lock:
+                return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
+        except HoldfastError as error:
+            return done_elsewhere(request, error)
+
+    async def lead(
+        self,
+        name: str,
+        work: Callable[[AsyncLock], object],
+        *,
+        value: object = None,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[HoldOptions],
+    ) -> None:
+        """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
+        fields, campaign = election_fields(value, options), Campaign(on_error)
+        while True:
+            request = self._request(name, fields, math.inf)
+            try:
+                async with self._hold(request, campaign.delay) as lock:
+                    await _execute(work, lock)
+                return
+            except Exception as error:
+                if not campaign.continues_after(request, error):
+                    return
+
+    async def leader(self, name: str) -> Leader | None:
+        """Returns the current leader of an election, or None if it has none."""
+        call, cancellation = leader_call(name), self._cancellation()
+        return leader_in(await _in_thread(lambda: self._call(call, cancellation), cancellation))
+
+    async def observe(self, name: str) -> AsyncGenerator[Leader | None, None]:
+        """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
+        cancellation = self._cancellation()
+        changes = ([leader] for leader in leaders(self._process.transport, name, cancellation))
+        while change := await _in_thread(lambda: next(changes, None), cancellation):
+            yield change[0]
+
+    async def close(self) -> None:
+        """Ends all waits, cancels all work, and waits up to the client's `timeout` for the locks to be released."""
+        requests, until = self._begin_close(asyncio.current_task()), now() + self._timeout
+        for request in requests:
+            await _wait_for(request, request.is_done, until - now())
+        self._end_close(requests)
+
+    async def _take(self, request: Request) -> AsyncLock:
+        await _wait_for(request, request.is_decided)
+        request.take()
+        return AsyncLock(self, request)
+
+    @contextlib.asynccontextmanager
+    async def _hold(self, request: Request, delay: float = 0) -> AsyncIterator[AsyncLock]:
+        try:
+            self._start(request, holder=asyncio.current_task(), delay=delay)
+            lock = await self._take(request)
+            with _cancel_on_stop(request):
+                yield lock
+        except BaseException as error:
+            await _finish(request, error)
+            raise
+        await _finish(request, None)
+        request.conclude(must_confirm=False)
+
+
+@contextlib.contextmanager
+def _cancel_on_stop(request: Request) -> Iterator[None]:
+    """Cancels the current task when the work must stop, and raises the reason instead, as `asyncio.timeout` does."""
+    task = asyncio.current_task()
+    assert task is not None
+    earlier_cancellations = _cancellations(task)
+    reason: HoldfastError | None = None
+
+    def look() -> None:
+        nonlocal reason
+        if reason is None and not request.is_finished() and (reason := request.stop_reason()) is not None:
+            task.cancel()
+
+    try:
+        with _watching(request, look):
+            yield
+    except asyncio.CancelledError as error:
+        # If other code has canceled the task as well, that cancellation must propagate.
+        if reason is not None and _cancellations(task) <= earlier_cancellations + 1:
+            raise reason from error
+        raise
+    finally:
+        if sys.version_info >= (3, 11) and reason is not None:
+            task.uncancel()
+
+
+def _cancellations(task: asyncio.Task[object]) -> int:
+    # Python 3.10 does not count them.
+    return getattr(task, "cancelling", lambda: 0)()
+
+
+@contextlib.contextmanager
+def _watching(request: Request, look: Callable[[], None]) -> Iterator[None]:
+    """Calls `look` on the event loop after each change of the request, and whenever its lease may have run out."""
+    loop = asyncio.get_running_loop()
+    is_active = True
+    timer: asyncio.Handle
+
+    def tick() -> None:
+        nonlocal timer
+        if is_active:
+            timer.cancel()
+            timer = loop.call_later(request.next_check(), tick)
+            look()
+
+    def wake() -> None:
+        # The event loop may have been closed without ending its tasks.
+        with contextlib.suppress(RuntimeError):
+            loop.call_soon_threadsafe(tick)
+
+    timer = loop.call_soon(tick)
+    try:
+        with request.listening(wake):
+            yield
+    finally:
+        is_active = False
+        timer.cancel()
+
+
+async def _wait_for(request: Request, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
+    met = asyncio.Event()
+    timer = None if timeout == math.inf else asyncio.get_running_loop().call_later(timeout, met.set)
+    try:
+        with _watching(request, lambda: met.set() if condition() else None):
+            await met.wait()
+    finally:
+        if timer is not None:
+            timer.cancel()
+    return condition()
+
+
+async def _finish(request: Request, error: BaseException | None) -> None:
+    await _wait_for(request, request.is_done, request.finish(error))
+
+
+async def _execute(work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:
+    result = work(lock)
+    return await result if inspect.isawaitable(result) else result
+
+
+async def _in_thread(call: Callable[[], T], cancellation: Cancellation) -> T:
+    # The loop's default executor has few threads, and a call can last as long as an outage.
+    executor = ThreadPoolExecutor(1, "holdfast")
+    try:
+        return await asyncio.get_running_loop().run_in_executor(executor, call)
+    except asyncio.CancelledError:
+        cancellation.cancel()
+        raise
+    finally:
+        executor.shutdown(wait=False)

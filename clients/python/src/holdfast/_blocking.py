@@ -1,0 +1,185 @@
+"""The blocking interface. Its methods wait in the calling thread, and a lost lock sets an event."""
+
+from __future__ import annotations
+
+import contextlib
+import inspect
+import math
+import threading
+from collections.abc import Callable, Generator, Iterator
+from datetime import date
+from typing import TYPE_CHECKING
+
+from ._clock import Duration, now
+from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
+from ._election import Campaign, ErrorHandler, Leader, leader_call, leader_in, leaders
+from ._errors import HoldfastError, LockBusy
+from ._options import HoldOptions, LockOptions, RunOptions, election_fields, lock_fields, run_fields, wait_seconds
+from ._request import Request
+
+if TYPE_CHECKING:
+    from typing_extensions import Self, Unpack
+
+
+class LostEvent:
+    """The reading side of a `threading.Event`. It reads the clock, so it is accurate immediately after a pause."""
+
+    def __init__(self, request: Request) -> None:
+        self._request = request
+
+    def __bool__(self) -> bool:
+        return self.is_set()
+
+    def is_set(self) -> bool:
+        return self._request.is_stopped()
+
+    def wait(self, timeout: Duration | None = None) -> bool:
+        """Returns True as soon as the event is set, or False after the timeout."""
+        return self._request.wait_for(self.is_set, wait_seconds(timeout))
+
+
+class Lock(BaseLock):
+    """A held lock. Any thread may use it."""
+
+    @property
+    def lost(self) -> LostEvent:
+        """An event that is set when the work must stop: the lock is lost, revoked or released, or the client closes."""
+        return LostEvent(self._request)
+
+    def proclaim(self, value: object) -> None:
+        """Replaces the value that `leader` and `observe` report for this holder."""
+        self._proclaim(value, self._client._cancellation())
+
+    def release(self) -> None:
+        """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
+        _finish(self._request, None)
+        self._request.conclude(must_confirm=True)
+
+
+class Client(BaseClient):
+    """A client of a Holdfast cluster. Threads can share it, and a child process can keep using it after a fork."""
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    @contextlib.contextmanager
+    def lock(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Iterator[Lock]:
+        """Acquires the lock, renews it in the background, and releases it when the block ends.
+
+        Raises LockBusy if the lock is not free within `wait`; None waits indefinitely. Raises LockLost at the end of
+        the block if the lock was lost meanwhile, even if the work completed.
+        """
+        with self._hold(self._request(name, lock_fields(options), wait_seconds(wait))) as lock:
+            yield lock
+
+    @contextlib.contextmanager
+    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> Iterator[Lock | None]:
+        """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
+        with contextlib.ExitStack() as stack:
+            lock = None
+            with contextlib.suppress(LockBusy):
+                lock = stack.enter_context(self._hold(self._request(name, lock_fields(options), 0)))
+            yield lock
+
+    def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
+        """Acquires the lock, and renews it until you call its `release` or close the client."""
+        request = self._request(name, lock_fields(options), wait_seconds(wait))
+        try:
+            self._start(request, holder=None)
+            return self._take(request)
+        except BaseException as error:
+            _finish(request, error)
+            raise
+
+    def once(
+        self,
+        job: str,
+        run: str | date,
+        work: Callable[[Lock], T],
+        *,
+        wait: Duration | None = None,
+        **options: Unpack[RunOptions],
+    ) -> OnceResult[T]:
+        """Executes one run of a job, or waits as a standby until another client has completed it.
+
+        If the work raises or loses the lock, the attempt fails, and this call raises. A standby then makes the next
+        attempt. Raises AttemptsExhausted if the run was given up.
+        """
+        request = self._request(job, run_fields(run, options), wait_seconds(wait))
+        try:
+            with self._hold(request) as lock:
+                return OnceResult(ran=True, result=_execute(work, lock), owner=request.fields["owner"])
+        except HoldfastError as error:
+            return done_elsewhere(request, error)
+
+    def lead(
+        self,
+        name: str,
+        work: Callable[[Lock], object],
+        *,
+        value: object = None,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[HoldOptions],
+    ) -> None:
+        """Campaigns in an election, and calls `work` whenever this client becomes the leader.
+
+        After a lost leadership it campaigns again. So it does if the work raises, after passing the exception to
+        `on_error` or logging it. It returns when the work returns while leading, or when the client is closed.
+        """
+        fields, campaign = election_fields(value, options), Campaign(on_error)
+        while True:
+            request = self._request(name, fields, math.inf)
+            try:
+                with self._hold(request, campaign.delay) as lock:
+                    _execute(work, lock)
+                return
+            except Exception as error:
+                if not campaign.continues_after(request, error):
+                    return
+
+    def leader(self, name: str) -> Leader | None:
+        """Returns the current leader of an election, or None if it has none."""
+        return leader_in(self._call(leader_call(name), self._cancellation()))
+
+    def observe(self, name: str) -> Generator[Leader | None, None, None]:
+        """Yields the current leader and then each change. It outlasts outages, and ends when the client is closed."""
+        return leaders(self._process.transport, name, self._cancellation())
+
+    def close(self) -> None:
+        """Ends all waits, asks all work to stop, and waits up to `timeout` for the locks to be released."""
+        requests, until = self._begin_close(threading.current_thread()), now() + self._timeout
+        for request in requests:
+            request.wait_for(request.is_done, until - now())
+        self._end_close(requests)
+
+    def _take(self, request: Request) -> Lock:
+        request.wait_for(request.is_decided)
+        request.take()
+        return Lock(self, request)
+
+    @contextlib.contextmanager
+    def _hold(self, request: Request, delay: float = 0) -> Iterator[Lock]:
+        try:
+            self._start(request, holder=threading.current_thread(), delay=delay)
+            yield self._take(request)
+        except BaseException as error:
+            _finish(request, error)
+            raise
+        _finish(request, None)
+        request.conclude(must_confirm=False)
+
+
+def _finish(request: Request, error: BaseException | None) -> None:
+    request.wait_for(request.is_done, request.finish(error))
+
+
+def _execute(work: Callable[[Lock], T], lock: Lock) -> T:
+    result = work(lock)
+    # The body of an async function has not run yet, so it must not count as completed work.
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError("the work is an async function, which needs holdfast.AsyncClient")
+    return result

@@ -1,0 +1,180 @@
+"""What the blocking and the asyncio interface share: the settings, the open requests, and the state of a held lock."""
+
+import itertools
+import os
+import socket
+import threading
+import weakref
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import Generic, Literal, TypeVar
+
+from ._clock import Duration, now, seconds
+from ._errors import ClientClosed, HoldfastError, LockLost, logger
+from ._options import with_value
+from ._request import Request
+from ._settings import Credentials, FilePath, parse_endpoints
+from ._transport import Call, Cancellation, Json, Transport
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class OnceResult(Generic[T]):
+    """The result of `once`. In either case the run is done."""
+
+    ran: bool
+    """Whether this call executed the work."""
+    result: T | None
+    """What the work returned, or None if another client executed it."""
+    owner: str | None
+    """The owner name of the client that completed the run."""
+
+
+def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
+    """Converts the rejection of a standby to its result, and raises any other error."""
+    # If the work itself raises `already_done`, the error concerns another job.
+    if request.is_taken or error.code != "already_done":
+        raise error
+    return OnceResult(ran=False, result=None, owner=error.details["run"]["owner"])
+
+
+class Process:
+    """The connections, requests and calls of a client in one process. A child gets its own after a fork."""
+
+    def __init__(self, transport: Transport) -> None:
+        self.transport = transport
+        self.mutex = threading.RLock()
+        # A request stays alive as long as its thread runs, and a cancellation as long as its call.
+        self.requests: weakref.WeakSet[Request] = weakref.WeakSet()
+        self.cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
+
+
+class BaseClient:
+    def __init__(
+        self,
+        endpoints: str | Iterable[str] | None = None,
+        *,
+        key: str | None = None,
+        key_file: FilePath | None = None,
+        ca_file: FilePath | None = None,
+        owner: str | None = None,
+        ttl: Duration = 30,
+        timeout: Duration = 15,
+    ) -> None:
+        """Creates a client. It connects when it is first used.
+
+        Args:
+            endpoints: The URLs of all nodes. Default: HOLDFAST_ENDPOINTS.
+            key: An access key or signed token. Default: HOLDFAST_KEY.
+            key_file: A file with the key, which may be replaced at any time. Default: HOLDFAST_KEY_FILE.
+            ca_file: A PEM file with the only CAs to trust. Default: HOLDFAST_CA_FILE, or else the system's CAs.
+            owner: The name under which operators see this client. Default: the host name and process ID.
+            ttl: How long a lock outlives a crashed holder, unless the call gives its own `ttl`.
+            timeout: How long a call is retried during an outage, in addition to its `wait`.
+        """
+        self._endpoints = parse_endpoints(endpoints)
+        self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file)
+        self._owner = owner
+        self._ttl = seconds("ttl", ttl, minimum=1)
+        self._timeout = seconds("timeout", timeout)
+        self._processes: dict[int, Process] = {}
+        self._is_closed = False
+
+    @property
+    def _process(self) -> Process:
+        pid = os.getpid()
+        if pid not in self._processes:
+            self._processes.setdefault(pid, Process(Transport(self._endpoints, self._credentials)))
+        return self._processes[pid]
+
+    def _request(self, name: str, fields: Json, wait: float) -> Request:
+        defaults = {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
+        return Request(self._process.transport, name, defaults | fields, wait=wait, timeout=self._timeout)
+
+    def _start(self, request: Request, *, holder: object, delay: float = 0) -> None:
+        process = self._process
+        request.holder = holder
+        with process.mutex:
+            if self._is_closed:
+                request.close()
+                raise ClientClosed
+            if any(request.waits_for_own(other) for other in process.requests):
+                logger.warning("this thread or task waits for lock %r, which it already holds", request.name)
+            process.requests.add(request)
+        request.start(delay)
+
+    def _cancellation(self) -> Cancellation:
+        """Returns a cancellation for a call, which `close` will cancel."""
+        process, cancellation = self._process, Cancellation()
+        with process.mutex:
+            process.cancellations.add(cancellation)
+            if self._is_closed:
+                cancellation.cancel()
+        return cancellation
+
+    def _call(self, call: Call, cancellation: Cancellation) -> Json:
+        return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
+
+    def _begin_close(self, caller: object) -> list[Request]:
+        """Stops all calls and work. Returns the requests to wait for, which excludes the caller's own blocks."""
+        process = self._process
+        with process.mutex:
+            self._is_closed = True
+            requests, cancellations = list(process.requests), list(process.cancellations)
+        for cancellation in cancellations:
+            cancellation.cancel()
+        for request in requests:
+            request.close()
+        return [request for request in requests if request.holder is not caller or request.is_finished()]
+
+    def _end_close(self, requests: list[Request]) -> None:
+        for request in requests:
+            if not request.is_finished():
+                # The work may still be running, so the lock must not be released.
+                request.lose(LockLost("the client was closed and the work did not stop, so it is left to expire"))
+            if not request.is_done():
+                logger.warning("the client closed without releasing lock %r, which expires after its TTL", request.name)
+        self._process.transport.close()
+
+
+class BaseLock:
+    def __init__(self, client: BaseClient, request: Request) -> None:
+        self._client = client
+        self._request = request
+        self._revisions = itertools.count(1)
+        grant = request.grant
+        self.name: str = request.name
+        self.token: int = grant["token"]
+        """The fencing token. Send it with every write to the protected resource."""
+        self.mode: Literal["exclusive", "shared", "permits"] = grant["mode"]
+        self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
+        """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""
+        self.run: str | None = grant.get("run")
+        """Under `once`, the name of the run."""
+        self.attempt: int | None = grant.get("attempt")
+        """Under `once`, the number of this attempt, starting at 1."""
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {self.name!r} token={self.token} remaining={self.remaining():.1f}>"
+
+    def check(self) -> None:
+        """Raises LockLost or ClientClosed if the work must stop. It reads the clock and sends no request."""
+        self._request.check()
+
+    def remaining(self) -> float:
+        """Returns how many seconds the work may continue without a renewal. Once it is 0, it stays 0."""
+        return self._request.remaining()
+
+    def _proclaim(self, value: object, cancellation: Cancellation) -> None:
+        self.check()
+        metadata = with_value(self._request.fields.get("metadata"), value)
+        # The revision keeps a delayed attempt from overwriting a later value.
+        body = {"token": self.token, "metadata": metadata, "revision": next(self._revisions)}
+        try:
+            self._client._call(
+                Call("POST", f"{self._request.path}/proclaim", body, {"token": self.token}), cancellation
+            )
+        except LockLost as loss:
+            self._request.lose(loss)
+            self.check()

@@ -1,0 +1,81 @@
+"""The exceptions, one class for each cause that a program handles differently, and the logger."""
+
+import logging
+from collections.abc import Mapping
+from typing import Any
+
+# The logger has no NullHandler, so that a program that does not configure logging still prints the warnings.
+logger = logging.getLogger("holdfast")
+
+
+class HoldfastError(Exception):
+    """A failed call. `code` is machine-readable, and `details` has the fields of the node's response, if any."""
+
+    def __init__(self, code: str, detail: str, details: Mapping[str, Any] | None = None) -> None:
+        super().__init__(f"{code}: {detail}")
+        self.code = code
+        self.detail = detail
+        self.details = dict(details or {})
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Celery and multiprocessing pickle exceptions. The default would call the constructor with the message.
+        return type(self).__new__, (type(self), *self.args), self.__dict__
+
+
+class LockBusy(HoldfastError):
+    """Another client held the lock until the wait was over."""
+
+
+class LockLost(HoldfastError):
+    """The lock is lost, or may be. Stop the work that it protected."""
+
+    def __init__(self, detail: str, details: Mapping[str, Any] | None = None) -> None:
+        super().__init__("lock_lost", detail, details)
+
+    @property
+    def ended_by(self) -> str | None:
+        """How the grant ended, such as `revoked` or `broken`. It is None if the client could not find out."""
+        return self.details.get("actualEndedBy") or self.details.get("endedBy")
+
+
+class Unavailable(HoldfastError):
+    """No node completed the call in time. The call may or may not have taken effect."""
+
+
+class AccessDenied(HoldfastError):
+    """The key is missing or invalid, or its identity lacks a permission."""
+
+
+class AttemptsExhausted(HoldfastError):
+    """The run of a job was given up, because all its attempts failed."""
+
+
+class ClientClosed(HoldfastError):
+    """The client was closed before or during the call."""
+
+    def __init__(self) -> None:
+        super().__init__("closed", "the client is closed")
+
+
+class StaleToken(HoldfastError):
+    """A guard has seen a higher fencing token, so another client has held the lock since. Stop the work."""
+
+
+_CLASSES: Mapping[str, type[HoldfastError]] = {
+    "lock_held": LockBusy,
+    "wait_timeout": LockBusy,
+    "unauthenticated": AccessDenied,
+    "forbidden": AccessDenied,
+    "not_owner": AccessDenied,
+    "attempts_exhausted": AttemptsExhausted,
+}
+
+
+def rejection(problem: Mapping[str, Any]) -> HoldfastError:
+    """Converts the body of a 4xx response to an exception."""
+    code, detail = str(problem["code"]), str(problem.get("detail"))
+    if code == "token_stale":
+        return LockLost(f"{code}: {detail}", problem)
+    if code == "unauthenticated":
+        detail += " (check the key option, HOLDFAST_KEY or HOLDFAST_KEY_FILE)"
+    return _CLASSES.get(code, HoldfastError)(code, detail, problem)

@@ -1,0 +1,355 @@
+"""One request for a lock, from its first attempt to its release. Both interfaces are built on this class.
+
+A thread of its own makes all the request's calls: it acquires, renews, and then releases or withdraws. The caller only
+changes the state and waits for it. So Ctrl-C, a canceled task and a blocked event loop cannot interrupt the protocol.
+
+    caller:  start()            take()  ...the work...  finish()            conclude()
+    thread:  acquire, confirm   renew, renew, ...       release or withdraw
+
+The thread does not decide whether the lease has run out. Every reader compares the deadline with the clock, so a thread
+that is stuck or starved can lose the lock but cannot hide the loss.
+"""
+
+import asyncio
+import contextlib
+import copy
+import math
+import os
+import re
+import secrets
+import threading
+from collections.abc import Callable, Iterator
+
+from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
+from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
+from ._transport import Call, Cancellation, Json, Response, Transport, lock_path
+
+# The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
+_POLL = 3.0
+# The longest wait that one attempt may ask for. Each attempt extends the wait, so the total has no limit.
+_WAIT_MAX = 240.0
+# How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
+_WITHDRAWAL_GRACE = 3.0
+
+
+class Request:
+    def __init__(self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float) -> None:
+        self.name = name
+        self.path = lock_path(name)
+        self.fields = fields
+        self.ttl: float = min(fields["ttlMs"], fields.get("maxHoldMs", math.inf)) / 1000
+        # The node's response to the acquire. It is empty until the grant is ready to use.
+        self.grant: Json = {}
+        # Whether the caller has received the grant, and may therefore have started the work.
+        self.is_taken = False
+        # The thread or task whose block holds the lock; None for a lock that is released manually.
+        self.holder: object = None
+        self._transport = transport
+        self._wait = wait
+        self._timeout = timeout
+        self._pid = os.getpid()
+        self._margin = min(1.0, max(0.05, self.ttl / 20))
+        self._finishing = Cancellation()
+
+        # Only the request's thread uses these.
+        self._id = ""
+        self._may_exist = False
+        self._cluster: str | None = None
+        self._renew_at = math.inf
+
+        # The condition protects the rest. It is reentrant, so that a signal handler can close the client.
+        self._changed = threading.Condition(threading.RLock())
+        self._listeners: set[Callable[[], object]] = set()
+        self._deadline = self._hold_limit = math.inf
+        self._renewal_failure = ""
+        self._failure: Exception | None = None
+        self._loss: LockLost | None = None
+        self.is_closing = False
+        # What the release reports. It is set when the work has ended.
+        self._report: Json | None = None
+        self._is_running = False
+
+    # The caller's side.
+
+    def start(self, delay: float) -> None:
+        self._is_running = True
+        try:
+            threading.Thread(target=self._run, args=(delay,), name=f"holdfast {self.name}", daemon=True).start()
+        except RuntimeError:
+            # The process has run out of threads, or is exiting.
+            self._is_running = False
+            raise
+
+    def waits_for_own(self, other: "Request") -> bool:
+        """Whether the caller is inside the block of a conflicting request. Locks are not reentrant."""
+        if self.holder is None or other.holder is not self.holder or other.name != self.name or other.is_finished():
+            return False
+        return self._wait > 0 and any(each.fields.keys().isdisjoint({"mode", "limit"}) for each in (self, other))
+
+    def is_decided(self) -> bool:
+        return bool(self.grant) or self._failure is not None or self.is_closing
+
+    def take(self) -> None:
+        """Hands the grant to the caller once the request is decided, or raises the reason why there is none."""
+        with self._changed:
+            if self._failure is not None and not self.is_closing:
+                raise self._failure
+            self.check()
+            self.is_taken = True
+
+    def stop_reason(self) -> HoldfastError | None:
+        """Returns why the work must stop, or None while the lock is certainly held."""
+        if self.is_inherited():
+            return LockLost(f"lock {self.name!r} belongs to the parent process, and is not renewed after a fork")
+        with self._changed:
+            if self._current_loss() is not None:
+                return copy.copy(self._loss)
+            if self.is_closing:
+                return ClientClosed()
+            return LockLost(f"lock {self.name!r} was released", {"endedBy": "released"}) if self.is_finished() else None
+
+    def is_stopped(self) -> bool:
+        return self.stop_reason() is not None
+
+    def check(self) -> None:
+        if (reason := self.stop_reason()) is not None:
+            raise reason
+
+    def remaining(self) -> float:
+        return 0.0 if self.is_stopped() else max(0.0, self._deadline - self._margin - now())
+
+    def finish(self, error: BaseException | None) -> float:
+        """Ends the request after the work has returned or raised `error`. Returns how long to wait for `is_done`."""
+        if self.is_inherited():
+            return 0
+        with self._changed:
+            if self._report is None:
+                reason = self.stop_reason() or error
+                self._report = _run_report(reason) if "once" in self.fields else {}
+                self._finishing.cancel()
+                self._notify()
+        return self._timeout + _WITHDRAWAL_GRACE if self.is_taken else _WITHDRAWAL_GRACE
+
+    def is_finished(self) -> bool:
+        return self._report is not None
+
+    def is_inherited(self) -> bool:
+        # This also covers servers that fork in C without running the hooks of os.register_at_fork.
+        return os.getpid() != self._pid
+
+    def is_done(self) -> bool:
+        return not self._is_running or self.is_inherited()
+
+    def conclude(self, *, must_confirm: bool) -> None:
+        """Raises if work that returned normally was not protected to its end, or did not complete its run."""
+        is_run = "once" in self.fields
+        if self.is_inherited() or self._loss is not None or (is_run and self._report != {"outcome": "done"}):
+            self.check()
+        if (is_run or must_confirm) and (self._failure is not None or self._is_running):
+            raise self._failure or Unavailable("unreachable", f"no node confirmed the release of lock {self.name!r}")
+
+    def close(self) -> None:
+        """Asks the work to stop. A lock with a block keeps being renewed until that block has ended."""
+        with self._changed:
+            self.is_closing = True
+            self._notify()
+            if self.holder is None or not self.is_taken:
+                self.finish(None)
+
+    def lose(self, loss: LockLost) -> None:
+        with self._changed:
+            if self._loss is None:
+                self._loss = LockLost(f"lock {self.name!r} is lost: {loss.detail}", loss.details | {"lock": self.name})
+                self._notify()
+
+    def wait_for(self, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
+        until = now() + timeout
+        # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
+        if condition():
+            return True
+        with self._changed:
+            while not (is_met := condition()) and now() < until:
+                self._changed.wait(min(until - now(), self.next_check()))
+        return is_met
+
+    def next_check(self) -> float:
+        """Returns how long a reader may sleep before it must read the clock again."""
+        return min(CLOCK_CHECK_INTERVAL, self.remaining() or math.inf)
+
+    @contextlib.contextmanager
+    def listening(self, listener: Callable[[], object]) -> Iterator[None]:
+        """Calls the listener after every change, on any thread."""
+        self._listeners.add(listener)
+        try:
+            yield
+        finally:
+            self._listeners.discard(listener)
+
+    def _current_loss(self) -> LockLost | None:
+        with self._changed:
+            if self._loss is None and self.grant and not self.is_finished():
+                if self._cluster not in (None, self._transport.cluster):
+                    self.lose(LockLost("the endpoints now belong to a different cluster"))
+                elif now() >= self._deadline - self._margin:
+                    if self._hold_limit - self._deadline < self._margin:
+                        self.lose(LockLost("it reached its maximum hold time", {"endedBy": "max_hold"}))
+                    else:
+                        self.lose(LockLost(f"its lease was not renewed in time{self._renewal_failure}"))
+            return self._loss
+
+    def _notify(self) -> None:
+        with self._changed:
+            self._changed.notify_all()
+        for listener in list(self._listeners):
+            listener()
+
+    # The thread's side.
+
+    def _run(self, delay: float) -> None:
+        try:
+            self._finishing.sleep(delay)
+            self._acquire()
+            self._keep_alive()
+            if self.is_taken:
+                self._release()
+        except Exception as error:
+            self._failure = error
+            if self.is_taken:
+                logger.warning("lock %r was not released, and expires after its TTL: %s", self.name, error)
+            self._notify()
+        finally:
+            if not self.is_taken:
+                self._withdraw()
+            self._is_running = False
+            self._notify()
+
+    def _acquire(self) -> None:
+        wait_until = now() + self._wait
+        until = wait_until + self._timeout
+        while True:
+            self._id = secrets.token_hex(16)
+            try:
+                return self._accept(self._poll(wait_until, until), until)
+            except HoldfastError as error:
+                # The grant ended before the work could start, for example because its response was lost or late.
+                if error.code not in ("already_released", "lock_lost") or now() >= until:
+                    raise
+            self._withdraw()
+
+    def _poll(self, wait_until: float, until: float) -> Response:
+        """Repeats the acquire until it is granted. The request ID keeps its queue position, at any node."""
+
+        def body() -> Json:
+            # A wait that is over asks for 1 ms, because 0 would turn the retry into a try-lock.
+            wait_ms = 0 if self._wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
+            return self.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": int(_POLL * 1000)}
+
+        call = Call("POST", f"{self.path}/acquire", body, {"requestId": self._id}, poll=min(_POLL, self._wait))
+        try:
+            while (response := self._call(call, until)).status == 202:
+                # Cluster time stops during an outage, so the cluster may consider the wait far from over.
+                if now() > wait_until + 1:
+                    raise LockBusy("wait_timeout", f"lock {self.name!r} was not free within {self._wait:g} seconds")
+                # A node that is shutting down ends a poll early.
+                self._finishing.sleep(response.sent_at + 0.1 - now())
+        except BaseException as error:
+            # A rejection settles only the attempt that it responds to.
+            was_rejected = isinstance(error, HoldfastError) and "status" in error.details
+            self._may_exist = call.sent > (1 if was_rejected else 0)
+            raise
+        self._may_exist = True
+        return response
+
+    def _accept(self, response: Response, until: float) -> None:
+        grant = response.body
+        self._cluster = self._transport.cluster
+        self._hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
+        self._extend(response)
+        if grant.get("mustConfirm"):
+            self._call(self._token_call("confirm", grant["token"]), until)
+        if now() >= self._renew_at:
+            self._extend(self._call(self._token_call("renew", grant["token"]), until))
+        if now() >= self._deadline - self._margin:
+            raise LockLost(f"the grant of lock {self.name!r} arrived so late that it may have expired")
+        logger.debug("acquired lock %r with token %d", self.name, grant["token"])
+        self.grant = grant
+        self._notify()
+
+    def _extend(self, response: Response) -> None:
+        with self._changed:
+            # A response that arrives after the deadline must not revive the lock.
+            self._current_loss()
+            self._deadline = min(self._hold_limit, response.sent_at + response.body["validForMs"] / 1000)
+        # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
+        self._renew_at = max(self._deadline - self.ttl * 2 / 3, response.sent_at + self.ttl / 6)
+        self._renewal_failure = ""
+
+    def _keep_alive(self) -> None:
+        """Renews the lease until the work has ended or the lock is lost."""
+        failures = 0
+        while not self.is_finished() and self._current_loss() is None:
+            if now() < self._renew_at:
+                self._finishing.sleep(min(self._renew_at - now(), self.next_check()))
+                continue
+            try:
+                self._extend(self._call(self._token_call("renew", self.grant["token"]), self._deadline - self._margin))
+                failures = 0
+            except LockLost as loss:
+                self.lose(loss)
+            except ClientClosed:
+                break
+            except Exception as error:
+                # The lease is still valid. A denied key may be replaced in its file before the deadline.
+                failures += 1
+                self._renewal_failure = f" ({error})"
+                self._renew_at = now() + backoff(failures, first=0.1, longest=1)
+                if failures == 1:
+                    logger.warning("could not renew lock %r: %s", self.name, error)
+
+    def _release(self) -> None:
+        if self._loss is not None:
+            logger.warning("%s", self._loss.detail)
+            # A revoked lock stays held until its deadline, and passes on earlier if the work stops before that.
+            if self._loss.ended_by != "revoked" or not self.wait_for(self.is_finished, self._deadline - now()):
+                return
+        call = self._token_call("release", self.grant["token"], self._report)
+        try:
+            response = self._transport.call(call, until=now() + self._timeout, cancellation=Cancellation())
+        except LockLost as loss:
+            self.lose(loss)
+            return
+        if response.body.get("repeated") and call.sent == 1:
+            self.lose(LockLost("another client released it", {"endedBy": "released"}))
+        logger.debug("released lock %r", self.name)
+
+    def _withdraw(self) -> None:
+        """Cancels a request that may be queued, granted or still in flight. Otherwise it could block the lock."""
+        if not self._may_exist:
+            return
+        self._may_exist = False
+        call = Call("DELETE", f"{self.path}/requests/{self._id}")
+        try:
+            self._transport.call(call, until=now() + self._timeout, cancellation=Cancellation())
+        except HoldfastError as error:
+            logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self.name, error)
+
+    def _token_call(self, action: str, token: int, fields: Json | None = None) -> Call:
+        return Call("POST", f"{self.path}/{action}", {"token": token, **(fields or {})}, {"token": token})
+
+    def _call(self, call: Call, until: float) -> Response:
+        return self._transport.call(call, until=until, cancellation=self._finishing)
+
+
+def _run_report(reason: BaseException | None) -> Json:
+    """Returns the outcome of an attempt at a run. An orderly shutdown does not use up an attempt."""
+    if reason is None:
+        return {"outcome": "done"}
+    is_shutdown = isinstance(reason, ClientClosed | KeyboardInterrupt | asyncio.CancelledError) or (
+        isinstance(reason, SystemExit) and not reason.code
+    )
+    text = type(reason).__name__
+    # Neither an exception that cannot be printed nor a cause that the API rejects may prevent the release.
+    with contextlib.suppress(Exception):
+        text = f"{text}: {reason}".removesuffix(": ")
+    cause = re.sub(r"[\s\x00-\x1f\x7f-\x9f\ud800-\udfff\ufeff]+", " ", text[:256]).strip()
+    return {"outcome": "interrupted" if is_shutdown else "failed", "cause": cause}

@@ -1,0 +1,130 @@
+"""The addresses and credentials of a client, from its options or else from the HOLDFAST_* variables.
+
+No error message contains a key.
+"""
+
+import codecs
+import functools
+import os
+import re
+import ssl
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from ._errors import logger
+
+FilePath = str | os.PathLike[str]
+
+_ENDPOINT = re.compile(r"(?:(https?)://)?(?:([\w-]+(?:\.[\w-]+)*\.?)|\[([\da-f:.]+)\])(?::(\d{1,5}))?/?", re.I | re.A)
+_KEY = re.compile(r"\A(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)\Z", re.ASCII)
+_KEY_DESCRIPTION = "one access key (hf_...) or one signed token"
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----", re.ASCII)
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    scheme: str
+    host: str
+    port: int
+
+    def __str__(self) -> str:
+        return f"{self.scheme}://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
+
+
+def parse_endpoints(endpoints: str | Iterable[str] | None) -> list[Endpoint]:
+    """Parses URLs that are separated by commas, semicolons or whitespace, as the CLI does."""
+    if endpoints is None:
+        endpoints = _variable("HOLDFAST_ENDPOINTS") or ""
+    text = endpoints if isinstance(endpoints, str) else ",".join(endpoints)
+    if "@" in text:
+        raise ValueError("an endpoint cannot have a user name or password; pass a key, or set HOLDFAST_KEY")
+    entries = re.findall(r"[^\s,;]+", text)
+    if not entries:
+        raise ValueError("no endpoints: pass URLs such as ['http://10.0.0.1:7100'], or set HOLDFAST_ENDPOINTS")
+    # An entry without a scheme uses TLS if any other does, so that such a list never sends the key in clear text.
+    default_scheme = "https" if "https://" in text.lower() else "http"
+    return list(dict.fromkeys(_parse_endpoint(entry, default_scheme) for entry in entries))
+
+
+def _parse_endpoint(entry: str, default_scheme: str) -> Endpoint:
+    match = _ENDPOINT.fullmatch(entry)
+    # An address with neither a scheme nor a port is more likely a fragment of a mistyped list than a node on port 80.
+    if match is None or not (match[1] or match[4]) or not 0 < int(match[4] or 1) < 65_536:
+        raise ValueError(f"invalid endpoint {entry[:80]!r}: write a scheme, host and port, like http://10.0.0.1:7100")
+    scheme = (match[1] or default_scheme).lower()
+    return Endpoint(scheme, (match[2] or match[3]).lower(), int(match[4] or (443 if scheme == "https" else 80)))
+
+
+class Credentials:
+    """The access key and the trusted CAs. Their files are read again for each use, because they may be rotated."""
+
+    def __init__(self, *, key: str | None, key_file: FilePath | None, ca_file: FilePath | None) -> None:
+        if key is None and key_file is None:
+            key, key_file = _variable("HOLDFAST_KEY"), _variable("HOLDFAST_KEY_FILE")
+        if key and key_file:
+            raise ValueError("give either key (HOLDFAST_KEY) or key_file (HOLDFAST_KEY_FILE), not both")
+        if key and not _KEY.search(key.strip()):
+            raise ValueError(f"key (HOLDFAST_KEY) must be {_KEY_DESCRIPTION}")
+        ca_file = ca_file or _variable("HOLDFAST_CA_FILE")
+        self._key = key.strip() if key else None
+        self._key_file = _File("key_file (HOLDFAST_KEY_FILE)", key_file, _KEY, _KEY_DESCRIPTION) if key_file else None
+        self._ca_file = (
+            _File("ca_file (HOLDFAST_CA_FILE)", ca_file, _CERTIFICATE, "PEM certificates") if ca_file else None
+        )
+
+    def headers(self) -> dict[str, str]:
+        key = self._key_file.read() if self._key_file else self._key
+        return {"Authorization": f"Bearer {key}"} if key else {}
+
+    def tls_context(self) -> ssl.SSLContext:
+        return _tls_context(self._ca_file.read() if self._ca_file else None)
+
+
+@functools.lru_cache(maxsize=8)
+def _tls_context(certificates: str | None) -> ssl.SSLContext:
+    context = ssl.create_default_context(cadata=certificates)
+    # The nodes also trust an intermediate CA without its root.
+    context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    return context
+
+
+class _File:
+    """A credential in a file. While the file is missing or invalid, the last valid content stays in use."""
+
+    def __init__(self, option: str, path: FilePath, form: re.Pattern[str], description: str) -> None:
+        if re.search(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN", os.fspath(path)):
+            raise ValueError(f"{option} must be the name of a file, not its content")
+        self._option, self._form, self._description = option, form, description
+        self._path = Path(path).absolute()
+        self._content = self._load()
+        # A pipe, such as `<(command)`, can be read only once.
+        self._is_reloadable = self._path.is_file()
+        self._has_warned = False
+
+    def read(self) -> str:
+        try:
+            if self._is_reloadable:
+                self._content, self._has_warned = self._load(), False
+        except ValueError as error:
+            if not self._has_warned:
+                logger.warning("%s; its previous content stays in use", error)
+            self._has_warned = True
+        return self._content
+
+    def _load(self) -> str:
+        try:
+            data = self._path.read_bytes()
+        except OSError as error:
+            raise ValueError(f"{self._option}: cannot read {self._path}: {error.strerror}") from error
+        # PowerShell writes UTF-16.
+        text = data.decode("utf-16" if data.startswith(codecs.BOM_UTF16_LE) else "utf-8-sig", errors="replace")
+        found = self._form.findall(text.strip())
+        if not found:
+            raise ValueError(f"{self._option}: {self._path} must contain {self._description}")
+        return "\n".join(found)
+
+
+def _variable(name: str) -> str | None:
+    # Docker Compose passes an unset variable as an empty string.
+    return os.environ.get(name, "").strip() or None

@@ -1,0 +1,130 @@
+"""The PostgreSQL guard, which rejects the writes of a former holder of a lock.
+
+It uses the same table and functions as `holdfast/guard` for Node.js, so programs in both languages can guard one
+resource. It works with the connections of psycopg, psycopg2, asyncpg, Django and SQLAlchemy, and imports none of them.
+"""
+
+import contextlib
+import inspect
+import math
+import re
+from collections.abc import Iterator
+from importlib import resources
+from typing import Any
+
+from ._clock import Duration, seconds
+from ._core import BaseLock
+from ._errors import HoldfastError, StaleToken
+
+__all__ = ["guard_sql", "guard_transaction", "guard_transaction_async"]
+
+# This setting lasts until the transaction ends. If the next statement still sees it, a transaction is open.
+_MARK_TRANSACTION = "SELECT set_config('holdfast.in_transaction', 'yes', true)"
+
+
+def guard_sql() -> str:
+    """Returns the SQL that installs the guard in PostgreSQL 13 or later. It is idempotent."""
+    return resources.files(__package__).joinpath("guard.sql").read_text(encoding="utf-8")
+
+
+def guard_transaction(
+    connection: Any,
+    lock: BaseLock | None = None,
+    *,
+    resource: str | None = None,
+    token: int | None = None,
+    idle_timeout: Duration | None = 10,
+) -> None:
+    """Checks a fencing token in the open transaction. Call it first, and let its exception abort the transaction.
+
+    Raises StaleToken if the resource has seen a higher token. Otherwise no other holder can pass the guard until the
+    transaction ends.
+
+    Args:
+        connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
+        lock: An exclusive lock, whose name and token are the defaults for `resource` and `token`.
+        idle_timeout: The server ends a session that is idle in this transaction for this long, because a paused holder
+            would block the next one. None keeps the server's setting.
+    """
+    statement = _guard_statement(lock, resource, token, idle_timeout)
+    if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
+        raise TypeError("this connection is asynchronous: await guard_transaction_async instead")
+    with _converting_errors():
+        _fetch_row(connection, _MARK_TRANSACTION)
+        _require_transaction(_fetch_row(connection, statement))
+
+
+async def guard_transaction_async(
+    connection: Any,
+    lock: BaseLock | None = None,
+    *,
+    resource: str | None = None,
+    token: int | None = None,
+    idle_timeout: Duration | None = 10,
+) -> None:
+    """Like `guard_transaction`, for an asynchronous connection of psycopg, asyncpg or SQLAlchemy, or its session."""
+    statement = _guard_statement(lock, resource, token, idle_timeout)
+    with _converting_errors():
+        await _fetch_row_async(connection, _MARK_TRANSACTION)
+        _require_transaction(await _fetch_row_async(connection, statement))
+
+
+def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | None, idle: Duration | None) -> str:
+    if lock is not None:
+        if not isinstance(lock, BaseLock):
+            raise TypeError(f"lock must be a held lock, not {lock!r}; pass a bare token as resource=..., token=...")
+        if token is None and lock.mode != "exclusive":
+            raise ValueError("only an exclusive lock can guard a write; a reader passes token=lock.reading_token")
+        resource, token = lock.name if resource is None else resource, lock.token if token is None else token
+    if not isinstance(resource, str) or not resource:
+        raise ValueError(f"resource must be the name of the lock, not {resource!r}")
+    if type(token) is not int or not 0 < token < 2**53:
+        raise ValueError(f"token must be an integer from 1 to 2**53 - 1, not {token!r}")
+    # Every driver has its own placeholders, so the values are written as digits, which need no quoting.
+    calls = [f"holdfast_guard(convert_from(decode('{resource.encode().hex()}', 'hex'), 'UTF8'), {token})"]
+    if idle is not None:
+        idle_ms = math.ceil(seconds("idle_timeout", idle) * 1000)
+        # A server that is sending results to a paused holder does not count as idle. The second setting covers that.
+        settings = ("idle_in_transaction_session_timeout", "tcp_user_timeout")
+        calls = [f"set_config('{setting}', '{idle_ms}', true)" for setting in settings] + calls
+    return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
+
+
+def _fetch_row(connection: Any, statement: str) -> object:
+    if hasattr(connection, "get_bind"):  # A SQLAlchemy session.
+        connection = connection.connection()
+    if hasattr(connection, "exec_driver_sql"):  # A SQLAlchemy connection.
+        return connection.exec_driver_sql(statement).first()
+    if not hasattr(connection, "cursor"):
+        raise TypeError(f"connection must be a single database connection or session, not {type(connection).__name__}")
+    with contextlib.closing(connection.cursor()) as cursor:
+        cursor.execute(statement)
+        return cursor.fetchone()
+
+
+async def _fetch_row_async(connection: Any, statement: str) -> object:
+    if hasattr(connection, "run_sync"):  # SQLAlchemy.
+        return await connection.run_sync(_fetch_row, statement)
+    if hasattr(connection, "fetchrow"):  # asyncpg.
+        return await connection.fetchrow(statement)
+    if not inspect.iscoroutinefunction(getattr(connection, "execute", None)):
+        raise TypeError(f"connection must be a single asynchronous connection, not {type(connection).__name__}")
+    return await (await connection.execute(statement)).fetchone()
+
+
+def _require_transaction(row: object) -> None:
+    if row is None:
+        raise HoldfastError("no_transaction", "the connection is in autocommit mode: begin a transaction to guard")
+
+
+@contextlib.contextmanager
+def _converting_errors() -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        # Django and SQLAlchemy wrap the driver's exception.
+        for cause in (error, error.__cause__):
+            if "LK412" in (getattr(cause, "sqlstate", None), getattr(cause, "pgcode", None)):
+                message = re.search(r"token \d+ is stale for .*", str(cause))
+                raise StaleToken("token_stale", message[0] if message else str(cause)) from error
+        raise

@@ -1,0 +1,141 @@
+// Tests the asyncio interface of the Python client against a real node. Cancellation changed in Python 3.11, so these
+// tests run on the oldest and the newest Python.
+import t from 'tap'
+import type { Test } from 'tap'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { free, operatorAt, pythons, startPython } from './python.ts'
+
+t.setTimeout(300_000)
+t.jobs = 3
+
+const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+const operator = operatorAt(url)
+
+for (const [version, interpreter] of Object.entries(pythons)) {
+  /** Runs the body of a coroutine that has a `client`, a lock `name`, and `resumed()` in place of `input()`. */
+  const test = (title: string, body: string, check: (t: Test, program: Program, name: string) => Promise<void>) => {
+    const name = `${version}-${title.replaceAll(/\W+/g, '-')}`
+    const source = `
+async def main(name, resumed=lambda: asyncio.to_thread(input)):
+    async with holdfast.AsyncClient() as client:${body.replaceAll('\n', '\n        ')}
+asyncio.run(main("${name}"))`
+    const options = { python: interpreter, env: { HOLDFAST_ENDPOINTS: url } }
+    void t.test(`${title} (${version} Python)`, (t) => check(t, startPython(t, source, options), name))
+  }
+
+  test(
+    'a lock is renewed while the event loop is blocked',
+    `
+async with client.lock(name, ttl=6) as lock:
+    input("held\\n")
+    await asyncio.sleep(0.01)
+    lock.check()`,
+    async (t, program, name) => {
+      await program.line()
+      await operator.heldFor(name, 7500)
+      program.resume()
+      t.same(await program.rest(), [])
+      t.match(await operator.inspect(name), free)
+    },
+  )
+
+  test(
+    'a lost lock cancels the block, and leaves the task usable',
+    `
+with report():
+    async with client.lock(name, ttl=9), client.lock(name + "/inner"):
+        try:
+            print("held")
+            await asyncio.Future()
+        finally:
+            await asyncio.sleep(0.01)
+            print("cleaned up")
+await asyncio.sleep(0.01)
+print(getattr(asyncio.current_task(), "cancelling", int)())`,
+    async (t, program, name) => {
+      await program.line()
+      await operator.send('revoke', name)
+      t.same(await program.rest(), ['cleaned up', 'LockLost lock_lost revoked', '0'])
+      for (const lock of [name, `${name}/inner`]) t.match(await operator.inspect(lock), free)
+    },
+  )
+
+  test(
+    'work that swallows the cancellation still raises, and a cancellation by other code propagates',
+    `
+for cancels_too in False, True:
+    with report():
+        async with client.lock(f"{name}/{cancels_too}", max_hold=3):
+            with contextlib.suppress(asyncio.CancelledError): await asyncio.Future()
+            if cancels_too:
+                asyncio.current_task().cancel()
+                await asyncio.Future()`,
+    async (t, program) => {
+      const lost = 'LockLost lock_lost max_hold'
+      t.same(await program.rest(), [lost, version === 'oldest' ? lost : 'CancelledError'])
+    },
+  )
+
+  test(
+    'canceling a task withdraws its request, and an early release cancels nothing',
+    `
+async with client.lock(name) as lock:
+    waiter = asyncio.create_task(client.acquire(name, wait=None))
+    await resumed()
+    waiter.cancel()
+    with report(): await waiter
+    await resumed()
+    async with client.try_lock(name) as second: print(second, await lock.lost.wait(0.01))
+    await lock.release()
+    await asyncio.sleep(0.01)
+print(await lock.lost.wait())`,
+    async (t, program, name) => {
+      await operator.queued(name)
+      program.resume()
+      t.equal(await program.line(), 'CancelledError')
+      t.same((await operator.inspect(name)).queue, [])
+      program.resume()
+      t.same(await program.rest(), ['None False', 'True'])
+    },
+  )
+
+  test(
+    'many tasks exclude each other, and one of them executes a run',
+    `
+tokens = []
+async def work(lock):
+    tokens.append(lock.token)
+    await asyncio.sleep(0.001)
+    tokens.append(lock.token)
+async def hold():
+    async with client.lock(name, wait=None) as lock: await work(lock)
+await asyncio.gather(*(hold() for _ in range(40)))
+outcomes = await asyncio.gather(*(client.once(name, "only", work) for _ in range(5)))
+print(len(tokens), tokens == sorted(tokens), sum(outcome.ran for outcome in outcomes))`,
+    async (t, program) => void t.same(await program.rest(), ['82 True 1']),
+  )
+
+  test(
+    'closing the client cancels the leader and ends its observers',
+    `
+async def work(lock):
+    await lock.proclaim("ready")
+    try: await asyncio.Future()
+    finally: print("stopped")
+async def observe():
+    async for leader in client.observe(name):
+        if leader and leader.value == "ready": ready.set()
+ready = asyncio.Event()
+tasks = asyncio.gather(client.lead(name, work), observe())
+await ready.wait()
+print((await client.leader(name)).value)
+await client.close()
+print(await tasks)`,
+    async (t, program, name) => {
+      t.same(await program.rest(), ['ready', 'stopped', '[None, None]'])
+      t.match(await operator.inspect(name), free)
+    },
+  )
+}
+
+type Program = ReturnType<typeof startPython>

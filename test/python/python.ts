@@ -1,0 +1,110 @@
+// Runs Python programs that use the client in clients/python, and inspects the cluster for them.
+import { once } from 'node:events'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { until } from '../support/processes/process-cluster.ts'
+
+export const packageDirectory = join(root, 'clients/python')
+
+/** The interpreters that the `python` suite installs. The oldest also has the linters and the database libraries. */
+export const pythons = {
+  oldest: join(root, 'node_modules/.cache/holdfast-python/oldest/bin/python'),
+  newest: join(root, 'node_modules/.cache/holdfast-python/newest/bin/python'),
+}
+
+/** Makes a Python process import the client from its source, and keep its compiled files out of the source tree. */
+export const pythonEnvironment = {
+  PYTHONPATH: join(packageDirectory, 'src'),
+  PYTHONPYCACHEPREFIX: join(root, 'node_modules/.cache/holdfast-python/bytecode'),
+  PYTHONUNBUFFERED: '1',
+}
+
+const preamble = `
+import asyncio, contextlib, os, signal, sys, threading, time
+import holdfast
+signal.signal(signal.SIGINT, signal.default_int_handler)
+
+@contextlib.contextmanager
+def report():
+    try:
+        yield
+        print("ok")
+    except BaseException as error:
+        facts = [getattr(error, name, None) for name in ("code", "ended_by")]
+        print(type(error).__name__, *filter(None, facts))
+        print(error, file=sys.stderr)
+`
+
+export interface ProgramOptions {
+  readonly env?: Readonly<Record<string, string>>
+  readonly python?: string
+}
+
+/** Starts a program. In it, `with report():` prints `ok`, or the class, code and cause of the block's exception. */
+export function startPython(t: Test, program: string, { env, python = pythons.oldest }: ProgramOptions) {
+  const child = spawnForTest(python, ['-W', 'error::ResourceWarning', '-c', `${preamble}\n${program}`], {
+    env: { ...process.env, ...pythonEnvironment, ...env },
+  })
+  t.teardown(() => void child.kill('SIGKILL'))
+  let log = ''
+  child.stderr.on('data', (chunk: Buffer) => (log += chunk.toString()))
+  const closed = once(child, 'close')
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
+  return {
+    child,
+    log: () => log,
+    logged: (pattern: RegExp) => until(`the program logs ${pattern}`, async () => pattern.test(log)),
+    /** Lets the program continue after its `input()`. */
+    resume: (text = '') => void child.stdin.write(`${text}\n`),
+    async line(): Promise<string> {
+      const { value, done } = await lines.next()
+      if (done !== true) return value
+      await closed
+      throw new Error(`the program ended early:\n${log}`)
+    },
+    /** Returns the remaining lines. Rejects unless the program exits with 0 and without an ignored exception. */
+    async rest(): Promise<string[]> {
+      const rest: string[] = []
+      for await (const line of lines) rest.push(line)
+      const [code] = await closed
+      if (code !== 0 || /Exception (ignored|in)/.test(log))
+        throw new Error(`the program exited with ${code}:\n${rest.join('\n')}\n${log}`)
+      return rest
+    },
+  }
+}
+
+interface LockView {
+  readonly holders: readonly { token: number; owner: string; heldMs: number; sequence: number; revoked?: true }[]
+  readonly queue: readonly { owner: string; waitedMs: number; sequence: number }[]
+}
+
+interface RunView {
+  readonly state: string
+  readonly attempt: number
+  readonly failures?: readonly { cause: string; counted: boolean }[]
+}
+
+/** The calls of another client, or of an operator, at one node. */
+export function operatorAt(url: string) {
+  const get = async <View>(path: string) => (await call(`${url}/v1/${path}`, { method: 'GET' })).body as View
+  const inspect = (lock: string) => get<LockView>(`locks/${encodeURIComponent(lock)}`)
+  const send = (verb: string, lock: string, body: object = {}) => call(lockUrl(url, lock, verb), { body })
+  return {
+    inspect,
+    send,
+    acquire: async (lock: string) => tokenIn(await send('acquire', lock, { ttlMs: 600_000 })),
+    runs: async (job: string) => (await get<{ runs: readonly RunView[] }>(`jobs/${job}`)).runs,
+    queued: (lock: string, count = 1) =>
+      until(`${count} requests wait for ${lock}`, async () => (await inspect(lock)).queue.length === count),
+    /** Waits until the lock has been held for so long, or is free. */
+    heldFor: (lock: string, ms: number) =>
+      until(`${lock} is held for ${ms} ms`, async () => ((await inspect(lock)).holders[0]?.heldMs ?? ms) >= ms, 200),
+  }
+}
+
+export const free = { holders: { length: 0 }, queue: { length: 0 } }
