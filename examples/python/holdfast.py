@@ -1,6 +1,7 @@
 """A small Holdfast client for exclusive locks. It needs only the standard library of Python 3.9 or later.
 
-It follows the rules in docs/guides/writing-a-client.md. Copy this file into your project:
+It follows the rules in docs/guides/writing-a-client.md. The package in clients/python is a superset of this file, so
+prefer that. If you cannot install a package, copy this file into your project:
 
     with Client(["http://127.0.0.1:7101"]).lock("report") as lock:
         for row in rows:
@@ -14,8 +15,10 @@ import contextlib
 import http.client
 import itertools
 import json
+import os
 import random
 import secrets
+import socket
 import ssl
 import sys
 import threading
@@ -57,8 +60,11 @@ def now():
 
 
 class Client:
-    def __init__(self, endpoints, *, key=None, ca_file=None, timeout=10.0):
-        """`endpoints` lists the URLs of the nodes. `timeout` limits how long a call is retried during an outage."""
+    def __init__(self, endpoints, *, key=None, ca_file=None, timeout=10.0, owner=None):
+        """`endpoints` lists the URLs of the nodes. `timeout` limits how long a call is retried during an outage.
+
+        `owner` is the name under which operators see this client. The default is the host name and process ID.
+        """
         self._endpoints = [urllib.parse.urlsplit(url.strip()) for url in endpoints]
         if not self._endpoints or any(url.scheme not in ("http", "https") for url in self._endpoints):
             raise ValueError("endpoints must be a list of URLs, such as ['http://127.0.0.1:7101']")
@@ -66,6 +72,7 @@ class Client:
         self._headers = {} if key is None else {"Authorization": f"Bearer {key}"}
         self._tls = ssl.create_default_context(cafile=ca_file)
         self._timeout = timeout
+        self._owner = owner
 
     @contextlib.contextmanager
     def lock(self, name, *, ttl=30.0, wait=60.0):
@@ -88,11 +95,12 @@ class Client:
     def _acquire(self, path, ttl, wait):
         request_id = secrets.token_hex(16)
         wait_until = now() + wait
+        owner = self._owner or f"{socket.gethostname()}:{os.getpid()}"
+        options = {"requestId": request_id, "owner": owner, "ttlMs": round(ttl * 1000), "pollMs": int(POLL * 1000)}
 
         def body():
             # Every attempt starts a new `waitMs`, so send only the time that is left.
-            wait_ms = round(max(0, wait_until - now()) * 1000)
-            return {"requestId": request_id, "ttlMs": round(ttl * 1000), "waitMs": wait_ms, "pollMs": int(POLL * 1000)}
+            return {**options, "waitMs": round(max(0, wait_until - now()) * 1000)}
 
         try:
             until = wait_until + self._timeout

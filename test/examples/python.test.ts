@@ -1,4 +1,5 @@
-// Tests the Python client of examples/python against a real node.
+// Tests the Python client of examples/python against a real node. Programs for it must also work with the package in
+// clients/python, so every test runs with both.
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
@@ -6,6 +7,7 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { json } from 'node:stream/consumers'
@@ -16,28 +18,52 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
 
-const node = (await ProcessCluster.start(t, 1)).node('n1')
 const neverStarted = (await ProcessCluster.prepare(t, 1)).node('n1')
+const clients = await Promise.all(['examples/python', 'clients/python/src'].map(clientIn))
 
-/** Starts a program that has a `client`. An error that ends it is printed as its class and code. */
-function python(program: string, endpoints: readonly string[] = [node.url]) {
-  const source = `
-import signal, sys, time
-from holdfast import Client
+/** Gives the client in a directory a node of its own. */
+async function clientIn(directory: string) {
+  const node = (await ProcessCluster.start(t, 1)).node('n1')
+
+  /** Starts a program that has a `client`. An error that ends it is printed as its class and code. */
+  function python(program: string, endpoints: readonly string[] = [node.url]) {
+    const source = `
+import random, signal, sys, time
+from holdfast import Client, HoldfastError, LockBusy, LockLost
+random.choice = lambda endpoints: endpoints[0]
 signal.signal(signal.SIGINT, signal.default_int_handler)
-sys.excepthook = lambda kind, error, _: print(kind.__name__, getattr(error, "code", error))
+name_of = lambda kind: next(each for each in (LockBusy, LockLost, HoldfastError, kind) if issubclass(kind, each)).__name__
+sys.excepthook = lambda kind, error, _: print(name_of(kind), getattr(error, "code", error))
 client = Client(sys.argv[1:])
 ${program}`
-  const child = spawnForTest('python3', ['-B', '-u', '-c', source, ...endpoints], {
-    cwd: join(root, 'examples/python'),
-    stdio: ['pipe', 'pipe', 'inherit'],
+    const child = spawnForTest('python3', ['-B', '-u', '-c', source, ...endpoints], {
+      cwd: join(root, directory),
+      stdio: ['pipe', 'pipe', 'inherit'],
+    })
+    const ended = once(child, 'exit')
+    const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
+    const line = async (): Promise<string | undefined> => (await lines.next()).value?.trim()
+    /** Lets the program continue after its `input()`. */
+    const resume = () => child.stdin.write('\n')
+    return { child, ended, line, resume }
+  }
+
+  const acquire = async (lock: string) =>
+    tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000 } }))
+
+  async function inspect(lock: string) {
+    const { body } = await call(`${node.url}/v1/locks/${encodeURIComponent(lock)}`, { method: 'GET' })
+    return body as { holders: { token: number; heldMs: number }[]; queue: { waitedMs: number; sequence: number }[] }
+  }
+
+  return { directory, node, python, acquire, inspect }
+}
+
+function test(title: string, body: (t: Test, client: (typeof clients)[number]) => Promise<void>): void {
+  void t.test(title, async (t) => {
+    t.jobs = clients.length
+    for (const client of clients) void t.test(client.directory, (t) => body(t, client))
   })
-  const ended = once(child, 'exit')
-  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
-  const line = async (): Promise<string | undefined> => (await lines.next()).value?.trim()
-  /** Lets the program continue after its `input()`. */
-  const resume = () => child.stdin.write('\n')
-  return { child, ended, line, resume }
 }
 
 /** Starts an HTTP server that stands in for a faulty endpoint, and returns its URL. */
@@ -48,15 +74,7 @@ async function serve(t: Test, listener: RequestListener): Promise<string> {
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
-const acquire = async (lock: string) =>
-  tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000 } }))
-
-async function inspect(lock: string) {
-  const { body } = await call(`${node.url}/v1/locks/${encodeURIComponent(lock)}`, { method: 'GET' })
-  return body as { holders: { token: number; heldMs: number }[]; queue: { waitedMs: number; sequence: number }[] }
-}
-
-t.test('the program in the guide works', async (t) => {
+test('the program in the guide works', async (t, { node, python }) => {
   const guide = readFileSync(join(root, 'docs/guides/writing-a-client.md'), 'utf8')
   const [, program = ''] = /^```python\n(.*?)^```$/ms.exec(guide) ?? []
   const { line, ended } = python(program.replaceAll(/http:\/\/127\.0\.0\.1:710\d/g, node.url))
@@ -64,7 +82,14 @@ t.test('the program in the guide works', async (t) => {
   t.same(await ended, [0, null])
 })
 
-t.test('a busy lock raises LockBusy, and its holder is not disturbed', async (t) => {
+test('a holder is named after its host and process', async (t, { python, inspect }) => {
+  const { child, line, resume } = python('with client.lock("named"): input("held\\n")')
+  await line()
+  t.match((await inspect('named')).holders, [{ owner: `${hostname()}:${child.pid}` }])
+  resume()
+})
+
+test('a busy lock raises LockBusy, and its holder is not disturbed', async (t, { python, acquire, inspect }) => {
   const token = await acquire('busy/é')
   for (const [wait, code] of [
     [0, 'lock_held'],
@@ -74,7 +99,12 @@ t.test('a busy lock raises LockBusy, and its holder is not disturbed', async (t)
   t.match(await inspect('busy/é'), { holders: [{ token }], queueLength: 0 })
 })
 
-t.test('a waiter keeps its position across polls, and renews in time after a wait longer than its TTL', async (t) => {
+test('a waiter keeps its position across polls, and renews in time after a wait longer than its TTL', async (t, {
+  node,
+  python,
+  acquire,
+  inspect,
+}) => {
   const token = await acquire('queue')
   const { line, resume, ended } = python(`
 with client.lock("queue", ttl=3) as lock:
@@ -91,7 +121,11 @@ with client.lock("queue", ttl=3) as lock:
   t.same((await inspect('queue')).holders, [])
 })
 
-t.test('Ctrl-C withdraws a waiting request, and an error in the work releases the lock', async (t) => {
+test('Ctrl-C withdraws a waiting request, and an error in the work releases the lock', async (t, {
+  python,
+  acquire,
+  inspect,
+}) => {
   await acquire('interrupted')
   const { child, line } = python('with client.lock("interrupted"): print("ran")')
   await until('it waits', async () => (await inspect('interrupted')).queue.length === 1)
@@ -103,7 +137,7 @@ t.test('Ctrl-C withdraws a waiting request, and an error in the work releases th
   t.same((await inspect('failing')).holders, [])
 })
 
-t.test('a revoked lock stops the work at the next renewal', async (t) => {
+test('a revoked lock stops the work at the next renewal', async (t, { node, python }) => {
   const { line } = python(`
 with client.lock("revoked", ttl=3) as lock:
     print("held")
@@ -116,7 +150,12 @@ with client.lock("revoked", ttl=3) as lock:
   t.equal(await line(), 'LockLost lock_lost')
 })
 
-t.test('a lock that is broken between renewals raises LockLost at the end of the block', async (t) => {
+test('a lock that is broken between renewals raises LockLost at the end of the block', async (t, {
+  node,
+  python,
+  acquire,
+  inspect,
+}) => {
   const { line, resume } = python('with client.lock("broken", ttl=600): input("held\\n")')
   await line()
   await call(lockUrl(node.url, 'broken', 'break'), { body: {} })
@@ -126,7 +165,11 @@ t.test('a lock that is broken between renewals raises LockLost at the end of the
   t.match(await inspect('broken'), { holders: [{ token }] })
 })
 
-t.test('a holder that was paused beyond its lease fails its next check, without a response from a node', async (t) => {
+test('a holder that was paused beyond its lease fails its next check, without a response from a node', async (t, {
+  node,
+  python,
+  acquire,
+}) => {
   const { child, line, resume } = python(`
 with client.lock("paused", ttl=1) as lock:
     input("held\\n")
@@ -143,14 +186,17 @@ with client.lock("paused", ttl=1) as lock:
   t.equal(await line(), 'LockLost lock_lost')
 })
 
-t.test('the client fails over from a node that is down, and from a proxy that reports an error', async (t) => {
+test('the client fails over from a node that is down, and from a proxy that reports an error', async (t, {
+  node,
+  python,
+}) => {
   const proxy = await serve(t, (_, response) => response.writeHead(502).end('<h1>Bad Gateway</h1>'))
   const { line, ended } = python('with client.lock("failover"): print("ran")', [neverStarted.url, proxy, node.url])
   t.equal(await line(), 'ran')
   t.same(await ended, [0, null])
 })
 
-t.test('the retry of an acquire whose response was lost gets the same grant', async (t) => {
+test('the retry of an acquire whose response was lost gets the same grant', async (t, { node, python }) => {
   let token = 0
   const lossy = await serve(t, (request, response) => {
     void json(request).then(async (body) => {
@@ -163,7 +209,7 @@ t.test('the retry of an acquire whose response was lost gets the same grant', as
   t.same(await ended, [0, null])
 })
 
-t.test('the work does not start if no node is reachable', async (t) => {
+test('the work does not start if no node is reachable', async (t, { python }) => {
   const program = 'with Client(sys.argv[1:], timeout=0.2).lock("outage", wait=0): print("ran")'
   t.equal(await python(program, [neverStarted.url]).line(), 'HoldfastError unreachable')
 })
