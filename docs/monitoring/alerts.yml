@@ -135,6 +135,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'the latest run of {{ or $labels.lock "a job" }} has failed and is not being retried'
+      # Every node must agree, so that one with a wrong clock or an outdated state raises no alert.
+      - alert: HoldfastJobOverdue
+        expr: min by (lock) (holdfast_job_overdue) == 1 or min(holdfast_jobs_overdue_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.lock "a job" }} is overdue: its schedulers are down, or an earlier run hangs'
       - alert: HoldfastRunHistoryFull
         expr: max(increase(holdfast_runs_evicted_prematurely_total[1h])) > 0
         labels: { severity: warning }

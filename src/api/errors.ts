@@ -64,6 +64,11 @@ const rows = {
     title: 'Attempts exhausted',
     meaning: 'the run named by `once` was given up after `maxAttempts` attempts: `run` describes the last attempt',
   },
+  not_runnable: {
+    status: 409,
+    title: 'Not runnable',
+    meaning: 'the run cannot be retried because it has not failed, or the job has no schedule; nothing was done',
+  },
   request_cancelled: {
     status: 409,
     title: 'Request cancelled',

@@ -46,6 +46,11 @@ export const formats = {
     isMet: (text) => !/[\p{Cs}\ufeff]/u.test(text),
     rule: 'must not contain a byte order mark or half of a surrogate pair',
   },
+  timestamp: {
+    isMet: (text) =>
+      /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?(Z|[+-]\d\d:\d\d)$/.test(text) && Date.parse(text) >= 0,
+    rule: 'must be a date and time with an offset, such as 2027-01-31T02:30:00Z',
+  },
   'page-limit': {
     isMet: (text) => /^[1-9]\d{0,3}$/.test(text) && Number(text) <= limits.pageMax,
     rule: `must be 1 to ${limits.pageMax}`,

@@ -103,9 +103,21 @@ export const Run = Type.Object(
   { title: 'Run', description: 'a run of a job' },
 )
 
+const Schedule = Type.Object(
+  {
+    dueAt: Type.String({ description: 'when a run should next begin, in UTC (RFC 3339), as its schedulers announced' }),
+    overdue: Type.Boolean({ description: 'true if `dueAt` is more than a minute ago' }),
+    requested: Type.Array(Type.String(), {
+      description: 'the runs that operators have requested, until they are done or given up; schedulers execute them',
+    }),
+  },
+  { title: 'Schedule', description: 'the schedule of a job; null if it has none, and absent before cluster version 6' },
+)
+
 const jobFacts = {
   job: Type.String({ description: 'the job name, which is the name of its lock' }),
   waiting: count('number of requests that wait for a run of the job'),
+  schedule: Type.Optional(orNull(Schedule)),
 }
 
 const { prefix: _prefix, ...pageQuery } = LocksQuery.properties
@@ -128,11 +140,32 @@ export const JobsView = Type.Object({
 })
 
 export const ForgetQuery = Type.Object(
-  { run: Type.Optional(formatted('run-name', { description: 'only this run; if absent, all runs' })) },
+  { run: Type.Optional(formatted('run-name', { description: 'only this run; if absent, all runs and the schedule' })) },
   closed,
 )
 export const ForgetResponse = Type.Object({
   job: Type.String(),
   forgotten: count('number of runs deleted from the history'),
   remaining: Type.Optional(count('one call deletes up to 1,000 runs; if this is present, call again for the rest')),
+})
+
+export const ScheduleBody = Type.Object(
+  {
+    dueAt: orNull(
+      formatted('timestamp', { description: 'when a run should next begin (RFC 3339); null deletes the schedule' }),
+    ),
+  },
+  closed,
+)
+
+export const RetryBody = Type.Object(
+  { run: Type.Optional(formatted('run-name', { description: "the run to retry; default: the job's latest" })) },
+  closed,
+)
+export const RunRequestResponse = Type.Object({
+  job: Type.String(),
+  run: Type.String(),
+  scheduled: Type.Boolean({
+    description: "true if the job's schedulers will execute the run; otherwise the next acquire for it does",
+  }),
 })

@@ -1,4 +1,4 @@
-// Recognizes the names of job runs that are dates or times. The lock table depends on `isDateOrTime`, so changing it
+// Recognizes the names of job runs that are dates or times. The lock table depends on these functions, so changing them
 // requires a new cluster version.
 
 const month = '(?:0[1-9]|1[0-2])'
@@ -20,4 +20,17 @@ export function isDateOrTime(name: string): boolean {
 /** Whether the name has the form that `schedule` gives its runs, such as `2026-12-24T23:59:00Z`. */
 export function isScheduledName(name: string): boolean {
   return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d{3})?Z$/.test(name)
+}
+
+/**
+ * Names a run that an operator requests at this Unix time, such as `2026-12-24T10:15:32+00:00`. It is a valid time, but
+ * no scheduler can mistake it for a scheduled one.
+ */
+export function extraRunName(timeMs: number): string {
+  return `${new Date(timeMs).toISOString().slice(0, 19)}+00:00`
+}
+
+/** Whether the run is one that schedulers execute: a scheduled run or an extra one. */
+export function isSchedulerName(name: string): boolean {
+  return isDateOrTime(name) && isScheduledName(name.replace(/\+00:00$/, 'Z'))
 }

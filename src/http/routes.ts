@@ -78,6 +78,9 @@ export const routes: readonly Route[] = [
     ['GET /v1/jobs', operations.listJobs],
     ['GET /v1/jobs/:lock', operations.readJob],
     ['DELETE /v1/jobs/:lock', operations.forgetRuns],
+    ['POST /v1/jobs/:lock/retry', operations.retryRun],
+    ['POST /v1/jobs/:lock/run-now', operations.runNow],
+    ['POST /v1/jobs/:lock/schedule', operations.announceSchedule],
     ['POST /v1/locks/:lock/confirm', operations.confirmRun],
   ]),
   ...tagged('cluster', [

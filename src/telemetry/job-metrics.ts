@@ -1,13 +1,45 @@
 // The metrics of individual jobs. They are built for each scrape, because a caller sees only the jobs that it may read.
 import { Counter, Gauge, Registry } from 'prom-client'
 import type { LockState } from '../lockfsm/state/state.ts'
-import { jobHealth } from '../lockfsm/views/jobs.ts'
+import { isOverdue, jobHealth } from '../lockfsm/views/jobs.ts'
+import type { JobHealth } from '../lockfsm/views/jobs.ts'
 
-/** Bounds the number of series. Failing jobs come first, so that an alert can name them. */
+/** Bounds the number of series. The limit applies to each identity, so that one cannot displace the jobs of another. */
 const jobsExportedMax = 200
 
-export function jobMetricsText(state: LockState | null, isReadable: (job: string) => boolean): Promise<string> {
+/** `now` is Unix time in milliseconds. */
+export function jobMetricsText(
+  state: LockState | null,
+  now: number,
+  isReadable: (job: string) => boolean,
+): Promise<string> {
   const registry = new Registry()
+  const { failing, failures, succeeded, overdue, due, failingUnlisted, overdueUnlisted } = createMetrics(registry)
+  // Jobs that need attention come first, so that an alert can name them, and then those that have a schedule.
+  const rank = ({ isFailing, schedule }: JobHealth): number =>
+    isFailing || isOverdue(schedule, now) ? 0 : schedule === null ? 2 : 1
+  const exportedByOwner = new Map<string | null, number>()
+  for (const job of (state === null ? [] : jobHealth(state)).toSorted((a, b) => rank(a) - rank(b))) {
+    const exported = exportedByOwner.get(job.owner) ?? 0
+    const isLate = isOverdue(job.schedule, now)
+    if (exported === jobsExportedMax || !isReadable(job.job)) {
+      if (job.isFailing) failingUnlisted.inc()
+      if (isLate) overdueUnlisted.inc()
+      continue
+    }
+    exportedByOwner.set(job.owner, exported + 1)
+    const labels = { lock: job.job }
+    failing.set(labels, Number(job.isFailing))
+    failures.inc(labels, job.failures)
+    if (job.succeededAt > 0) succeeded.set(labels, job.succeededAt / 1000)
+    if (job.schedule === null) continue
+    overdue.set(labels, Number(isLate))
+    due.set(labels, job.schedule.dueAt / 1000)
+  }
+  return registry.metrics()
+}
+
+function createMetrics(registry: Registry) {
   // Prometheus reserves the label `job`.
   const metric = (name: string, help: string, labelNames = ['lock']) => ({
     name: `holdfast_${name}`,
@@ -15,29 +47,27 @@ export function jobMetricsText(state: LockState | null, isReadable: (job: string
     labelNames,
     registers: [registry],
   })
-  const failing = new Gauge(
-    metric(
-      'job_failing',
-      `1 if the job's latest run was given up, or failed and has no standby. Jobs are exported only if the caller may read them, and at most ${jobsExportedMax}, failing ones first.`,
+  return {
+    failing: new Gauge(
+      metric(
+        'job_failing',
+        `1 if the job's latest run was given up, or failed and has no standby. Jobs are exported only if the caller may read them, and at most ${jobsExportedMax} per identity: failing and overdue ones first, then scheduled ones.`,
+      ),
     ),
-  )
-  const failures = new Counter(metric('job_failures_total', 'Failed or lost attempts at the runs of a job.'))
-  const succeeded = new Gauge(
-    metric('job_last_success_timestamp_seconds', 'When a run of the job was last completed, as a Unix timestamp.'),
-  )
-  const unlisted = new Gauge(metric('jobs_failing_unlisted', 'Failing jobs that have no series of their own.', []))
-  let exported = 0
-  const jobs = state === null ? [] : jobHealth(state)
-  for (const job of jobs.toSorted((a, b) => Number(b.isFailing) - Number(a.isFailing))) {
-    if (exported === jobsExportedMax || !isReadable(job.job)) {
-      if (job.isFailing) unlisted.inc()
-      continue
-    }
-    exported += 1
-    const labels = { lock: job.job }
-    failing.set(labels, Number(job.isFailing))
-    failures.inc(labels, job.failures)
-    if (job.succeededAt > 0) succeeded.set(labels, job.succeededAt / 1000)
+    failures: new Counter(metric('job_failures_total', 'Failed or lost attempts at the runs of a job.')),
+    succeeded: new Gauge(
+      metric('job_last_success_timestamp_seconds', 'When a run of the job was last completed, as a Unix timestamp.'),
+    ),
+    overdue: new Gauge(
+      metric(
+        'job_overdue',
+        '1 if a run of the scheduled job was due more than a minute ago, and none has begun since.',
+      ),
+    ),
+    due: new Gauge(
+      metric('job_due_timestamp_seconds', 'When a run of the scheduled job should next begin, as a Unix timestamp.'),
+    ),
+    failingUnlisted: new Gauge(metric('jobs_failing_unlisted', 'Failing jobs that have no series of their own.', [])),
+    overdueUnlisted: new Gauge(metric('jobs_overdue_unlisted', 'Overdue jobs that have no series of their own.', [])),
   }
-  return registry.metrics()
 }

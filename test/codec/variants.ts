@@ -103,6 +103,15 @@ export const commands: Variants<Command> = {
     { lock, run: null },
     { lock, run: 'monday' },
   ],
+  announceSchedule: [
+    { lock, dueAt: 2 ** 41 },
+    { lock, dueAt: null },
+  ],
+  retryRun: [
+    { lock, run: null },
+    { lock, run: 'monday' },
+  ],
+  runNow: [{ lock, run: 'now' }],
   releaseAll: [{ grants: [{ lock, token }], session }],
   renewGrant: [{ lock, token, ttlMs: 5000 }],
   cancelRequest: [{ lock, session: null, requestId }],
@@ -287,6 +296,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     failures: [{ attempt: 1, owner: 'a', endedAt: 6, endedBy: 'released', cause: 'why', isCounted: true }],
     ...{ interruptions: 2, retryAt: time, keep: true, jobFailures: 7, jobSucceededAt: 4, firstToken: null },
   },
+  schedule: { kind: 'schedule', sequence: living.sequence, lock, dueAt: 2 ** 41, identity: 'a', requested: ['monday'] },
   proclaimedGrant: {
     ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },
     ...{ grantedAttempts: [], token, since: time, deadline: null, claimed: true, ...defaultStoredOptions, revision: 7 },

@@ -59,6 +59,9 @@ const gated: readonly Asked[] = [
   { method: 'POST', url: '/v1/locks/acquire', body: { locks: ['a', 'b'] } },
   { method: 'POST', url: '/v1/locks/release', body: { locks: [{ lock: 'a', token: 1 }] } },
   { method: 'DELETE', url: '/v1/jobs/a' },
+  { method: 'POST', url: '/v1/jobs/a/schedule', body: { dueAt: null } },
+  { method: 'POST', url: '/v1/jobs/a/retry', body: {} },
+  { method: 'POST', url: '/v1/jobs/a/run-now', body: {} },
 ]
 
 t.test('a version gate rejects a call only if the cluster is still older after a read barrier', async (t) => {

@@ -308,6 +308,23 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, identity: ann, resource: jobs }
             exp_annotations: { summary: 'ann uses 90% of its quota for jobs' }
+  - name: two jobs are overdue, of which Prometheus may read one, and a node with a wrong clock suspects a third
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_job_overdue{instance="n1", lock="backup"}', values: '0 1x10' }
+      - { series: 'holdfast_job_overdue{instance="n2", lock="backup"}', values: '0 1x10' }
+      - { series: 'holdfast_job_overdue{instance="n1", lock="report"}', values: '1x11' }
+      - { series: 'holdfast_job_overdue{instance="n2", lock="report"}', values: '0x11' }
+      - { series: 'holdfast_jobs_overdue_unlisted{instance="n1"}', values: '0 1x10' }
+    alert_rule_test:
+      - { eval_time: 5m, alertname: HoldfastJobOverdue, exp_alerts: [] }
+      - eval_time: 7m
+        alertname: HoldfastJobOverdue
+        exp_alerts:
+          - exp_labels: { severity: warning, lock: backup }
+            exp_annotations: { summary: 'backup is overdue: its schedulers are down, or an earlier run hangs' }
+          - exp_labels: { severity: warning }
+            exp_annotations: { summary: 'a job is overdue: its schedulers are down, or an earlier run hangs' }
   - name: two jobs stay failed, of which Prometheus may read one, a third recovers, and the history evicts a migration
     interval: 1m
     input_series:

@@ -82,6 +82,7 @@ const rows: Readonly<Record<ErrorCode, ErrorRow>> = {
   closed: { category: 'canceled', retry: 'final', statusCode: 503 },
   already_done: { category: 'rejected', retry: 'final', statusCode: 409 },
   attempts_exhausted: { category: 'rejected', retry: 'final', statusCode: 409 },
+  not_runnable: { category: 'rejected', retry: 'final', statusCode: 409 },
   run_missed: { category: 'rejected', retry: 'final', statusCode: 503 },
   not_found: { category: 'rejected', retry: 'final', statusCode: 500 },
   held_by_session: { category: 'rejected', retry: 'final', statusCode: 500 },

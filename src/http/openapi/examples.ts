@@ -23,6 +23,8 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   breakLock: { default: { token, reason: 'the holder hangs' } },
   checkToken: { default: { token } },
   confirmRun: { default: { token } },
+  retryRun: { default: { run: '2027-01-31' } },
+  announceSchedule: { default: { dueAt: '2027-01-31T02:30:00Z' } },
   proclaim: { default: { token, metadata: { value: 'http://10.0.0.7:8080' } } },
   openSession: { default: { ttlMs: 30_000, name: 'worker-1' } },
   renewSession: { default: {} },

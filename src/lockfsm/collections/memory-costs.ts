@@ -21,6 +21,7 @@ export const costs = {
   endedToken: 200,
   job: 480,
   run: 280,
+  schedule: 200,
   /** Each failed attempt that a run lists. */
   runFailure: 160,
 } as const

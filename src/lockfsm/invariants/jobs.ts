@@ -14,7 +14,7 @@ import {
   isReopened,
   isSettled,
   jobsMax,
-  newestRun,
+  ownerOfJob,
 } from '../state/jobs.ts'
 import type { RunRecord } from '../state/run-record.ts'
 import type { EvictionClass, Job, LockState, Request } from '../state/state.ts'
@@ -26,7 +26,7 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
   const { byName, settled } = state.jobs
   assert(settled.size === 0, 'the queue is served when a run has been settled')
   assert(byName.size <= jobsMax, 'jobs are limited')
-  const owners = [...byName.values()].flatMap((job) => newestRun(job)?.identity ?? [])
+  const owners = [...byName.values()].flatMap((job) => ownerOfJob(job) ?? [])
   const counted = [...state.jobs.owned].flatMap(([identity, count]) => Array.from({ length: count }, () => identity))
   assert(owners.sort().join() === counted.sort().join(), 'the jobs of each identity are counted')
   let unseen = 0
@@ -53,14 +53,16 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
 
 function checkJob({ changes }: LockState, job: Job): void {
   const runs = [...job.runsByName.values()]
-  assert(runs.length > 0 || job.requestCount > 0, 'a job without runs and requests takes no memory')
+  assert(runs.length > 0 || job.requestCount > 0 || job.schedule !== null, 'an empty job takes no memory')
+  const requested = runs.filter(({ name }) => job.schedule?.requested.includes(name))
+  assert(!requested.some(isSettled), 'a settled run is no longer requested')
   checkOrdered(job.runs, runs, 'a run has one record')
   const dated = runs.filter(({ name, attempt }) => isDateOrTime(name) && attempt > 0)
   checkOrdered(job.datedRuns, dated, 'a job lists its dated runs')
   assert(job.reopenedCount === runs.filter(isReopened).length, 'a job counts its forgotten runs')
   const awaited = runs.filter((run) => isSettled(run) && job.requests.has(run.name))
   checkOrdered(job.awaitedSettled, awaited, 'a job lists its settled runs that have waiters')
-  for (const run of runs) {
+  for (const run of job.schedule === null ? runs : [...runs, job.schedule]) {
     assert(run.lock === job.name, 'a run is found by its job')
     assert(changes.runs.has(run) === run.sequence >= changes.firstNewSequence, 'a run is noted until the next delta')
   }

@@ -5,9 +5,18 @@ import { endedTokenBytes } from '../dedup/ended-tokens.ts'
 import { holdersIn, isCooldown } from '../rules/holders.ts'
 import { minAnnouncedMemory } from '../rules/memory-limit.ts'
 import { isExtraPart } from '../rules/multi-lock.ts'
-import { newestRun } from '../state/jobs.ts'
+import { ownerOfJob } from '../state/jobs.ts'
 import type { LockState, Request, Usage } from '../state/state.ts'
-import { bytesOf, callBytes, identityOf, noUsage, reservedKeptBytes, runBytes, weightOf } from '../state/usage.ts'
+import {
+  bytesOf,
+  callBytes,
+  identityOf,
+  noUsage,
+  reservedKeptBytes,
+  runBytes,
+  scheduleBytes,
+  weightOf,
+} from '../state/usage.ts'
 import { bytesOfRuns, requestedRuns } from './jobs.ts'
 
 export function checkCounts(state: LockState, requests: readonly Request[]): void {
@@ -72,8 +81,7 @@ function countUsage({ sessions, jobs, tombstones }: LockState, requests: readonl
       if (run.keep) add(run.identity, { bytes: runBytes(run), keptBytes: runBytes(run) })
     for (const run of requestedRuns(job)) add(run.identity, { bytes: runBytes(run) })
     const requesters = [...byRun.values()].flatMap((ofRun) => [...ofRun].map(identityOf))
-    for (const user of new Set([newestRun(job)?.identity ?? null, ...requesters]))
-      add(user, { jobs: 1, bytes: costs.job })
+    for (const user of new Set([ownerOfJob(job), ...requesters])) add(user, { jobs: 1, bytes: costs.job })
   }
   for (const { charges } of tombstones.buckets)
     for (const [identity, { count, bytes }] of charges) add(identity, { tombstones: count, bytes })
@@ -86,7 +94,8 @@ export function checkBytes(state: LockState, requests: readonly Request[]): void
   const names = tombstones.buckets.flatMap(({ released }) => [...released.values()])
   const runs = [...state.jobs.byName.values()].flatMap((job) => [...job.runsByName.values()])
   const sizes = [...sessions.values(), ...requests].map(bytesOf).concat(requests.map(callBytes))
-  assert(state.liveBytes === sum(sizes) + bytesOfRuns(runs), 'living records are counted')
+  const schedules = [...state.jobs.byName.values()].map(({ schedule }) => scheduleBytes(schedule))
+  assert(state.liveBytes === sum(sizes) + bytesOfRuns(runs) + sum(schedules), 'living records are counted')
   const keptBytes = bytesOfRuns(runs.filter(({ keep }) => keep)) + sum(requests.map(reservedKeptBytes))
   assert(state.jobs.keptBytes === keptBytes, 'kept runs are counted')
   assert(tombstones.nameBytes === sum(names.map(textBytes)), 'the names of released locks are counted')

@@ -34,6 +34,7 @@ import { done, leaseForMs } from './results.ts'
 import { revokeLock, revokeRenewals } from './revoke.ts'
 import { forgetRuns, restoreRuns } from './run-history.ts'
 import { ownerOfAttempt } from './runs.ts'
+import { announceSchedule, retryRun, runNow } from './schedules.ts'
 import { closeSession, openSession, renewSession } from './sessions.ts'
 import { endWaits, removeNodeAttempts } from './sweep.ts'
 import { entryCostMax } from './work-budget.ts'
@@ -164,6 +165,15 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     leases: ({ lock, ttlMs }) => [{ of: `lock ${lock}`, ttlMs }],
   },
   confirmRun: { apply: confirmRun, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: false, leases: null },
+  // A schedule has no owner, like the runs of its job: any caller that may hold the lock may be its scheduler.
+  announceSchedule: {
+    apply: ({ state }, command) => announceSchedule(state, command),
+    cost: 1,
+    owner: null,
+    role: 'other',
+    consumesSpace: true,
+    leases: null,
+  },
   downgrade: { apply: downgrade, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: false, leases: null },
   proclaim: { apply: proclaim, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: true, leases: null },
   changeLocks: {
@@ -199,6 +209,22 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     owner: null,
     role: 'other',
     consumesSpace: false,
+    leases: null,
+  },
+  retryRun: {
+    apply: ({ state }, command) => retryRun(state, command),
+    cost: 1,
+    owner: null,
+    role: 'other',
+    consumesSpace: true,
+    leases: null,
+  },
+  runNow: {
+    apply: ({ state }, command) => runNow(state, command),
+    cost: 1,
+    owner: null,
+    role: 'other',
+    consumesSpace: true,
     leases: null,
   },
   shortenQuarantine: {

@@ -13,7 +13,7 @@ import { isDateOrTime } from '../../base/run-names.ts'
 import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
 import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
 import { firstEvictable } from '../state/evictable-runs.ts'
-import { findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
+import { deleteSchedule, findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
 import type { RunOptions } from '../state/lock-options.ts'
 import type { Rejection, Result, RunsForgotten } from '../state/outcome.ts'
 import type { RunRecord } from '../state/run-record.ts'
@@ -68,7 +68,10 @@ export function evictRuns(state: LockState): void {
   }
 }
 
-/** Deletes run records, so that those runs can execute again. An attempt in progress is still recorded when it ends. */
+/**
+ * Deletes run records, so that those runs can execute again. An attempt in progress is still recorded when it ends.
+ * Forgetting all runs also deletes the schedule, which a scheduler that is still up announces again.
+ */
 export function forgetRuns(state: LockState, { lock, run: name }: ForgetRuns): RunsForgotten {
   const job = state.jobs.byName.get(lock)
   const result = { kind: 'runsForgotten', job: lock, forgotten: 0 } as const
@@ -83,6 +86,7 @@ export function forgetRuns(state: LockState, { lock, run: name }: ForgetRuns): R
   const runs: RunRecord[] = []
   for (const run of orderedFrom(job.runs)) if (runs.push(run) === deletedMax) break
   for (const run of runs) forgetRun(state, run)
+  deleteSchedule(state, lock)
   const forgotten = runs.filter((run) => !isReopened(run)).length
   return job.runs.size === 0 ? { ...result, forgotten } : { ...result, forgotten, remaining: job.runs.size }
 }

@@ -1,4 +1,4 @@
-// Stores jobs and their runs. A job is a lock that is acquired with `once`, and a run is one name given in that option.
+// Stores jobs, their runs and their schedules. A job is a lock that is acquired with `once`, and a run is one name given in that option.
 // Each run has an immutable record of its last ended attempt, which the next attempt replaces. An attempt in progress
 // exists only as a grant, so an unclaimed grant leaves no record.
 //
@@ -18,11 +18,11 @@ import {
   removeSorted,
 } from '../collections/ordered-set.ts'
 import { addEvictable, deleteEvictable } from './evictable-runs.ts'
-import { countJob, countRequestedRun, countRun } from './usage.ts'
-import { isRecordedBefore } from './state.ts'
+import { countJob, countRequestedRun, countRun, scheduleBytes } from './usage.ts'
+import { isRecordedBefore, takeSequence } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
 import { firstTokenOf } from './run-record.ts'
-import type { RunRecord } from './run-record.ts'
+import type { RunRecord, ScheduleRecord } from './run-record.ts'
 
 /** Like every constant that `apply` uses, this can change only with a new cluster version. */
 export const jobsMax = 10_000
@@ -33,6 +33,11 @@ export function findRun({ jobs }: LockState, lock: LockName, name: string): RunR
 
 export function newestRun({ runs }: Job): RunRecord | null {
   return lastOrdered(runs, 1)[0] ?? null
+}
+
+/** A job belongs to the identity that made its last attempt or, before the first, to that of its scheduler. */
+export function ownerOfJob(job: Job): string | null {
+  return (newestRun(job) ?? job.schedule)?.identity ?? null
 }
 
 /** Whether the run is done or has no attempts left, so that it is never granted again. */
@@ -61,6 +66,9 @@ export function storeRun(state: LockState, run: RunRecord): void {
   if (replaced !== null) forgetRun(state, replaced)
   addRun(state, run)
   state.changes.runs.add(run)
+  const schedule = state.jobs.byName.get(run.lock)?.schedule
+  if (isSettled(run) && schedule?.requested.includes(run.name) === true)
+    changeSchedule(state, { ...schedule, requested: schedule.requested.filter((name) => name !== run.name) })
 }
 
 /** Indexes a record. A checkpoint may load records in any order. */
@@ -97,6 +105,28 @@ export function forgetRun(state: LockState, run: RunRecord): void {
   reindexRun(jobs, job, run)
   reindexRun(jobs, job, lastOrdered(job.datedRuns, 1)[0])
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
+  dropIfEmpty(jobs, job)
+}
+
+export function changeSchedule(state: LockState, fields: Omit<ScheduleRecord, 'kind' | 'sequence'>): void {
+  const schedule = { ...fields, kind: 'schedule', sequence: takeSequence(state) } as const
+  setSchedule(state, fields.lock, schedule)
+  state.changes.runs.add(schedule)
+}
+
+export function deleteSchedule(state: LockState, lock: LockName): void {
+  if (state.jobs.byName.has(lock)) setSchedule(state, lock, null)
+}
+
+/** Replaces the job's schedule with a record that is new or loaded from a checkpoint, or with none. */
+export function setSchedule(state: LockState, lock: LockName, schedule: ScheduleRecord | null): void {
+  const { jobs, changes } = state
+  const job = ensureJob(jobs, lock)
+  if (job.schedule !== null && !changes.runs.delete(job.schedule)) changes.forgottenRuns.push(job.schedule)
+  state.liveBytes += scheduleBytes(schedule) - scheduleBytes(job.schedule)
+  countOwner(state, job, -1)
+  job.schedule = schedule
+  countOwner(state, job, 1)
   dropIfEmpty(jobs, job)
 }
 
@@ -156,13 +186,12 @@ function reindexRun({ evictable }: Jobs, job: Job, run: RunRecord | undefined): 
   if (isSettled(run) && job.requests.has(run.name)) addOrdered(job.awaitedSettled, run)
 }
 
-/** Counts a job that has run records toward the history and toward the identity that made its last attempt. */
+/** Counts a job that has run records toward the history, and any job toward its owner. */
 function countOwner(state: LockState, job: Job, sign: 1 | -1): void {
-  const newest = newestRun(job)
-  if (newest === null) return
-  state.jobs.historyBytes += sign * costs.job
-  if (newest.identity !== null) addToCount(state.jobs.owned, newest.identity, sign)
-  countUser(state, job, newest.identity, sign)
+  if (job.runs.size > 0) state.jobs.historyBytes += sign * costs.job
+  const owner = ownerOfJob(job)
+  if (owner !== null) addToCount(state.jobs.owned, owner, sign)
+  countUser(state, job, owner, sign)
 }
 
 /** Requests count as well as runs, or an identity could take all jobs by never ending their first attempts. */
@@ -192,6 +221,7 @@ function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
     plain: isPlain(name),
     runs: createOrderedSet(isRecordedBefore),
     runsByName: new Map(),
+    schedule: null,
     datedRuns: createOrderedSet(isBegunBefore),
     reopenedCount: 0,
     awaitedSettled: createOrderedSet(isRecordedBefore),
@@ -205,7 +235,7 @@ function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
 }
 
 function dropIfEmpty({ byName, inOrder }: Jobs, job: Job): void {
-  if (job.runs.size > 0 || job.requestCount > 0) return
+  if (job.runs.size > 0 || job.requestCount > 0 || job.schedule !== null) return
   byName.delete(job.name)
   removeSorted(inOrder, job)
 }

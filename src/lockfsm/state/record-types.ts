@@ -15,7 +15,7 @@ import type { Actor, Capacity, CommandId } from './command.ts'
 import type { EndedToken } from '../dedup/ended-tokens.ts'
 import type { Releases } from '../dedup/release-blocks.ts'
 import type { Tombstone } from '../dedup/tombstones.ts'
-import type { RunRecord } from './run-record.ts'
+import type { RunRecord, ScheduleRecord } from './run-record.ts'
 import type { StoredOptions, Revocation } from './lock-options.ts'
 import type { TakenReason } from '../../base/enums.ts'
 
@@ -30,6 +30,7 @@ export type StateRecord =
   | ReleaseBlockRecord
   | EndedTokenRecord
   | RunRecord
+  | ScheduleRecord
 
 export interface CountersRecord {
   readonly kind: 'counters'
@@ -198,6 +199,7 @@ export type RecordName =
   | Pick<ReleaseBlockRecord, 'kind' | 'bucket' | 'number'>
   | Pick<EndedTokenRecord, 'kind' | 'ordinal'>
   | Pick<RunRecord, 'kind' | 'sequence'>
+  | Pick<ScheduleRecord, 'kind' | 'sequence'>
 
 /** An in-memory object with a mutable checkpoint record. It stores the record's contribution to the digest. */
 export interface RecordOwner {

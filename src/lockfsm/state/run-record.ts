@@ -1,4 +1,5 @@
-// The record of a job run (jobs.ts). Checkpoints contain it, and so does the initial log of a restored cluster.
+// The records of a job (jobs.ts): its runs and its schedule. Checkpoints contain both, and the initial log of a restored
+// cluster contains runs.
 import type { GrantEndReason } from '../../base/enums.ts'
 import type { ClusterTime, LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
 
@@ -42,6 +43,22 @@ export interface RunFailure extends Pick<RunRecord, 'attempt' | 'owner' | 'ended
   /** Whether the attempt counts toward `maxAttempts`. */
   readonly isCounted: boolean
 }
+
+/** What the schedulers and operators of a job expect of it (rules/schedules.ts). From version 6 on. */
+export interface ScheduleRecord {
+  readonly kind: 'schedule'
+  /** Allocated when the record was created. Each change replaces the record. */
+  readonly sequence: Sequence
+  readonly lock: LockName
+  /** When a run should next begin, as Unix time in milliseconds on a scheduler's clock. No rule depends on it. */
+  readonly dueAt: number
+  /** The identity of the scheduler that announced `dueAt`. */
+  readonly identity: string | null
+  /** The unsettled runs that operators have requested, oldest first. */
+  readonly requested: readonly string[]
+}
+
+export type JobRecord = RunRecord | ScheduleRecord
 
 export function firstTokenOf({ firstToken, token }: RunRecord): Token {
   return firstToken ?? token

@@ -3,7 +3,7 @@
 import { costs, textBytes } from '../collections/memory-costs.ts'
 import { defaultStoredOptions, isDefault, storedOptions } from './lock-options.ts'
 import type { TombstoneCharge } from './record-types.ts'
-import type { RunRecord } from './run-record.ts'
+import type { RunRecord, ScheduleRecord } from './run-record.ts'
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
 import { bucketNumber, ensureBucket } from '../dedup/tombstones.ts'
@@ -211,6 +211,13 @@ export function runBytes({ lock, name, requestId, owner, identity, failures }: R
     0,
   )
   return costs.run + texts + (listed ?? 0)
+}
+
+/** The estimated size of a job's schedule. An identity is charged for the job instead, which bounds its schedules. */
+export function scheduleBytes(schedule: ScheduleRecord | null): number {
+  if (schedule === null) return 0
+  const { lock, identity, requested } = schedule
+  return [lock, identity, ...requested].reduce<number>((sum, text) => sum + textBytes(text), costs.schedule)
 }
 
 /** The API limits the cause of a failure to 256 characters. */

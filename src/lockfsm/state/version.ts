@@ -14,6 +14,7 @@
 //                     jobs: backoff, confirmed grants, interruptions, causes, and a share of memory for the history
 //                     a waiter on a multiplexed connection counts less toward the memory limit
 //   6        0.4.0    a write to Redis keys is valid only in one term and up to a time
+//                     jobs: schedules, and the runs that operators request
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -45,4 +46,5 @@ export const since = {
   scopedRequestIds: asClusterVersion(5),
   multiplexedWaits: asClusterVersion(5),
   keyValidity: asClusterVersion(6),
+  schedules: asClusterVersion(6),
 } as const

@@ -4,12 +4,16 @@ import { lastOrdered, sortedFrom } from '../collections/ordered-set.ts'
 import { identityField, tokenOf } from '../rules/results.ts'
 import { firstHolder, lastSuccessOf, latestRuns, runView } from '../rules/runs.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
-import { findRun, isReopened, isSettled, newestRun } from '../state/jobs.ts'
+import { findRun, isReopened, isSettled, newestRun, ownerOfJob } from '../state/jobs.ts'
 import type { RunView } from '../state/outcome.ts'
+import type { ScheduleRecord } from '../state/run-record.ts'
 import type { Job, LockState } from '../state/state.ts'
 import { isBeforePage } from './queries.ts'
 
 export { historyBytesMax } from '../rules/run-history.ts'
+
+/** How long after its due time a run may begin. It covers clock skew, an election and a scheduler's restart. */
+const overdueAfterMs = 60_000
 
 export interface JobView {
   readonly job: LockName
@@ -19,11 +23,12 @@ export interface JobView {
   readonly runs: readonly RunView[]
   /** The dated runs that were forgotten and have not started again. They count toward the size of the page. */
   readonly reopened: readonly string[]
+  readonly schedule: ScheduleRecord | null
   /** The `after` of the next page; null on the last. */
   readonly next: Sequence | null
 }
 
-export interface JobSummary extends Pick<JobView, 'job' | 'waiting'> {
+export interface JobSummary extends Pick<JobView, 'job' | 'waiting' | 'schedule'> {
   readonly runCount: number
   readonly last: RunView | null
 }
@@ -35,7 +40,7 @@ export function viewJob(
   { after, limit }: { after: Sequence | null; limit: number } = { after: null, limit: 100 },
 ): JobView {
   const job = state.jobs.byName.get(name)
-  if (job === undefined) return { job: name, waiting: 0, runs: [], reopened: [], next: null }
+  if (job === undefined) return { job: name, waiting: 0, runs: [], reopened: [], schedule: null, next: null }
   const running = runInProgress(state, name)
   const records = lastOrdered(job.runs, limit + 1, ({ sequence }) => sequence < (after ?? Infinity))
   // While a run is being retried, the attempt in progress replaces the record of the previous attempt.
@@ -46,6 +51,7 @@ export function viewJob(
     waiting: waitingFor(state, job),
     runs: running === null || after !== null ? ended : [running, ...ended],
     reopened: page.filter(isReopened).map((run) => run.name),
+    schedule: job.schedule,
     next: records.length > limit ? (records[limit - 1]?.sequence ?? null) : null,
   }
 }
@@ -64,9 +70,14 @@ export function listJobs(
     const isFirstAttempt = running !== null && (job.runsByName.get(running.name)?.attempt ?? 0) === 0
     const runCount = job.runs.size - job.reopenedCount + Number(isFirstAttempt)
     const last = ended === undefined ? running : runView(state, ended)
-    jobs.push({ job: job.name, waiting: waitingFor(state, job), runCount, last })
+    jobs.push({ job: job.name, waiting: waitingFor(state, job), runCount, last, schedule: job.schedule })
   }
   return { jobs, next: null }
+}
+
+/** `now` is Unix time in milliseconds. Schedulers announce a later time only once a run has begun. */
+export function isOverdue(schedule: ScheduleRecord | null, now: number): boolean {
+  return schedule !== null && now > schedule.dueAt + overdueAfterMs
 }
 
 /** `requestCount` includes the holder, even one that has expired but has not been removed yet. */
@@ -95,6 +106,8 @@ function runInProgress(state: LockState, lock: LockName): RunView | null {
 
 export interface JobHealth {
   readonly job: LockName
+  readonly owner: string | null
+  readonly schedule: ScheduleRecord | null
   /** Unix time in milliseconds; 0 if no completed run is known. */
   readonly succeededAt: number
   /** The number of failed attempts at all runs. */
@@ -111,7 +124,8 @@ export function jobHealth({ jobs }: LockState): readonly JobHealth[] {
         (run) => !isReopened(run) && (isSettled(run) || !job.requests.has(run.name)),
       )
       const failures = newestRun(job)?.jobFailures ?? 0
-      return { job: job.name, succeededAt: lastSuccessOf(job), failures, isFailing: last?.isDone === false }
+      const facts = { job: job.name, owner: ownerOfJob(job), schedule: job.schedule }
+      return { succeededAt: lastSuccessOf(job), failures, isFailing: last?.isDone === false, ...facts }
     },
   )
 }

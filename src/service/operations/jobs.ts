@@ -1,13 +1,17 @@
-// The operations on jobs, which are locks acquired with `once`: list them, show their runs, confirm an attempt, and
-// forget runs.
+// The operations on jobs, which are locks acquired with `once`: list them, show their runs, confirm an attempt,
+// announce a schedule, and request, retry or forget runs.
 import * as api from '../../api/index.ts'
 import { asLockName, asToken } from '../../base/ids.ts'
+import { extraRunName } from '../../base/run-names.ts'
+import type { ScheduleRecord } from '../../lockfsm/state/run-record.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
 import * as views from '../../lockfsm/views/jobs.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageLimit, pageOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
+import type { Call } from './operation.ts'
 import { readablePage, showRun } from './views.ts'
 
 export const listJobs = operation({
@@ -25,7 +29,11 @@ export const listJobs = operation({
         rows: (part) => views.listJobs(state, part).jobs,
         nameOf: ({ job }) => job,
       })
-      const jobs = rows.map((job) => ({ ...job, last: job.last === null ? null : showRun(job.last, call) }))
+      const jobs = rows.map(({ last, schedule, ...job }) => ({
+        ...job,
+        last: last === null ? null : showRun(last, call),
+        ...scheduleField(state, schedule, call),
+      }))
       return ok({ jobs, cursor: cursorOf('locks', next) })
     }
   },
@@ -42,11 +50,20 @@ export const readJob = operation({
   view: (call) => {
     const page = { after: sequenceAfter('runs', call.query.cursor), limit: pageLimit(call.query.limit) }
     return (state) => {
-      const { next, ...job } = views.viewJob(state, asLockName(call.params.lock), page)
-      return ok({ ...job, runs: job.runs.map((run) => showRun(run, call)), cursor: cursorOf('runs', next) })
+      const { next, schedule, ...job } = views.viewJob(state, asLockName(call.params.lock), page)
+      const runs = job.runs.map((run) => showRun(run, call))
+      return ok({ ...job, runs, ...scheduleField(state, schedule, call), cursor: cursorOf('runs', next) })
     }
   },
 })
+
+/** The field is absent until the cluster can store schedules, which tells schedulers not to announce theirs. */
+function scheduleField({ version }: LockState, schedule: ScheduleRecord | null, { backend }: Call): object {
+  if (version < since.schedules) return {}
+  if (schedule === null) return { schedule }
+  const overdue = views.isOverdue(schedule, backend.wallClock())
+  return { schedule: { dueAt: new Date(schedule.dueAt).toISOString(), overdue, requested: schedule.requested } }
+}
 
 export const confirmRun = operation({
   name: 'confirmRun',
@@ -59,6 +76,52 @@ export const confirmRun = operation({
   errors: ['token_stale'],
   versions: [{ feature: 'confirm', since: since.runPolicy }],
   command: ({ params, body }) => ({ kind: 'confirmRun', lock: asLockName(params.lock), token: asToken(body.token) }),
+})
+
+export const announceSchedule = operation({
+  name: 'announceSchedule',
+  metric: 'announce_schedule',
+  summary: 'Announce when the next run of a scheduled job is due, so that the job shows as overdue if none begins',
+  requires: { permission: 'hold', on: addressedLock },
+  params: api.LockParams,
+  body: api.ScheduleBody,
+  responses: { empty: api.NoContent },
+  errors: ['quota_exceeded', 'disk_low'],
+  versions: [{ feature: 'schedule', since: since.schedules }],
+  command: ({ params, body }) => ({
+    kind: 'announceSchedule',
+    lock: asLockName(params.lock),
+    dueAt: body.dueAt === null ? null : Date.parse(body.dueAt),
+  }),
+})
+
+export const retryRun = operation({
+  name: 'retryRun',
+  metric: 'retry_run',
+  summary: 'Retry a failed run: end its backoff, and give it another attempt if it has none left',
+  requires: { permission: 'operate', on: addressedLock },
+  params: api.LockParams,
+  body: api.RetryBody,
+  responses: { ok: api.RunRequestResponse },
+  errors: ['not_runnable', 'quota_exceeded', 'disk_low'],
+  versions: [{ feature: 'retry', since: since.schedules }],
+  command: ({ params, body }) => ({ kind: 'retryRun', lock: asLockName(params.lock), run: body.run ?? null }),
+})
+
+export const runNow = operation({
+  name: 'runNow',
+  metric: 'run_now',
+  summary: 'Ask the schedulers of a job for an extra run, which is named after the current time',
+  requires: { permission: 'operate', on: addressedLock },
+  params: api.LockParams,
+  responses: { ok: api.RunRequestResponse },
+  errors: ['not_runnable', 'quota_exceeded', 'disk_low'],
+  versions: [{ feature: 'run-now', since: since.schedules }],
+  command: ({ params, backend }) => ({
+    kind: 'runNow',
+    lock: asLockName(params.lock),
+    run: extraRunName(backend.wallClock()),
+  }),
 })
 
 export const forgetRuns = operation({

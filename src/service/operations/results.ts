@@ -5,6 +5,7 @@ import type { EndedBy } from '../../base/enums.ts'
 import type { RequestId, SessionId } from '../../base/ids.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type {
+  NotRunnable,
   Rejection,
   ReleaseResult,
   RevocationFields,
@@ -28,6 +29,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     case 'requestCancelled':
     case 'runConfirmed':
     case 'runsForgotten':
+    case 'runRequested':
     case 'quarantineShortened':
       return ok(outcome)
     case 'released':
@@ -141,6 +143,8 @@ export function problemOf(refusal: Rejection, call: Call): ProblemDetails {
     case 'already_done':
     case 'attempts_exhausted':
       return settledRun(refusal, call)
+    case 'not_runnable':
+      return { code: refusal.code, detail: `nothing was done: ${whyNotRunnable(refusal)}` }
     case 'request_cancelled':
       return {
         code: refusal.code,
@@ -246,6 +250,13 @@ function overQuota({
     const detail = `job runs with \`keep\` fill their ${max} bytes of the run history: forget runs that are no longer requested, or give the members more memory`
     return { code, detail, limit, max }
   }
+  if (limit === 'requestedRuns')
+    return {
+      code,
+      detail: `the job already has ${max} requested runs: wait for its schedulers to finish them`,
+      limit,
+      max,
+    }
   if (limit === 'memory') return { code, detail: memoryIsFull(max), limit, max }
   return { code, detail: `the limit ${limit} of ${max} is reached`, limit, max }
 }
@@ -291,4 +302,16 @@ function settledRun({ code, requestId, run }: RunSettled, call: Call): ProblemDe
     requestId,
     run: shown,
   }
+}
+
+function whyNotRunnable({ job, runName: run, why }: NotRunnable): string {
+  const which = `run ${JSON.stringify(run)} of job ${job}`
+  const reasons: Readonly<Record<NotRunnable['why'], string>> = {
+    unknown: run === null ? `job ${job} has no runs` : `job ${job} has no run ${JSON.stringify(run)}`,
+    done: `${which} is done, and only a failed run can be retried`,
+    running: `${which} is in progress. If it hangs, revoke the lock`,
+    not_scheduled: `no scheduler has announced a job named ${job}`,
+    too_soon: `${which} has just been executed. Try again in a second`,
+  }
+  return reasons[why]
 }

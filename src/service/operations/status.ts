@@ -104,9 +104,9 @@ export const metrics = operation({
   requires: { permission: 'read', on: 'someLock' },
   summary: 'Get metrics in the Prometheus text format',
   responses: { ok: api.MetricsText },
-  run: async ({ auth, backend: { metrics, quotas, node } }, done) => {
+  run: async ({ auth, backend: { metrics, quotas, node, wallClock } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
-    const jobs = jobMetricsText(node.replica?.lock ?? null, (job) => auth.permissions.on('read', job))
+    const jobs = jobMetricsText(node.replica?.lock ?? null, wallClock(), (job) => auth.permissions.on('read', job))
     const texts = await Promise.all([metrics.text(), usageMetricsText(usage), jobs])
     done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },

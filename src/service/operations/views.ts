@@ -85,6 +85,8 @@ export function showRun(run: RunView, call: Call): Static<typeof Run> {
   const { requestId, startedAt, endedAt, endedBy, failures, ...facts } = run
   const started = {
     ...facts,
+    // An operator's retry adds an attempt beyond those that the holder asked for.
+    maxAttempts: Math.max(run.maxAttempts, run.attempt),
     ...(requestId !== undefined && { requestId: call.auth.redactRequestId(requestId, run.identity) }),
     startedAt: new Date(startedAt).toISOString(),
     ...(failures !== undefined && { failures: failures.map((failure) => showFailure(failure, call)) }),

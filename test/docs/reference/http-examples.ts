@@ -105,6 +105,13 @@ async function recordJobs(api: Recorder): Promise<void> {
   const token = tokenIn(await api.send('POST /v1/locks/backup/acquire', { body }))
   await api.record('POST /v1/locks/backup/confirm', { body: { token } })
   await api.send('POST /v1/locks/backup/release', { body: { token } })
+  const failed = tokenIn(
+    await api.send('POST /v1/locks/backup/acquire', { body: { once: '2030-01-02', maxAttempts: 1 } }),
+  )
+  await api.send('POST /v1/locks/backup/release', { body: { token: failed, outcome: 'failed', cause: 'disk full' } })
+  await api.record('POST /v1/jobs/backup/retry', { body: { run: '2030-01-02' } })
+  await api.record('POST /v1/jobs/backup/schedule', { body: { dueAt: '2030-01-03T02:30:00Z' }, status: 204 })
+  await api.record('POST /v1/jobs/backup/run-now')
   await api.record('GET /v1/jobs')
   await api.record('GET /v1/jobs/backup')
   await api.record('DELETE /v1/jobs/backup?run=2030-01-01')

@@ -31,6 +31,7 @@ function sampleOf(schema: Schema = {}, name = '', place = 0): unknown {
   if (type === 'object') return Object.fromEntries(required.map((each) => [each, sampleOf(properties[each], each)]))
   if (type === 'array') return Array.from({ length: minItems }, (_, at) => sampleOf(items, name, at))
   if (type === 'integer') return minimum
+  if (name === 'dueAt') return '2030-01-01T00:00:00Z'
   return schema.enum?.[0] ?? (/address/i.test(name) ? 'nobody.test:1' : String(place).repeat(32))
 }
 

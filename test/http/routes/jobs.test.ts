@@ -31,7 +31,14 @@ t.test('a run that was given up can be forgotten, whatever its name', async (t) 
     isProblem(t, await acquire(app, 'odd', asked), 'attempts_exhausted')
     t.same((await forget(`odd?run=${encodeURIComponent(run)}`)).body, { job: 'odd', forgotten: 1 })
   }
-  t.same((await get(app, '/v1/jobs/odd')).body, { job: 'odd', waiting: 0, runs: [], reopened: [], cursor: null })
+  t.same((await get(app, '/v1/jobs/odd')).body, {
+    job: 'odd',
+    waiting: 0,
+    runs: [],
+    reopened: [],
+    schedule: null,
+    cursor: null,
+  })
 })
 
 t.test('jobs are listed by prefix, page by page', async (t) => {
@@ -41,7 +48,7 @@ t.test('jobs are listed by prefix, page by page', async (t) => {
   const first = (await get(app, '/v1/jobs?prefix=list/&limit=2')).body
   t.match(first, { jobs: [{ job: 'list/a', runCount: 1, last: { name: once, startedAt: moment } }, { job: 'list/b' }] })
   const second = await get(app, `/v1/jobs?prefix=list/&cursor=${String(first['cursor'])}`)
-  t.same(second.body, { jobs: [{ job: 'list/c', waiting: 1, runCount: 0, last: null }], cursor: null })
+  t.same(second.body, { jobs: [{ job: 'list/c', waiting: 1, runCount: 0, last: null, schedule: null }], cursor: null })
 })
 
 t.test('invalid run options are rejected, and the error names the field', async (t) => {
@@ -89,3 +96,16 @@ t.test(
       t.ok(text.includes(`holdfast_job_${series}`), series)
   },
 )
+
+t.test('a schedule takes a time with an offset, and only a scheduled job gets an extra run', async (t) => {
+  const announce = (dueAt: unknown) => post(app, '/v1/jobs/sync/schedule', { dueAt })
+  for (const dueAt of ['', '2030-01-01', '2030-01-01T00:00:00', '2030-13-01T00:00:00Z', '1969-01-01T00:00:00Z', 5])
+    isProblem(t, await announce(dueAt), 'invalid_request', { field: 'dueAt' })
+  isProblem(t, await post(app, '/v1/jobs/sync/run-now', {}), 'not_runnable')
+  await announce('2020-01-01T02:00:00+01:00')
+  const { run } = (await post(app, '/v1/jobs/sync/run-now', {})).body
+  const schedule = { dueAt: '2020-01-01T01:00:00.000Z', overdue: true, requested: [run] }
+  t.same((await get(app, '/v1/jobs?prefix=sync')).body['jobs'], [
+    { job: 'sync', waiting: 0, runCount: 0, last: null, schedule },
+  ])
+})

@@ -1,0 +1,91 @@
+// The schedules of jobs, and the runs that operators request. The lock table starts no run by itself. Schedulers
+// announce when they will next start one, so that a job without schedulers shows as overdue, and they poll for the runs
+// that operators have requested. From cluster version 6 on.
+import type { LockName } from '../../base/ids.ts'
+import { isSchedulerName } from '../../base/run-names.ts'
+import type { AnnounceSchedule, RetryRun, RunNow, WithActor } from '../state/command.ts'
+import {
+  attemptsUsed,
+  changeSchedule,
+  deleteSchedule,
+  findRun,
+  isReopened,
+  newestRun,
+  storeRun,
+} from '../state/jobs.ts'
+import type { NotRunnable, Rejection, Result } from '../state/outcome.ts'
+import { takeSequence } from '../state/state.ts'
+import type { LockState } from '../state/state.ts'
+import { updateBacklog } from './backlog.ts'
+import { checkMemoryQuota } from './memory-limit.ts'
+import { checkShare, pools } from './quotas.ts'
+import { done, quotaExceeded, rejected } from './results.ts'
+import { checkJobQuota, firstHolder, latestRuns } from './runs.ts'
+
+/** The most requested runs that a job can have pending. Changing it requires a new cluster version. */
+const requestedRunsMax = 10
+
+export function announceSchedule(state: LockState, { lock, dueAt, by }: AnnounceSchedule & WithActor): Result {
+  const schedule = state.jobs.byName.get(lock)?.schedule ?? null
+  if (dueAt === null) {
+    deleteSchedule(state, lock)
+    return done
+  }
+  if (schedule?.dueAt === dueAt) return done
+  const overQuota =
+    schedule === null
+      ? (checkJobQuota(state, lock, by) ?? checkMemoryQuota(state) ?? checkShare(state, by, pools.memory))
+      : null
+  if (overQuota !== null) return overQuota
+  changeSchedule(state, { lock, dueAt, identity: by?.identity ?? null, requested: schedule?.requested ?? [] })
+  return done
+}
+
+/** Asks the job's schedulers for an extra run. A request that they have not yet begun is not duplicated. */
+export function runNow(state: LockState, { lock, run }: RunNow): Result {
+  const schedule = state.jobs.byName.get(lock)?.schedule ?? null
+  if (schedule === null) return notRunnable(lock, null, 'not_scheduled')
+  const pending = schedule.requested.find(
+    (name) => findRun(state, lock, name) === null && !isRunning(state, lock, name),
+  )
+  if (pending === undefined && findRun(state, lock, run) !== null) return notRunnable(lock, run, 'too_soon')
+  return (
+    request(state, lock, pending ?? run) ?? { kind: 'runRequested', job: lock, run: pending ?? run, scheduled: true }
+  )
+}
+
+/** Ends the backoff of a failed run, and gives it another attempt if it has none left. Its failures stay on record. */
+export function retryRun(state: LockState, { lock, run: name }: RetryRun): Result {
+  const job = state.jobs.byName.get(lock)
+  const active = firstHolder(state, lock)?.options.once?.run
+  if (active !== undefined && active === (name ?? active)) return notRunnable(lock, active, 'running')
+  const run = job && (name === null ? latestRuns(job).find((each) => !isReopened(each)) : job.runsByName.get(name))
+  if (job === undefined || run === undefined || isReopened(run)) return notRunnable(lock, name, 'unknown')
+  if (run.isDone) return notRunnable(lock, run.name, 'done')
+  const scheduled = job.schedule !== null && isSchedulerName(run.name)
+  const overQuota = scheduled ? request(state, lock, run.name) : null
+  if (overQuota !== null) return overQuota
+  const { jobFailures, jobSucceededAt } = newestRun(job) ?? run
+  const maxAttempts = Math.max(run.maxAttempts, attemptsUsed(run) + 1)
+  storeRun(state, { ...run, sequence: takeSequence(state), maxAttempts, retryAt: null, jobFailures, jobSucceededAt })
+  const queued = state.locks.get(lock)
+  if (queued !== undefined) updateBacklog(state, queued)
+  return { kind: 'runRequested', job: lock, run: run.name, scheduled }
+}
+
+/** Lists the run in the job's schedule, where it stays until it is settled. */
+function request(state: LockState, lock: LockName, run: string): Rejection | null {
+  const schedule = state.jobs.byName.get(lock)?.schedule ?? null
+  if (schedule === null || schedule.requested.includes(run)) return null
+  if (schedule.requested.length >= requestedRunsMax) return quotaExceeded('requestedRuns', requestedRunsMax)
+  changeSchedule(state, { ...schedule, requested: [...schedule.requested, run] })
+  return null
+}
+
+function isRunning(state: LockState, lock: LockName, run: string): boolean {
+  return firstHolder(state, lock)?.options.once?.run === run
+}
+
+function notRunnable(job: LockName, runName: string | null, why: NotRunnable['why']): Rejection {
+  return rejected({ code: 'not_runnable', job, runName, why })
+}
