@@ -7,7 +7,16 @@ export type { Platform } from './calls/exchange.ts'
 export { Operations } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
 export { isClusterView, parseRejection } from './calls/responses.ts'
-export type { ClusterStatus, LockPage, LockStatus, SessionPage, SessionStatus } from './calls/responses.ts'
+export type {
+  ClusterStatus,
+  JobPage,
+  JobStatus,
+  LockPage,
+  LockStatus,
+  RequestedRun,
+  SessionPage,
+  SessionStatus,
+} from './calls/responses.ts'
 export { acceptingApiType, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './calls/shapes.ts'
 export type { Checked } from './calls/shapes.ts'
 export { processEnvironment } from './environment.ts'
@@ -16,7 +25,7 @@ export type { Environment } from './locks/context.ts'
 export { elapsedMs, systemClock } from './shared/clock.ts'
 export type { Instant } from './shared/clock.ts'
 export { howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
-export type { ErrorCode, Holder, HoldfastError, RunInfo } from './shared/errors.ts'
+export type { ErrorCode, Holder, HoldfastError, RunFailure, RunInfo } from './shared/errors.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
 export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'
 export { reportOf } from './shared/run-outcome.ts'

@@ -139,7 +139,11 @@ export const runMutants: readonly Mutant[] = [
     tests: ['testing/schedules'],
     unseen,
     edits: [
-      { file: 'src/client/jobs/schedule.ts', find: 'run: runNameOf(planned)', put: 'run: runNameOf(this.#now())' },
+      {
+        file: 'src/client/jobs/decision.ts',
+        find: 'start: plan.startOf(planned), run }',
+        put: 'start: plan.startOf(planned), run: runNameOf(now) }',
+      },
     ],
   },
   {
@@ -239,14 +243,34 @@ export const runMutants: readonly Mutant[] = [
     breaks: 'H51',
     tests: ['testing/schedules'],
     unseen,
-    edits: [{ file: 'src/client/jobs/schedule.ts', find: "run.state === 'done' ? null : planned", put: 'null' }],
+    edits: [
+      {
+        file: 'src/client/jobs/decision.ts',
+        find: '!givenUp.includes(record.token)',
+        put: 'open.includes(period.run)',
+      },
+    ],
   },
   {
     name: 'a missed run is not reported',
     breaks: 'H51',
     tests: ['testing/schedules'],
     unseen,
-    edits: [{ file: 'src/client/jobs/schedule.ts', find: 'missed.push(name)', put: '' }],
+    edits: [{ file: 'src/client/jobs/decision.ts', find: 'result.late.push(name)', put: '' }],
+  },
+  {
+    name: 'a starting scheduler ignores the runs that the cluster expected',
+    breaks: 'H51',
+    tests: ['client/jobs/decision'],
+    unseen,
+    edits: [{ file: 'src/client/jobs/decision.ts', find: '...expected.runs, ', put: '' }],
+  },
+  {
+    name: 'a scheduler waits for work that has lost its lock',
+    breaks: 'H51',
+    tests: ['testing/schedules'],
+    unseen,
+    edits: [{ file: 'src/client/jobs/schedule.ts', find: 'whenLost(held.lock, reject)', put: '' }],
   },
   {
     name: 'a changed schedule repeats a run that is done',
@@ -255,9 +279,9 @@ export const runMutants: readonly Mutant[] = [
     unseen,
     edits: [
       {
-        file: 'src/client/jobs/schedule.ts',
-        find: 'time = runTimeFor(this.#timetable, planned, history.runs)',
-        put: '',
+        file: 'src/client/jobs/decision.ts',
+        find: 'runTimeFor(plan.timetable, planned, runs)',
+        put: 'planned',
       },
     ],
   },

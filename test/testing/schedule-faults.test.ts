@@ -1,5 +1,5 @@
 // A property test of schedules with the real client on virtual time. While a scheduler is up, every due run must be
-// completed or reported, whatever happens to the processes, the network, the leader and the clocks.
+// completed or reported, whatever happens to the work, the processes, the network, the leader and the clocks.
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { isHoldfastError } from '../../src/client/index.ts'
@@ -7,17 +7,20 @@ import type { LockClient, RunInfo, ScheduledWork } from '../../src/client/index.
 import { TestCluster } from '../../src/testing/index.ts'
 import { fc } from '../support/fast-check.ts'
 
-const [periodMs, periods, ttlMs, retryMs] = [20_000, 3, 2_000, 1_000]
+const [periodMs, periods, ttlMs, retryMs, maxHoldMs] = [20_000, 3, 2_000, 1_000, 28_000]
 const epoch = Date.parse('2030-01-01T00:00:00Z')
 const when = (after: Date) => new Date((Math.floor(after.getTime() / periodMs) + 1) * periodMs)
 
 const skewMs = fc.integer({ min: -2_000, max: 2_000 })
 const scenarios = fc.record({
-  skews: fc.array(skewMs, { minLength: 2, maxLength: 4 }),
+  skews: fc.array(skewMs, { minLength: 1, maxLength: 4 }),
   workMs: fc.constantFrom(500, 4_000, 9_000, 25_000),
   faults: fc.array(
     fc.record({
-      kind: fc.constantFrom('deploy', 'deployAll', 'crash', 'powerLoss', 'cutOne', 'cutAll', 'failover', 'dependency'),
+      kind: fc.constantFrom(
+        ...(['deploy', 'deployAll', 'deployCutOff', 'crash', 'crashLoop', 'powerLoss', 'cutOne', 'cutAll'] as const),
+        ...(['failover', 'dependency', 'hang', 'wrongClock'] as const),
+      ),
       afterMs: fc.integer({ min: 1_500, max: 9_000 }),
       forMs: fc.integer({ min: 500, max: 8_000 }),
       skewMs,
@@ -29,15 +32,20 @@ type Scenario = typeof scenarios extends fc.Arbitrary<infer Value> ? Value : nev
 
 interface Attempt {
   readonly run: string
+  readonly token: number
   readonly client: LockClient
   readonly signal: AbortSignal
   readonly startedAt: number
+  /** The work ignores its signal, and never returns. */
+  readonly hangs: boolean
   end: { readonly how: 'returned' | 'threw' | 'lost' | 'shutdown' | 'crashed'; readonly at: number } | null
 }
 
 class Fleet {
   readonly attempts: Attempt[] = []
   readonly reported = new Set<string>()
+  /** The tokens of the attempts whose loss was reported. */
+  readonly lost = new Set<number | undefined>()
   readonly overlaps: string[] = []
   /** The running processes, oldest first. */
   readonly clients: LockClient[] = []
@@ -45,28 +53,38 @@ class Fleet {
   readonly #workMs: number
   readonly #finishers = new Map<Attempt, () => void>()
   #dependencyUpAt = 0
+  #hangsLeft = 0
 
   constructor(cluster: TestCluster, workMs: number) {
     this.#cluster = cluster
     this.#workMs = workMs
   }
 
-  start(clockAheadMs: number): void {
+  start(clockAheadMs: number): LockClient {
     const client = this.#cluster.client({ clockAheadMs, ttlMs, timeoutMs: 3_000 })
     const onError = (error: unknown): void => {
       if (!isHoldfastError(error)) return
+      if (error.code === 'lock_lost') this.lost.add(error.details.token)
+      // A host with a wrong clock cannot vouch for the runs of the others.
+      if (Math.abs(clockAheadMs) > periodMs) return
       if (error.code === 'run_missed') for (const run of error.details.runs ?? []) this.reported.add(run)
       if (error.code === 'attempts_exhausted') this.reported.add(error.details.run?.name ?? '')
     }
-    client.schedule('job', when, (held) => this.#work(client, held), { retryMs, onError })
+    client.schedule('job', when, (held) => this.#work(client, held), { retryMs, maxHoldMs, onError })
     this.clients.push(client)
+    return client
   }
 
-  async #work(client: LockClient, { run, signal }: Parameters<ScheduledWork>[0]): Promise<void> {
+  async #work(client: LockClient, { run, token, signal }: Parameters<ScheduledWork>[0]): Promise<void> {
     const cluster = this.#cluster
     if (this.attempts.some((other) => other.end === null && !other.signal.aborted)) this.overlaps.push(run.name)
-    const attempt: Attempt = { run: run.name, client, signal, startedAt: cluster.now(), end: null }
+    const hangs = this.#hangsLeft > 0
+    const attempt: Attempt = { run: run.name, token, client, signal, startedAt: cluster.now(), hangs, end: null }
     this.attempts.push(attempt)
+    if (hangs) {
+      this.#hangsLeft -= 1
+      return new Promise(() => {})
+    }
     if (cluster.now() < this.#dependencyUpAt) {
       attempt.end = { how: 'threw', at: cluster.now() }
       throw new Error('the dependency is down')
@@ -90,31 +108,62 @@ class Fleet {
 
   async inject({ kind, forMs, skewMs: skew }: Scenario['faults'][number]): Promise<void> {
     const cluster = this.#cluster
-    const victim = this.attempts.find(({ end }) => end === null)?.client ?? this.clients[0]
+    const victim =
+      this.clients.find((client) => this.attempts.some((each) => each.client === client && each.end === null)) ??
+      this.clients[0]
     assert(victim !== undefined)
     if (kind === 'failover') return cluster.failover()
     if (kind === 'dependency') return void (this.#dependencyUpAt = cluster.now() + forMs)
+    if (kind === 'hang') return void (this.#hangsLeft = this.clients.length)
+    if (kind === 'wrongClock') {
+      const wrong = this.start(Math.sign(skew) * 86_400_000)
+      await this.advance(forMs)
+      return this.#close(wrong)
+    }
+    if (kind === 'crashLoop') {
+      let client = victim
+      for (let left = forMs; left > 0; left -= 1_000) {
+        client = this.#crash(client, skew)
+        await this.advance(1_000)
+      }
+      return
+    }
+    if (kind === 'deployCutOff') {
+      const partition = cluster.partition([this.start(skew)])
+      await this.#close(victim)
+      await this.advance(2 * forMs)
+      return partition.heal()
+    }
     if (kind === 'deploy' || kind === 'deployAll') {
       for (const old of kind === 'deploy' ? [victim] : this.clients.slice()) {
-        this.#replace(old, skew)
+        this.start(skew)
         await this.advance(100)
-        await cluster.until(old.close())
+        await this.#close(old)
       }
       return
     }
     const partition = kind === 'crash' ? null : cluster.partition(kind === 'cutAll' ? this.clients : [victim])
-    if (kind === 'crash' || kind === 'powerLoss') {
-      cluster.crash(victim)
-      for (const each of this.attempts) if (each.client === victim) each.end ??= { how: 'crashed', at: cluster.now() }
-      this.#replace(victim, skew)
-    }
+    if (kind === 'crash' || kind === 'powerLoss') this.#crash(victim, skew)
     if (partition !== null) await this.advance(forMs)
     await partition?.heal()
   }
 
-  #replace(old: LockClient, skew: number): void {
-    this.clients.splice(this.clients.indexOf(old), 1)
-    this.start(skew)
+  /** Returns the process that replaces the victim. */
+  #crash(victim: LockClient, skew: number): LockClient {
+    this.#cluster.crash(victim)
+    this.#remove(victim)
+    return this.start(skew)
+  }
+
+  async #close(client: LockClient): Promise<void> {
+    await this.#cluster.until(client.close())
+    this.#remove(client)
+  }
+
+  #remove(client: LockClient): void {
+    this.clients.splice(this.clients.indexOf(client), 1)
+    for (const each of this.attempts)
+      if (each.client === client) each.end ??= { how: 'crashed', at: this.#cluster.now() }
   }
 }
 
@@ -147,9 +196,11 @@ async function play({ skews, workMs, faults }: Scenario): Promise<void> {
     await fleet.advance(fault.afterMs)
     await fleet.inject(fault)
   }
-  await fleet.advance(Math.max(0, endAt - cluster.now()) + workMs + periodMs)
+  await fleet.advance(Math.max(0, endAt - cluster.now()) + maxHoldMs + periodMs)
   const runs = await cluster.until(cluster.client().runs('job'))
   assert.deepEqual(fleet.overlaps, [], 'two processes worked at the same time')
+  for (const { hangs, end, token, signal } of fleet.attempts)
+    assert(!hangs || end !== null || !signal.aborted || fleet.lost.has(token), 'hung work lost its lock unreported')
   for (let period = 0; period < periods; period++) {
     const name = new Date(epoch + period * periodMs).toISOString().replace('.000', '')
     checkRun(

@@ -23,9 +23,14 @@ function jobOf(t: Test, when: When = '59 23 * * *') {
     t.teardown(() => crashed.has(client) || cluster.until(client.close()))
     return { client, schedule: client.schedule(t.name, own, noted, { onError: (e) => errors.push(e), ...options }) }
   }
-  const forget = (run: string) =>
-    fetch(`${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}?run=${run}`, { method: 'DELETE' })
-  return { begun, errors, start, crash, forget }
+  const url = `${cluster.endpoints[0]}/v1/jobs/${encodeURIComponent(t.name)}`
+  const forget = (run: string) => fetch(`${url}?run=${run}`, { method: 'DELETE' })
+  const post = async (verb: string, body = {}) => {
+    const headers = { 'content-type': 'application/json' }
+    return (await fetch(`${url}/${verb}`, { method: 'POST', headers, body: JSON.stringify(body) })).json()
+  }
+  const announced = async () => Object(await (await fetch(url)).json()).schedule
+  return { begun, errors, start, crash, forget, post, announced }
 }
 
 async function jumpTo(date: string): Promise<void> {
@@ -148,6 +153,7 @@ t.test('wrong arguments throw at once', async (t) => {
     { catchUpMs: NaN },
     { maxAttempts: 0 },
     { ttlMs: 5 },
+    { timeZone: 'Berlin' },
   ])
     t.throws(() => start(options), { code: 'invalid_option' })
   t.throws(jobOf(t, '0 0 30 2 *').start, { code: 'invalid_option' })
@@ -283,11 +289,11 @@ for (const code of ['bad_answer', 'overloaded', 'internal'] as const)
   })
 
 t.test('a scheduler that may not read its job still requests each run', async (t) => {
-  const { begun, start } = jobOf(t)
+  const { begun, errors, start } = jobOf(t)
   t.capture(Operations.prototype, 'job', () => Promise.reject(new HoldfastError('forbidden', 'forbidden')))
   start()
-  await cluster.advance(2_000)
-  t.equal(begun.length, 1)
+  await cluster.advance(22_000)
+  t.match([begun.length, errors], [1, { length: 1, 0: { code: 'forbidden' } }])
 })
 
 for (const when of ['30 23 * * *', '10 0 * * *'])
@@ -306,7 +312,10 @@ for (const when of ['30 23 * * *', '10 0 * * *'])
 t.test('jitter delays a run equally in all processes, also in one that starts during the delay', async (t) => {
   const { begun, start } = jobOf(t)
   const { schedule } = start({ jitterMs: 20_000 })
+  const { next } = schedule
   await cluster.advance(1_100)
+  t.ok(next !== null && next > new Date('2026-12-24T23:59:00.100Z'), '`next` includes the jitter')
+  t.same(schedule.next, next)
   await schedule.stop()
   for (const _ of [1, 2, 3]) start({ jitterMs: 20_000 })
   await cluster.advance(100)
@@ -322,4 +331,115 @@ t.test('a run that cannot start by its deadline is reported as missed', async (t
   await lock.release()
   await cluster.advance(1_000)
   t.same([begun, missedIn(errors)], [[], ['2026-12-24T23:59:00Z']])
+})
+
+const hang = () => new Promise(() => {})
+
+t.test('the time zone may be an option', async (t) => {
+  const { start } = jobOf(t, '30 2 * * *')
+  const timeZone = 'Europe/Berlin'
+  t.same(start({ timeZone }).schedule.next, new Date('2026-12-25T01:30Z'))
+  t.throws(() => start({ timeZone, when: { cron: '30 2 * * *', timeZone } }), { message: /^timeZone: applies only/ })
+})
+
+for (const how of ['maxHoldMs', 'revoke'])
+  t.test(`work that hangs is reported when ${how} ends its lock, and later runs are executed`, async (t) => {
+    const { begun, errors, start } = jobOf(t, '*/10 * * * * *')
+    const options = how === 'revoke' ? {} : { maxHoldMs: 3_000 }
+    const { client, schedule } = start({ work: () => begun.length === 1 && hang(), ...options })
+    await cluster.advance(2_000)
+    if (how === 'revoke') await client.revoke(t.name)
+    await cluster.advance(2_500)
+    t.match(errors, { length: 1, 0: { code: 'lock_lost' } })
+    await cluster.advance(7_000)
+    t.same([begun.at(-1), missedIn(errors)], ['2026-12-24T23:59:10Z 1', ['2026-12-24T23:59:00Z']])
+    await t.resolves(cluster.until(schedule.stop()), 'stopping does not wait for the lost work')
+  })
+
+t.test('while work hangs with its lock, later runs are reported and the job is overdue', async (t) => {
+  const { errors, start, crash, announced } = jobOf(t, '59 * * * *')
+  const { client } = start({ work: hang })
+  await cluster.advance(2_000)
+  for (const hour of ['00', '01']) await jumpTo(`2026-12-25T${hour}:59:00Z`)
+  t.same(missedIn(errors), ['2026-12-25T00:59:00Z'])
+  t.match(await announced(), { dueAt: '2026-12-25T00:59:00.000Z', overdue: true })
+  crash(client)
+})
+
+t.test(
+  'without schedulers a job is overdue, the next one reports what was missed, and an extra run ends that',
+  async (t) => {
+    const { begun, errors, start, crash, post, announced } = jobOf(t)
+    const { client } = start()
+    await cluster.advance(2_000)
+    crash(client)
+    await jumpTo('2026-12-25T23:59:50Z')
+    t.same(await announced(), { dueAt: '2026-12-25T23:59:00.000Z', overdue: false, requested: [] })
+    await jumpTo('2026-12-27T09:00:00Z')
+    const times: Date[] = []
+    start({ work: ({ plannedAt }) => times.push(plannedAt) })
+    await cluster.advance(1_000)
+    t.same(missedIn(errors.splice(0)), ['2026-12-25T23:59:00Z', '2026-12-26T23:59:00Z'])
+    t.match(await announced(), { overdue: true })
+    t.match(await post('run-now'), { run: '2026-12-27T09:00:04+00:00', scheduled: true })
+    await cluster.advance(10_000)
+    t.same([begun.slice(1), times], [['2026-12-27T09:00:04+00:00 1'], [new Date('2026-12-27T09:00:04Z')]])
+    t.same(await announced(), { dueAt: '2026-12-27T23:59:00.000Z', overdue: false, requested: [] })
+    await jumpTo('2026-12-27T23:59:00Z')
+    t.same([begun.at(-1), errors], ['2026-12-27T23:59:00Z 1', []])
+  },
+)
+
+t.test('a changed schedule is announced, and one that has ended is withdrawn', async (t) => {
+  const { start, announced } = jobOf(t)
+  const { schedule } = start()
+  await cluster.advance(2_000)
+  await schedule.stop()
+  const last = new Date('2027-01-30T12:00:00Z')
+  start({ when: (after) => (after < last ? last : null) })
+  await cluster.advance(100)
+  t.match(await announced(), { dueAt: last.toISOString() })
+  await jumpTo(last.toISOString())
+  t.equal(await announced(), null)
+})
+
+t.test('a scheduler executes a retried run, even after its period', async (t) => {
+  const { begun, errors, start, post } = jobOf(t)
+  const { client } = start({ maxAttempts: 1, work: () => begun.length > 2 || Promise.reject(new Error('disk full')) })
+  await cluster.advance(4_000)
+  await post('retry')
+  await cluster.advance(12_000)
+  t.match(errors, { length: 4, 2: { message: 'disk full' }, 3: { code: 'attempts_exhausted' } })
+  await jumpTo('2026-12-25T23:58:55Z')
+  await cluster.advance(4_000)
+  await post('retry', { run: '2026-12-24T23:59:00Z' })
+  await cluster.advance(10_000)
+  t.same(begun.slice(2), ['2026-12-25T23:59:00Z 1', '2026-12-24T23:59:00Z 3'])
+  t.match(await client.runs(t.name), [{ state: 'done', attempt: 3, maxAttempts: 3, failures: { length: 2 } }])
+})
+
+t.test('a successor that is cut off during a deployment still completes the interrupted run', async (t) => {
+  const { begun, errors, start } = jobOf(t, '* * * * *')
+  const old = start({ work: untilAborted }).client
+  await cluster.advance(21_000)
+  const partition = cluster.partition([start().client])
+  await cluster.until(old.close())
+  await cluster.advance(16_000)
+  await partition.heal()
+  await cluster.advance(3_000)
+  t.same([begun, errors], [['2026-12-24T23:59:00Z 1', '2026-12-24T23:59:00Z 1'], []])
+})
+
+t.test('H52 a run that a fast clock has used up is reported when it is due', async (t) => {
+  const { begun, errors, start, announced } = jobOf(t)
+  const { client } = start({ clockAheadMs: 86_400_000 })
+  await cluster.advance(2_000)
+  await cluster.until(client.close())
+  await jumpTo('2026-12-25T12:00:00Z')
+  start()
+  await cluster.advance(100)
+  t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' })
+  await jumpTo('2026-12-25T23:59:00Z')
+  t.same([begun, missedIn(errors)], [['2026-12-25T23:59:00Z 1'], ['2026-12-25T23:59:00Z']])
+  t.match(errors, { length: 1, 0: { message: /long before it was due/ } })
 })

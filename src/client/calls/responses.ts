@@ -218,7 +218,8 @@ export const isRun: Check<RunInfo> = shapeOf({
   retryInMs: orAbsent(isCount),
   keep: orAbsent(isBoolean),
 })
-const jobFields = { job: isString, waiting: isCount }
+const isSchedule = shapeOf({ dueAt: isString, overdue: isBoolean, requested: listOf(isString) })
+const jobFields = { job: isString, waiting: isCount, schedule: orAbsent(orNull(isSchedule)) }
 export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(
   shapeOf({
     ...jobFields,
@@ -229,6 +230,9 @@ export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(
 )
 export const isJobsView = acceptingApiType<Static<typeof api.JobsView>>()(
   shapeOf({ jobs: listOf(shapeOf({ ...jobFields, last: orNull(isRun) })), cursor: orNull(isString) }),
+)
+export const isRunRequested = acceptingApiType<Static<typeof api.RunRequestResponse>>()(
+  shapeOf({ job: isString, run: isString, scheduled: isBoolean }),
 )
 export const areRunsForgotten = acceptingApiType<Static<typeof api.ForgetResponse>>()(
   shapeOf({ forgotten: isCount, remaining: orAbsent(isCount) }),
@@ -270,6 +274,7 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
 export type LockStatus = Checked<typeof isLockView>
 export type LockPage = Checked<typeof isLocksView>
 export type JobStatus = Checked<typeof isJobView>
+export type RequestedRun = Checked<typeof isRunRequested>
 export type JobPage = Checked<typeof isJobsView>
 export type SessionStatus = Checked<typeof isSessionView>
 export type SessionPage = Checked<typeof isSessionsView>

@@ -1,25 +1,25 @@
 // Implements `schedule`. While a scheduler is up, each due run is completed by some process or reported to `onError`.
 //
 // At each scheduled time, every process requests the run named after that time. One executes it and the others stand
-// by. The wall clock only decides when a process sends its request, so a late process still names the same run. A run
-// is retried only until the next is due, so outages and slow work cause no backlog.
+// by. The wall clock only decides when a process sends its request, so a late process still names the same run.
 //
-// The duty to finish a run must not depend on the processes that were up at its scheduled time, because a deployment
-// replaces them all. Between runs, a scheduler therefore reads the job and joins its latest run if that is unfinished.
-import type { limits } from '../../api/limits.ts'
-import type { JobStatus } from '../calls/responses.ts'
-import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
-import type { ErrorCode } from '../shared/errors.ts'
+// The loop here reads the job, asks decision.ts what to do, and does it. It never waits for the work, so work that
+// hangs cannot keep the scheduler from reporting the runs that it displaces.
+import { whenLost } from '../locks/lock.ts'
+import type { ClientContext } from '../locks/context.ts'
+import { backoffMs } from '../shared/backoff.ts'
+import { categoryOf, HoldfastError, isHoldfastError, isPermanent } from '../shared/errors.ts'
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
-import { isPermanent } from '../locks/election.ts'
-import type { ClientContext, OpenResource } from '../locks/context.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
-import { listenTo, pause } from '../shared/stop-signal.ts'
+import { report } from '../shared/report.ts'
+import { listenTo, pause, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
+import { closeRun, decide, initialProgress } from './decision.ts'
+import type { Decision, History, MissedRuns, Observation, Plan, Progress } from './decision.ts'
+import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
-import { jitterOf, latestTime, runBefore, runTimeFor } from './periods.ts'
-import { lastDue, runNameOf, timetableOf } from './timetable.ts'
-import type { Timetable } from './timetable.ts'
+import { jitterOf, latestTime } from './periods.ts'
+import { inTimeZone, timetableOf } from './timetable.ts'
 
 export interface ScheduleRequest {
   readonly name: string
@@ -30,323 +30,250 @@ export interface ScheduleRequest {
 
 /** How often the wall clock is checked, because timers notice neither clock changes nor a suspended machine. */
 const clockCheckMs = 1000
-/** How often the job is read between runs, to find a run that was reopened or that another process left unfinished. */
-const jobCheckMs = 30_000
-/** The default catch-up of a job in regular operation. It covers the clock skew between an old and a new process. */
-const handoverMs = 30_000
+/** How often the job is read, to find a run that an operator requested or that another process left unfinished. */
+const jobCheckMs = 10_000
+/** The least time between a failed call or attempt and the next. */
 const retryMinMs = 1000
-/** How long a stopping scheduler waits to learn whether the run that it awaited has begun. */
+/** How long a stopping scheduler waits to learn what became of its open runs. */
 const lastReadMs = 1000
 /** How long after the end of a wait its grant is still accepted. */
 const lateGrantMs = 250
 /** The longest delay of a Node.js timer, with a margin. */
 const timerMaxMs = 2 ** 30
-const runAttemptsDefault: typeof limits.runAttemptsDefault = 3
-const retryDoublingsMax = 6
-/** The most runs that are read at once, and the most whose outcome is tracked. */
-const runsMax = 100
 
-const deniedCodes: ReadonlySet<string> = new Set<ErrorCode>(['unauthenticated', 'forbidden', 'not_found'])
-
-type History = Pick<JobStatus, 'runs' | 'reopened'>
-
-/** Stands for the history of a job that this client is not allowed to read. */
-const deniedHistory: History = { runs: [] }
+/** This scheduler's request for a run. It ends with its work, or when the work loses its lock. */
+interface Attempt {
+  readonly run: string
+  /** Aborts only the wait for the lock. */
+  readonly waiting: AbortController
+  hasStarted: boolean
+}
 
 export class RunningSchedule implements Schedule {
   readonly name: string
   readonly #context: ClientContext
   readonly #job: ScheduleRequest
-  readonly #timetable: Timetable
+  readonly #plan: Plan
   readonly #stopping = new AbortController()
-  readonly #ended: Promise<void>
-  readonly #startedAt: number
-  /** The names of due runs that this process has not seen completed and has not reported. */
-  readonly #unresolved = new Set<string>()
-  /** The latest period that this process took part in; null before the first. */
-  #joined: number | null = null
-  #hasInherited = false
-  /** The token of the last attempt at the latest run that this process reported as given up. */
-  #givenUpToken: number | undefined
-  /** Makes `client.close()` wait for the last report about a run. It is not registered once the work has started. */
-  readonly #waiting: OpenResource
+  readonly #loopEnded: Promise<void>
+  #progress: Progress
+  #history: History | null = null
+  #attempt: Attempt | null = null
+  #attemptEnded = Promise.resolve()
+  /** The consecutive failures at one run, and the timer before which it is not requested again. */
+  #retry: { readonly run: string; readonly failures: number; readonly notBefore: number } | null = null
+  /** Ends the loop's sleep, because an attempt has started or ended. */
+  #wakeUp = new Stopper()
+  /** The kinds of calls whose rejection has been reported, and that have not succeeded since. */
+  readonly #rejected = new Set<'read' | 'announce'>()
 
   /** Throws `invalid_option` or `closed`. */
   constructor(context: ClientContext, request: ScheduleRequest) {
     context.scope.throwIfEnded()
-    this.name = request.name
+    const { name, when, options } = request
+    const { catchUpMs, jitterMs = 0, startDeadlineMs = Infinity } = options
+    this.name = name
     this.#context = context
     this.#job = request
-    this.#startedAt = this.#now()
-    this.#waiting = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#ended }
-    const from = Math.max(0, this.#startedAt - Math.ceil(request.options.catchUpMs ?? 0))
-    this.#timetable = timetableOf(request.when, from)
-    this.#ended = this.#loop(from)
+    const startedAt = this.#now()
+    const timetable = timetableOf(
+      inTimeZone(when, options.timeZone),
+      Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)),
+    )
+    const startOf = (planned: number): number => planned + jitterOf(timetable, name, { planned, jitterMs })
+    this.#plan = { timetable, startOf, startedAt, catchUpMs, startDeadlineMs }
+    this.#progress = initialProgress(this.#plan)
+    this.#loopEnded = this.#loop()
   }
 
   get next(): Date | null {
-    const next = this.#isStopped() ? null : this.#timetable(this.#now())
-    return next === null ? null : new Date(next)
+    if (this.#isStopped()) return null
+    const { timetable, startOf } = this.#plan
+    const now = this.#now()
+    const latest = latestTime(timetable, now)
+    const planned = latest !== null && startOf(latest) > now ? latest : timetable(now)
+    return planned === null ? null : new Date(startOf(planned))
   }
 
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#stopping.abort()
-    return this.#ended
+    await this.#loopEnded
+    await this.#attemptEnded
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.stop()
   }
 
-  async #loop(from: number): Promise<void> {
+  async #loop(): Promise<void> {
     const { resources } = this.#context
-    const { signal, jitterMs = 0 } = this.#job.options
+    const { signal } = this.#job.options
     const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
+    // `client.close()` waits for the last report.
+    const resource = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#loopEnded } as const
+    resources.add(resource)
     try {
-      // A run is still ahead if its scheduled time has passed but its jitter has not.
-      const latest = jitterMs === 0 ? null : latestTime(this.#timetable, from)
-      const after = latest !== null && this.#startOf(latest) > from ? latest - 1 : from
-      for (let due = await this.#due(after); due !== null; due = await this.#due(due)) {
-        resources.add(this.#waiting)
-        await this.#run(due).finally(() => resources.remove(this.#waiting))
+      for (let wakeAt = this.#plan.timetable(this.#now()) ?? Infinity; !this.#isStopped();) {
+        this.#wakeUp = new Stopper()
+        const history = await this.#read(wakeAt)
+        if (this.#isStopped()) break
+        const decision = this.#decide(history)
+        wakeAt = decision.wakeAt
+        const retryAt = this.#request(decision.request)
+        if (decision.announce !== undefined) await this.#announce(decision.announce, wakeAt)
+        const isSettled = this.#progress.open.length === 0 && history !== 'unavailable'
+        if (wakeAt === Infinity && isSettled && this.#attempt === null && !this.#wakeUp.aborted) return
+        await this.#sleep(Math.min(wakeAt, retryAt), history === 'unavailable' ? retryMinMs : jobCheckMs)
       }
-      if (!this.#isStopped() && this.#unresolved.size > 0) this.#resolve(await this.#read(runsMax))
+      await this.#reportAtStop()
     } catch (error) {
       // Only the user's `when` function can throw here, and without it no further run can be scheduled.
       this.#report(error)
     } finally {
       this.#stopping.abort()
+      resources.remove(resource)
       leave()
     }
   }
 
-  /**
-   * Waits for a scheduled time after `last` and returns the latest one that is due, or returns an earlier one whose run
-   * needs a scheduler. Returns null when the schedule has ended.
-   */
-  async #due(last: number): Promise<number | null> {
-    let after = last
-    let first = this.#timetable(after)
-    let checkInMs = this.#joined === null || this.#unresolved.size > 0 ? 0 : jobCheckMs
-    while (first !== null && !this.#isStopped()) {
-      const now = this.#now()
-      if (first <= now) return this.#skipToLatest(first, now)
-      // The clock was set back, so recompute the next time. Otherwise a clock that was a year ahead would stall the job.
-      if (now < after) [after, first] = [now, this.#timetable(now)]
-      else if (checkInMs > 0) {
-        await this.#pause(Math.min(first - now, clockCheckMs))
-        checkInMs -= clockCheckMs
-      } else {
-        const unfinished = await this.#findUnfinished(after, first - now)
-        if (unfinished !== null) return unfinished
-        checkInMs = jobCheckMs
-      }
+  #decide(history: Observation['history']): Decision {
+    const decision = decide(this.#plan, this.#progress, { now: this.#now(), history, isStopping: this.#isStopped() })
+    this.#progress = decision.progress
+    for (const missed of decision.missed) this.#report(missedError(this.name, missed))
+    return decision
+  }
+
+  /** Reads the job only if a run is unresolved. The run whose work is in progress here is left to that work. */
+  async #reportAtStop(): Promise<void> {
+    if (this.#attempt?.hasStarted === true) this.#progress = closeRun(this.#progress, this.#attempt.run)
+    const { open, checkedUntil } = this.#progress
+    if (open.length === 0 && (this.#plan.timetable(checkedUntil) ?? Infinity) > this.#now()) return
+    this.#decide(await this.#read(this.#now() + lastReadMs))
+  }
+
+  /** Starts to wait for the run, unless work is in progress. Returns when to try again, if a backoff prevents it. */
+  #request(request: Decision['request']): number {
+    if (this.#attempt !== null) {
+      if (this.#attempt.run !== request?.run && request !== null) this.#attempt.waiting.abort()
+      return Infinity
     }
-    return null
+    if (request === null || this.#isStopped()) return Infinity
+    if (this.#retry?.run === request.run && this.#retry.notBefore > this.#now()) return this.#retry.notBefore
+    const attempt = { run: request.run, waiting: new AbortController(), hasStarted: false }
+    this.#attempt = attempt
+    this.#attemptEnded = this.#execute(attempt, Math.max(0, request.until - this.#now())).then(() => {
+      this.#attempt = null
+      this.#wakeUp.stop()
+    })
+    return Infinity
   }
 
-  /** Returns the latest due time. Earlier ones since the start are missed, unless another process executed them. */
-  #skipToLatest(first: number, now: number): number {
-    const due = lastDue(this.#timetable, { first, now })
-    this.#trackBetween(Math.max(first - 1, this.#startedAt), due)
-    return due
-  }
-
-  /** Tracks the runs that were scheduled between two times, excluding both. */
-  #trackBetween(after: number, before: number): void {
-    let time = this.#timetable(after)
-    for (; time !== null && time < before && this.#unresolved.size < runsMax; time = this.#timetable(time))
-      this.#unresolved.add(runNameOf(time))
-  }
-
-  /** Returns the scheduled time of the period that contains `time`, if this process must join its run. */
-  async #findUnfinished(time: number, withinMs: number): Promise<number | null> {
-    const isStarting = this.#joined === null
-    const isShort = !isStarting && this.#unresolved.size === 0
-    let history = await this.#read(isShort ? 2 : runsMax, withinMs)
-    // Records are in order of their last change, so the latest run is not in a short page if earlier ones were forgotten.
-    if (isShort && !this.#isStopped() && history?.runs.some(({ name }) => Date.parse(name) === this.#joined) === false)
-      history = await this.#read(runsMax, withinMs)
-    if (history === null) return null
-    this.#resolve(history)
-    const { runs, reopened = [] } = history
-    const planned = runs.length + reopened.length === 0 ? null : latestTime(this.#timetable, time)
-    if (planned === null) return null
-    if (reopened.includes(runNameOf(planned))) return planned
-    this.#inherit(planned, history)
-    const name = runNameOf(isStarting ? runTimeFor(this.#timetable, planned, runs) : planned)
-    const run = runs.find((each) => each.name === name)
-    if (run === undefined) return isStarting && this.#isHandedOver(planned, history, this.#startedAt) ? planned : null
-    // Even a run that this process saw completed can be unfinished, if it was reopened and another process started it.
-    if (run.token === this.#givenUpToken) return null
-    return run.state === 'done' ? null : planned
-  }
-
-  /**
-   * Once after the start: if the previous run outlasted its period, tracks it and the runs that it displaced, because
-   * their schedulers may be gone.
-   */
-  #inherit(planned: number, history: History): void {
-    if (this.#hasInherited || history === deniedHistory) return
-    this.#hasInherited = true
-    const before = runBefore(planned, history.runs)
-    if (before === undefined) return
-    const endedAt = before.endedAt === undefined ? Infinity : Date.parse(before.endedAt)
-    if (endedAt < planned - handoverMs) return
-    if (before.state !== 'done') this.#unresolved.add(before.name)
-    this.#trackBetween(Date.parse(before.name), planned)
-  }
-
-  /** Whether a scheduler that starts at `startedAt` takes over a run that has not begun from its predecessors. */
-  #isHandedOver(planned: number, { runs }: History, startedAt: number): boolean {
-    const { catchUpMs } = this.#job.options
-    if (catchUpMs !== undefined && startedAt - planned < catchUpMs) return true
-    const before = runBefore(planned, runs)
-    if (before === undefined) return false
-    if (before.endedAt === undefined || Date.parse(before.endedAt) >= planned) return true
-    return catchUpMs === undefined && startedAt - this.#startOf(planned) <= handoverMs
-  }
-
-  /** After a stop: reports the awaited run if it has not begun and a successor would not execute it. */
-  async #reportAbandoned(planned: number): Promise<void> {
-    const name = runNameOf(planned)
-    const history = await this.#read(runsMax, lastReadMs)
-    if (history !== null && (hasBegun(history, name) || this.#isHandedOver(planned, history, this.#now()))) return
-    this.#reportMissed([name], 'may have missed', 'the scheduler stopped before the run could start')
-  }
-
-  /** Takes part in the period that starts at `planned`, until its run is settled or the period is over. */
-  async #run(planned: number): Promise<void> {
-    const { retryMs = retryDefaultMs, startDeadlineMs = Infinity } = this.#job.options
-    const [start, end] = [this.#startOf(planned), this.#timetable(planned) ?? Infinity]
-    // Only the first period after a start can overlap with a period of an earlier schedule.
-    const mayHaveChanged = this.#joined === null || this.#joined <= this.#startedAt
-    const isRejoining = this.#joined === planned
-    this.#joined = planned
-    while (this.#now() < start && this.#now() >= planned && !this.#isStopped())
-      await this.#pause(Math.min(start - this.#now(), clockCheckMs))
-    let time = planned
-    let isAwaited = false
-    let hasReachedCluster = this.#isStopped()
-    for (let failures = 0; this.#now() < end && !this.#isStopped();) {
-      const limit = mayHaveChanged || isRejoining || this.#unresolved.size > 0 ? runsMax : 2
-      const history = await this.#read(limit, end - this.#now())
-      if (history === null) {
-        if (!this.#isStopped()) this.#resolve(null)
-        await this.#pause(Math.min(end - this.#now(), retryMinMs))
-        continue
-      }
-      hasReachedCluster = true
-      if (mayHaveChanged) time = runTimeFor(this.#timetable, planned, history.runs)
-      const name = runNameOf(time)
-      this.#inherit(planned, history)
-      this.#unresolved.delete(name)
-      this.#resolve(history)
-      isAwaited = !hasBegun(history, name)
-      const until = isAwaited ? Math.min(end, start + startDeadlineMs) : end
-      if (until <= this.#now()) break
-      const result = await this.#attempt(time, until - this.#now())
-      if (result === 'over') return
-      if (result === 'again') continue
-      // The cluster enforces the backoff. This pause matters for other errors, and for older clusters.
-      const delayMs = Math.max(retryMinMs, retryMs * 2 ** Math.min(failures++, retryDoublingsMax))
-      await this.#pause(Math.min(end - this.#now(), delayMs))
-    }
-    this.#unresolved.add(runNameOf(time))
-    // A successor cannot know about a run that never reached the cluster.
-    if (this.#isStopped() && !hasReachedCluster) this.#resolve(null)
-    else if (this.#isStopped() && isAwaited) await this.#reportAbandoned(time)
-  }
-
-  async #attempt(planned: number, waitMs: number): Promise<'over' | 'failed' | 'again'> {
+  /** Never rejects. Resolves without waiting for work that has lost its lock, because that work may never return. */
+  async #execute(attempt: Attempt, waitMs: number): Promise<void> {
     const { name, work: scheduled, options } = this.#job
-    const seen = { attempt: 0 }
-    const work: RunWork<unknown> = (attempt) => {
-      seen.attempt = attempt.run.attempt
-      this.#context.resources.remove(this.#waiting)
-      return scheduled({ plannedAt: new Date(planned), ...attempt })
-    }
+    const { run, waiting } = attempt
+    const stopWaiting = (): void => waiting.abort()
+    const leave = listenTo(this.#stopping.signal, stopWaiting)
     // During an outage, an acquire may be granted up to `timeoutMs` after `waitMs`, which is too late for this run.
-    const waiting = new AbortController()
-    const leave = listenTo(this.#stopping.signal, () => waiting.abort())
-    const isTimed = waitMs < timerMaxMs
-    const timer = isTimed ? this.#context.environment.setTimer(waitMs + lateGrantMs, () => waiting.abort()) : null
+    const timer = waitMs < timerMaxMs ? this.#context.environment.setTimer(waitMs + lateGrantMs, stopWaiting) : null
     try {
-      const request = { name, run: runNameOf(planned), work, options: { ...options, waitMs } }
-      await runOnce(this.#context, request, waiting.signal)
-      return 'over'
+      await new Promise((resolve, reject) => {
+        const work: RunWork<unknown> = (held) => {
+          attempt.hasStarted = true
+          whenLost(held.lock, reject)
+          this.#wakeUp.stop()
+          return scheduled({ plannedAt: new Date(run), ...held })
+        }
+        const request = { name, run, work, options: { ...options, waitMs } }
+        runOnce(this.#context, request, waiting.signal).then(resolve, reject)
+      })
+      this.#progress = closeRun(this.#progress, run)
     } catch (error) {
-      const code = isHoldfastError(error) ? error.code : null
-      const hasStarted = seen.attempt > 0
-      if (this.#isStopped() && (code === 'closed' || code === 'aborted')) {
-        // A shutdown uses the only attempt of an at-most-once run.
-        if (hasStarted && options.maxAttempts === 1) this.#report(error)
-        return hasStarted ? 'over' : 'again'
-      }
-      if (!hasStarted && (code === 'wait_timeout' || code === 'lock_held' || code === 'aborted')) return 'again'
-      this.#report(error)
-      if (isHoldfastError(error) && error.code === 'attempts_exhausted') this.#givenUpToken = error.details.run?.token
-      if (!hasStarted) return code === 'attempts_exhausted' || isPermanent(error) ? 'over' : 'failed'
-      return seen.attempt >= (options.maxAttempts ?? runAttemptsDefault) ? 'again' : 'failed'
+      this.#handleFailure(attempt, error)
     } finally {
       timer?.cancel()
       leave()
     }
   }
 
-  /** Reports the unresolved runs that are neither done nor in progress. Without a history, it reports them all. */
-  #resolve(history: History | null): void {
-    const runs = history?.runs ?? []
-    const missed: string[] = []
-    for (const name of this.#unresolved) {
-      const state = runs.find((run) => run.name === name)?.state
-      if (state === 'running') continue
-      this.#unresolved.delete(name)
-      const isBeyondPage = state === undefined && runs.length >= runsMax && runs.every((run) => run.name > name)
-      if (state !== 'done' && !isBeyondPage) missed.push(name)
+  #handleFailure({ run, hasStarted }: Attempt, error: unknown): void {
+    const { maxAttempts, retryMs = retryDefaultMs } = this.#job.options
+    const category = categoryOf(error)
+    if (!hasStarted && (category === 'busy' || category === 'canceled')) return
+    // A shutdown is no failure, unless it uses the only attempt of an at-most-once run.
+    if (this.#isStopped() && category === 'canceled' && maxAttempts !== 1) return
+    this.#report(error)
+    if (!hasStarted && isHoldfastError(error) && error.code === 'attempts_exhausted') {
+      this.#progress = closeRun(this.#progress, run, error.details.run?.token)
+      return
     }
-    if (missed.length === 0) return
-    if (history === null) this.#reportMissed(missed, 'may have missed', 'the cluster did not respond')
-    else this.#reportMissed(missed, 'missed', 'no process completed the work in time')
+    const failures = this.#retry?.run === run ? this.#retry.failures : 0
+    // A cluster that knows schedules also enforces the backoff after an attempt, and lets an operator end it.
+    const isEnforced = hasStarted && this.#history?.schedule !== undefined
+    const delayMs = isEnforced ? 0 : backoffMs({ firstMs: retryMs, maxMs: 64 * retryMs }, failures)
+    this.#retry = { run, failures: failures + 1, notBefore: this.#now() + Math.max(retryMinMs, delayMs) }
   }
 
-  #reportMissed(runs: readonly string[], what: 'missed' | 'may have missed', why: string): void {
-    const which = runs.length === 1 ? `run ${runs[0]}` : `${runs.length} runs from ${runs[0]} to ${runs.at(-1)}`
-    const details = { lock: this.name, runs }
-    this.#report(new HoldfastError('run_missed', `job ${this.name} ${what} ${which}: ${why}`, { details }))
-  }
-
-  /** Returns null after a transient error. A read that is denied must not keep the run from being requested. */
-  async #read(limit: number, withinMs = Infinity): Promise<History | null> {
-    const { scope, operations, options } = this.#context
-    const timeoutMs = Math.max(1, Math.min(withinMs, this.#job.options.timeoutMs ?? options.timeoutMs))
-    const read = (signal?: StopSignal) => operations.job(this.name, { limit, signal, timeoutMs })
+  /** A read that is denied must not keep the run from being requested. */
+  async #read(until: number): Promise<Observation['history']> {
+    const { operations } = this.#context
+    const read = (limit: number) => this.#call(until, (options) => operations.job(this.name, { limit, ...options }))
     try {
-      return await (this.#isStopped() ? read() : scope.run(this.#stopping.signal, read))
+      this.#history = await readHistory(read, this.#history)
+      this.#rejected.delete('read')
+      return this.#history
     } catch (error) {
-      const isDenied = isPermanent(error) || (isHoldfastError(error) && deniedCodes.has(error.code))
-      return isDenied && !this.#isStopped() ? deniedHistory : null
+      const isUnsupported = isPermanent(error) || (isHoldfastError(error) && error.code === 'not_found')
+      if (this.#isStopped() || (categoryOf(error) !== 'denied' && !isUnsupported)) return 'unavailable'
+      this.#reportOnce('read', error)
+      return 'denied'
     }
   }
 
-  #startOf(planned: number): number {
-    return planned + jitterOf(this.#timetable, this.name, { planned, jitterMs: this.#job.options.jitterMs ?? 0 })
-  }
-
-  /** Passes an error to `onError`. An exception from that callback must not end the schedule. */
-  #report(error: unknown): void {
-    const { onError = (unheard) => warn(this.name, unheard) } = this.#job.options
+  /** Tells the cluster when to expect the next run. After a failure, the next decision asks for it again. */
+  async #announce(dueAt: number | null, until: number): Promise<void> {
     try {
-      onError(error)
-    } catch (thrown) {
-      warn(this.name, thrown)
+      await this.#call(until, (options) => this.#context.operations.announceSchedule(this.name, { dueAt, ...options }))
+      this.#rejected.delete('announce')
+    } catch (error) {
+      if (!this.#isStopped() && categoryOf(error) !== 'outage') this.#reportOnce('announce', error)
     }
   }
 
-  /** Sleeps for `delayMs`, or until the schedule ends. */
-  async #pause(delayMs: number): Promise<void> {
+  /** Makes a call that ends by `until`, if that is still ahead, and when the schedule is stopped. */
+  #call<Result>(
+    until: number,
+    send: (options: { timeoutMs: number; signal?: StopSignal }) => Promise<Result>,
+  ): Promise<Result> {
+    const now = this.#now()
+    const leftMs = (until > now ? until : (this.#plan.timetable(now) ?? Infinity)) - now
+    const { timeoutMs: limitMs = this.#context.options.timeoutMs } = this.#job.options
+    const timeoutMs = Math.min(limitMs, Math.max(retryMinMs, leftMs))
+    if (this.#isStopped()) return send({ timeoutMs })
+    return this.#context.scope.run(this.#stopping.signal, (signal) => send({ timeoutMs, signal }))
+  }
+
+  /** Sleeps until the wall clock shows `wakeAt` or is set back, until something happens, or for `maxMs`. */
+  async #sleep(wakeAt: number, maxMs: number): Promise<void> {
     const { scope, environment } = this.#context
-    await scope.run(this.#stopping.signal, (signal) => pause(environment, { delayMs, signal })).catch(() => {})
+    const wakeUp = this.#wakeUp
+    const leave = listenTo(this.#stopping.signal, () => wakeUp.stop())
+    for (let leftMs = maxMs; leftMs > 0 && !wakeUp.aborted && !this.#isStopped(); leftMs -= clockCheckMs) {
+      const now = this.#now()
+      if (now >= wakeAt || now < this.#progress.checkedUntil) break
+      const delayMs = Math.min(wakeAt - now, clockCheckMs)
+      await scope.run(wakeUp, (signal) => pause(environment, { delayMs, signal })).catch(() => {})
+    }
+    leave()
+  }
+
+  #reportOnce(call: 'read' | 'announce', error: unknown): void {
+    if (!this.#rejected.has(call)) this.#report(error)
+    this.#rejected.add(call)
+  }
+
+  #report(error: unknown): void {
+    report(`the scheduled job ${this.name} failed`, error, this.#job.options.onError)
   }
 
   #isStopped(): boolean {
@@ -358,11 +285,16 @@ export class RunningSchedule implements Schedule {
   }
 }
 
-function hasBegun({ runs, reopened = [] }: History, name: string): boolean {
-  return runs.some((run) => run.name === name) || reopened.includes(name)
+const missedTexts: Readonly<Record<MissedRuns['reason'], readonly [what: string, why: string]>> = {
+  late: ['missed', 'no process completed the work in time'],
+  unknown: ['may have missed', 'the job could not be read from the cluster'],
+  stopped: ['may have missed', 'the scheduler stopped before the run could start'],
+  early: ['missed', 'the work was done long before it was due; check the clocks of the schedulers and the nodes'],
 }
 
-function warn(job: string, error: unknown): void {
-  const why = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  process.emitWarning(`the scheduled job ${job} failed: ${why}`, 'HoldfastWarning')
+function missedError(job: string, { reason, runs, isAbridged }: MissedRuns): HoldfastError {
+  const [what, why] = missedTexts[reason]
+  const count = `${isAbridged ? 'more than ' : ''}${runs.length}`
+  const which = runs.length === 1 ? `run ${runs[0]}` : `${count} runs from ${runs[0]} to ${runs.at(-1)}`
+  return new HoldfastError('run_missed', `job ${job} ${what} ${which}: ${why}`, { details: { lock: job, runs } })
 }

@@ -15,6 +15,16 @@ const gapMinMs = 2000
 /** How many consecutive times are checked against the minimum interval: enough to cover a minute. */
 const timesChecked = 32
 
+/** Applies the `timeZone` option of `schedule`. Throws `invalid_option` if it would have no effect. */
+export function inTimeZone(when: When, timeZone: string | undefined): When {
+  if (timeZone === undefined) return when
+  if (typeof when === 'string') return { cron: when, timeZone }
+  throw invalid(
+    'timeZone',
+    'applies only to a cron expression that is given alone, not to a function or { cron, timeZone }',
+  )
+}
+
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number): Timetable {
   const next = typeof when === 'function' ? ofFunction(when) : cronTimetableOf(when)

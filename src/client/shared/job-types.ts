@@ -38,17 +38,19 @@ export type OnceResult<Result> =
  * The schedule of a job, in one of three forms:
  *
  * - a cron expression with an IANA time zone, such as `{ cron: '30 2 * * *', timeZone: 'Europe/Berlin' }`;
- * - a cron expression alone, which is evaluated in UTC regardless of the machine's time zone;
+ * - a cron expression alone, which is evaluated in the `timeZone` option or else in UTC, never in the machine's zone;
  * - a function that returns the first scheduled time later than `after`, or null if there is none. It must return the
  *   same times on every machine, whenever it is called.
  */
 export type When = string | { readonly cron: string; readonly timeZone: string } | ((after: Date) => Date | null)
 
-/** The work of a scheduled job. `plannedAt` is the scheduled time of the run, not the time at which it started. */
+/** The work of a scheduled job. `plannedAt` is the scheduled time of the run, or when an operator requested an extra one. */
 export type ScheduledWork = (attempt: RunAttempt & { readonly plannedAt: Date }) => unknown
 
 /** The options of `schedule`. */
 export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
+  /** The IANA time zone of a cron expression that is given alone, such as `Europe/Berlin`. Default: UTC. */
+  readonly timeZone?: string | undefined
   /**
    * On startup, also executes the latest run that was due within this time, unless it is already done. A run that
    * has begun is joined in any case. Default: 30,000 if the job executed the run before it, and otherwise 0.
@@ -67,8 +69,8 @@ export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
   /** Stops the schedule when it aborts, and asks any running work to stop. */
   readonly signal?: AbortSignal | undefined
   /**
-   * Called when an attempt of this client fails, when a run is given up (`attempts_exhausted`), and when runs are missed
-   * (`run_missed`). Default: a process warning.
+   * Called when an attempt of this client fails, as soon as its work loses the lock (`lock_lost`), when a run is given up
+   * (`attempts_exhausted`), and when runs are missed (`run_missed`). Default: a process warning.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -77,9 +79,12 @@ export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
 export interface Schedule extends AsyncDisposable {
   /** The name of the job. */
   readonly name: string
-  /** When the next run is due; null if there will be none. */
+  /** When the next run is due, including its jitter; null if there will be none. */
   readonly next: Date | null
-  /** Stops starting new runs. Resolves when any running work has finished, so the work itself must not await it. */
+  /**
+   * Stops starting new runs. Resolves when any running work has finished or lost its lock, so the work itself must not
+   * await it.
+   */
   stop(): Promise<void>
 }
 

@@ -139,6 +139,7 @@ const checkedCalls = {
   once: { ...run, waitMs } satisfies Checks<OnceOptions>,
   schedule: {
     ...run,
+    timeZone: checkedWhereUsed,
     catchUpMs: rule('a number of milliseconds, 0 or more', (ms) => typeof ms === 'number' && ms >= 0),
     jitterMs: rule('a finite number of milliseconds, 0 or more', (ms) => Number.isFinite(ms) && Number(ms) >= 0),
     startDeadlineMs: rule('a number of milliseconds, 1000 or more', (ms) => typeof ms === 'number' && ms >= 1000),

@@ -48,6 +48,7 @@ const samples: Record<OptionName, unknown> = {
   cause: 'why',
   jitterMs: 900,
   startDeadlineMs: 1000,
+  timeZone: 'UTC',
   catchUpMs: 60_000,
   retryMs: 500,
   maxPartitions: 1,
@@ -202,7 +203,8 @@ const rejected: Partial<Record<CallName, readonly string[]>> = {
   withLocks: singleLock,
   'session.acquireAll': singleLock,
   once: notForRuns,
-  schedule: notForRuns,
+  // The schedule of this test is a function, which has no time zone.
+  schedule: [...notForRuns, 'timeZone'],
 }
 
 for (const call of Object.keys(calls) as CallName[]) {

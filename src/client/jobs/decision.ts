@@ -1,0 +1,297 @@
+// Decides what a scheduler does next. `decide` is a pure function of the job's history and the time, and schedule.ts
+// carries out its decisions.
+//
+// A scheduler accounts for every run that becomes due while it is up. The run stays *open* until the scheduler has seen
+// it done or has reported it. It is requested only during its period, so outages and slow work cause no backlog.
+//
+// A deployment or a crash replaces the processes that had a run open. With its first read, a scheduler therefore also
+// inherits what they may have left: the unfinished runs, and the runs that the cluster expected but never saw begin.
+import { isScheduledName } from '../../base/run-names.ts'
+import type { JobStatus } from '../calls/responses.ts'
+import type { RunInfo } from '../shared/errors.ts'
+import { latestTime, runBefore, runTimeFor } from './periods.ts'
+import { runNameOf } from './timetable.ts'
+import type { Timetable } from './timetable.ts'
+
+/** The default catch-up of a job in regular operation. It covers the clock skew between an old and a new process. */
+const handoverMs = 30_000
+/** A run that began this long before its scheduled time was executed by a host with a wrong clock. */
+const earlyMs = 5 * 60_000
+/** The most runs that one report names. A clock may jump by years. */
+export const runsNamedMax = 10_000
+
+/** The settings of one scheduler. Times are Unix time in milliseconds on its own clock. */
+export interface Plan {
+  readonly timetable: Timetable
+  /** Adds the jitter to a scheduled time. */
+  readonly startOf: (planned: number) => number
+  readonly startedAt: number
+  readonly catchUpMs: number | undefined
+  readonly startDeadlineMs: number
+}
+
+export interface History extends Pick<JobStatus, 'runs' | 'reopened' | 'schedule'> {
+  /** Whether the job has older runs than these. */
+  readonly isPartial: boolean
+}
+
+/** What a scheduler remembers between decisions. */
+export interface Progress {
+  /** Each run that is scheduled up to this time is open, done or reported, or was due before the scheduler started. */
+  readonly checkedUntil: number
+  /** The names of the runs that are not yet known to be done, and have not been reported. */
+  readonly open: readonly string[]
+  /** The tokens of the last attempts at the runs that were most recently reported as given up. */
+  readonly givenUp: readonly number[]
+  readonly hasInherited: boolean
+}
+
+export interface Observation {
+  readonly now: number
+  /** `unavailable` during an outage, and `denied` if this client may not read the job. */
+  readonly history: History | 'unavailable' | 'denied'
+  /** Whether this is the scheduler's last decision. */
+  readonly isStopping: boolean
+}
+
+export interface MissedRuns {
+  /** `late`: not done in time; `unknown`: no history; `stopped`: left to no scheduler; `early`: used up in advance. */
+  readonly reason: 'late' | 'unknown' | 'stopped' | 'early'
+  /** Oldest first. If `isAbridged`, the runs before the last are not all named. */
+  readonly runs: readonly string[]
+  readonly isAbridged: boolean
+}
+
+export interface Decision {
+  readonly progress: Progress
+  readonly missed: readonly MissedRuns[]
+  /** The run to request now, and when to stop waiting for it. */
+  readonly request: { readonly run: string; readonly until: number } | null
+  /** When the cluster should expect a run to begin, if it must be told. Null means never again. */
+  readonly announce?: number | null
+  /** When the time alone changes the decision; Infinity if it never does. */
+  readonly wakeAt: number
+}
+
+/** The time from the latest scheduled time to the next. */
+interface Period {
+  readonly planned: number
+  readonly start: number
+  /** The run that stands for the period. It has another time in its name only after a change of the schedule. */
+  readonly run: string
+}
+
+/** Names of runs, of which only the first and the last may be listed. */
+type RunList = Pick<MissedRuns, 'runs' | 'isAbridged'>
+
+const noHistory: History = { runs: [], isPartial: false }
+
+export function initialProgress({ timetable, startOf, startedAt, catchUpMs = 0 }: Plan): Progress {
+  // Even without a catch-up, a run is still ahead if its scheduled time has passed but its jitter has not.
+  const latest = latestTime(timetable, startedAt)
+  const open = latest !== null && startOf(latest) > startedAt - catchUpMs ? [runNameOf(latest)] : []
+  return { checkedUntil: startedAt, open, givenUp: [], hasInherited: false }
+}
+
+/** Notes that a request found its run done, or given up after the attempt with this token, which was then reported. */
+export function closeRun(progress: Progress, run: string, givenUpToken?: number): Progress {
+  const givenUp = givenUpToken === undefined ? progress.givenUp : [...progress.givenUp.slice(-15), givenUpToken]
+  return { ...progress, open: progress.open.filter((name) => name !== run), givenUp }
+}
+
+export function decide(plan: Plan, before: Progress, observation: Observation): Decision {
+  const { now, isStopping } = observation
+  const isKnown = typeof observation.history !== 'string'
+  const history = isKnown ? observation.history : noHistory
+  const period = periodAt(plan, history, now)
+  const next = plan.timetable(now) ?? Infinity
+  const due = dueRuns(plan, before, { now, period, history, isInheriting: isKnown && !before.hasInherited })
+  const wanted = wantedRuns(plan, before, { now, period, history, open: due.open })
+  const others = [...new Set([...due.past.runs, ...due.open])].filter((name) => !wanted.includes(name))
+  const { running, late, early } = classify(others, history)
+  const isAbandoned = (name: string): boolean =>
+    name === period?.run && now >= period.start && !hasBegun(history, name) && !isHandedOver(plan, period, history, now)
+  const missed: MissedRuns[] = [
+    { reason: isKnown ? 'late' : 'unknown', runs: late, isAbridged: due.past.isAbridged },
+    { reason: 'early', runs: early, isAbridged: false },
+    { reason: 'stopped', runs: isStopping ? wanted.filter(isAbandoned) : [], isAbridged: false },
+  ]
+  const mayRequest = observation.history !== 'unavailable' && !isStopping
+  const isDelayed = period !== null && now < period.start
+  const ready = mayRequest ? wanted.filter((name) => !isDelayed || name !== period.run) : []
+  // A scheduler waits for one run at a time, so a run in backoff must not hold up the others.
+  const run = ready.find((name) => recordOf(history, name)?.retryInMs === undefined) ?? ready[0]
+  const isAwaited = period !== null && wanted.includes(period.run) && !hasBegun(history, period.run)
+  const deadline = isAwaited ? Math.min(next, period.start + plan.startDeadlineMs) : next
+  const announced = announcedAt(history)
+  const dueAt = unmetDueAt(plan, history, now) ?? (isAwaited ? period.start : nextStart(plan, history, now))
+  return {
+    progress: {
+      checkedUntil: now,
+      open: [...wanted, ...running],
+      givenUp: before.givenUp,
+      hasInherited: before.hasInherited || isKnown,
+    },
+    missed: missed.filter(({ runs }) => runs.length > 0),
+    request: run === undefined ? null : { run, until: deadline },
+    ...(history.schedule !== undefined && dueAt !== announced && { announce: dueAt }),
+    wakeAt: isDelayed ? period.start : deadline,
+  }
+}
+
+function periodAt(plan: Plan, { runs }: History, now: number): Period | null {
+  const planned = latestTime(plan.timetable, now)
+  if (planned === null) return null
+  // Only the periods around a start can overlap with a period of an earlier schedule.
+  const mayHaveChanged = planned <= (plan.timetable(plan.startedAt) ?? Infinity)
+  const run = runNameOf(mayHaveChanged ? runTimeFor(plan.timetable, planned, runs) : planned)
+  return { planned, start: plan.startOf(planned), run }
+}
+
+interface Situation {
+  readonly now: number
+  readonly period: Period | null
+  readonly history: History
+}
+
+/** The runs to account for: those that this scheduler may still execute or watch, and those that it is too late for. */
+function dueRuns(
+  plan: Plan,
+  { checkedUntil, open: earlier }: Progress,
+  { now, period, history, isInheriting }: Situation & { readonly isInheriting: boolean },
+): { readonly open: readonly string[]; readonly past: RunList } {
+  if (period === null) return { open: [], past: { runs: [], isAbridged: false } }
+  // After the clock was set back, the runs that seemed due are opened again when their time comes.
+  const open = earlier
+    .map((name) => (name === runNameOf(period.planned) ? period.run : name))
+    .filter((name) => name === period.run || !isScheduledName(name) || Date.parse(name) <= now)
+  const isNew = period.planned > checkedUntil
+  if (
+    isNew ||
+    (isInheriting && period.planned <= plan.startedAt && isHandedOver(plan, period, history, plan.startedAt))
+  )
+    open.push(period.run)
+  const skipped = runsBetween(plan, checkedUntil, period.planned - 1)
+  if (!isInheriting) return { open, past: skipped }
+  const expected = runsBetween(plan, expectedAfter(plan, history) ?? Infinity, Math.min(plan.startedAt, now))
+  const runs = [...unfinishedRuns(history, now), ...expected.runs, ...skipped.runs]
+  return { open, past: { runs, isAbridged: expected.isAbridged || skipped.isAbridged } }
+}
+
+/** The runs that this scheduler must execute or stand by for: that of the period, and those that operators requested. */
+function wantedRuns(
+  plan: Plan,
+  { givenUp }: Progress,
+  { now, period, history, open }: Situation & { readonly open: readonly string[] },
+): readonly string[] {
+  const requested = history.schedule?.requested ?? []
+  if (period === null || requested.includes(period.run)) return requested
+  const record = recordOf(history, period.run)
+  // The absence of a record is no reason to execute a run: it may have been evicted, or be older than the job.
+  const isWanted =
+    record === undefined
+      ? hasBegun(history, period.run) || (open.includes(period.run) && now < period.start + plan.startDeadlineMs)
+      : record.state !== 'done' && !givenUp.includes(record.token)
+  return isWanted ? [period.run, ...requested] : requested
+}
+
+/** Sorts the runs that are no longer requested by what became of them. Runs that were done in time are left out. */
+function classify(names: readonly string[], history: History): Record<'running' | 'late' | 'early', readonly string[]> {
+  const records = new Map(history.runs.map((run) => [run.name, run]))
+  // Other schedulers have executed many runs since, so they have also accounted for the runs before those.
+  const knownFrom = history.isPartial ? Math.min(...history.runs.map(timeOf).filter(Number.isFinite)) : -Infinity
+  const result = { running: [] as string[], late: [] as string[], early: [] as string[] }
+  for (const name of names.toSorted((a, b) => Date.parse(a) - Date.parse(b))) {
+    const run = records.get(name)
+    if (run?.state === 'running') result.running.push(name)
+    else if (run?.state === 'done') {
+      if (isEarly(run)) result.early.push(name)
+    } else if (run !== undefined || Date.parse(name) >= knownFrom) result.late.push(name)
+  }
+  return result
+}
+
+/** The runs that are scheduled after one time and up to another. */
+function runsBetween({ timetable }: Plan, after: number, until: number): RunList {
+  const runs: string[] = []
+  if (after >= until) return { runs, isAbridged: false }
+  let time = timetable(after)
+  for (; time !== null && time <= until && runs.length < runsNamedMax; time = timetable(time))
+    runs.push(runNameOf(time))
+  const isAbridged = time !== null && time <= until
+  return { runs: isAbridged ? runs.with(-1, runNameOf(latestTime(timetable, until) ?? until)) : runs, isAbridged }
+}
+
+/** The scheduled runs since the last that was completed. */
+function unfinishedRuns({ runs }: History, now: number): readonly string[] {
+  const due = runs.filter((run) => isScheduledName(run.name) && timeOf(run) <= now)
+  const doneUntil = Math.max(...due.filter(({ state }) => state === 'done').map(timeOf))
+  return due.filter((run) => timeOf(run) > doneUntil).map(({ name }) => name)
+}
+
+/** The time after which earlier schedulers expected runs that did not begin, or null if they are not known to have. */
+function expectedAfter(plan: Plan, history: History): number | null {
+  const dueAt = unmetDueAt(plan, history, plan.startedAt)
+  if (dueAt !== null) return plannedFor(plan, dueAt) - 1
+  // Older clusters and schedulers announce nothing, but a run that outlasted its period has displaced later ones.
+  const planned = latestTime(plan.timetable, plan.startedAt)
+  if (planned === null) return null
+  const before = runBefore(planned, history.runs)
+  return before !== undefined && endOf(before) >= planned - handoverMs ? timeOf(before) : null
+}
+
+/** Whether a scheduler that starts at `startedAt` executes the period's run although that has not begun. */
+function isHandedOver(plan: Plan, { planned, start }: Period, history: History, startedAt: number): boolean {
+  const { catchUpMs } = plan
+  if (catchUpMs !== undefined && startedAt - start < catchUpMs) return true
+  const before = runBefore(planned, history.runs)
+  if (before !== undefined && endOf(before) >= planned) return true
+  const isInOperation = before !== undefined || announcedAt(history) === start
+  return isInOperation && catchUpMs === undefined && startedAt - start <= handoverMs
+}
+
+/** The announced time, if it has passed and no run has begun since. It stays announced, so the job stays overdue. */
+function unmetDueAt(plan: Plan, history: History, now: number): number | null {
+  const dueAt = announcedAt(history)
+  if (dueAt === null || dueAt > now) return null
+  const planned = plannedFor(plan, dueAt)
+  const meets = (name: string): boolean => Date.parse(name) >= planned && Date.parse(name) <= now
+  return history.runs.some((run) => meets(run.name)) || history.reopened?.some(meets) === true ? null : dueAt
+}
+
+/** Removes the jitter from an announced time. Another schedule may have announced a time that this one lacks. */
+function plannedFor({ timetable, startOf }: Plan, dueAt: number): number {
+  const planned = latestTime(timetable, dueAt)
+  return planned !== null && startOf(planned) === dueAt ? planned : dueAt
+}
+
+/** When the next run starts. Hosts whose clocks are slightly ahead may already have begun some. */
+function nextStart({ timetable, startOf }: Plan, { runs }: History, now: number): number | null {
+  const begun = runs.filter((run) => isScheduledName(run.name) && !isEarly(run)).map(timeOf)
+  const planned = timetable(Math.max(now, ...begun))
+  return planned === null ? null : startOf(planned)
+}
+
+function announcedAt({ schedule }: History): number | null {
+  return schedule === undefined || schedule === null ? null : Date.parse(schedule.dueAt)
+}
+
+function recordOf({ runs }: History, name: string): RunInfo | undefined {
+  return runs.find((run) => run.name === name)
+}
+
+function hasBegun(history: History, name: string): boolean {
+  return recordOf(history, name) !== undefined || history.reopened?.includes(name) === true
+}
+
+function timeOf({ name }: RunInfo): number {
+  return Date.parse(name)
+}
+
+function endOf({ endedAt }: RunInfo): number {
+  return endedAt === undefined ? Infinity : Date.parse(endedAt)
+}
+
+function isEarly(run: RunInfo): boolean {
+  return Date.parse(run.startedAt) < timeOf(run) - earlyMs
+}
