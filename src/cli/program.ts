@@ -21,6 +21,8 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
   Jobs: {
     jobs: async () => (await import('./commands/jobs.ts')).addJobs,
     runs: async () => (await import('./commands/jobs.ts')).addRuns,
+    'retry-run': async () => (await import('./commands/jobs.ts')).addRetryRun,
+    'run-now': async () => (await import('./commands/jobs.ts')).addRunNow,
     'forget-run': async () => (await import('./commands/jobs.ts')).addForgetRun,
   },
   Inspection: {

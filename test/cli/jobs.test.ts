@@ -1,6 +1,7 @@
-// Tests `holdfast run --once` with competing processes, and the commands that list and forget runs.
+// Tests `holdfast run --once` with competing processes, and the commands that list, start and forget runs.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
+import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { holdfast, start, waitersOf } from './command-line.ts'
 
@@ -45,7 +46,7 @@ t.test(
     t.match(await holdfast(t, failing, here), { code: 7 })
     t.match(await holdfast(t, failing, here), {
       code: 117,
-      err: /given up after attempt 1.*exit code 7.*holdfast forget-run/,
+      err: /given up after attempt 1.*exit code 7.*holdfast retry-run/,
     })
     t.match(await holdfast(t, ['forget', 'report'], here), { code: 112 })
     t.match(await holdfast(t, ['forget-run', 'report', 'a day'], here), { code: 0 })
@@ -63,4 +64,23 @@ t.test('if the name of the run is missing because a variable is not set, nothing
 t.test('after a failed command, no host starts the run again during its backoff', async (t) => {
   t.match(await holdfast(t, once('exit 1', 'import'), here), { code: 1 })
   t.match(await holdfast(t, once('echo ran', '--wait', '0', 'import'), here), { out: /^$/, err: /in backoff/ })
+})
+
+t.test('an operator finds failed and overdue jobs, retries a run and starts an extra one', async (t) => {
+  const client = cluster.client({ owner: 'billing-7' })
+  await client.once('ops/fine', 'today', () => {}, { owner: 'web-1' })
+  await client
+    .once('ops/failed', 'today', () => Promise.reject(new Error('no disk')), { maxAttempts: 1 })
+    .catch(() => {})
+  await call(`${url}/v1/jobs/ops%2Fgone/schedule`, { body: { dueAt: '2020-01-01T02:00:00+01:00' } })
+  const cli = (...line: string[]) => holdfast(t, line, here)
+  const { out: failed } = await cli('jobs', 'ops/', '--failed')
+  t.match(failed, /^JOB.*\nops.failed .* given up .* no disk .*\nops.gone .* overdue since 2020-01-01T01:00:00Z\n$/)
+  t.match((await cli('jobs', 'ops/', '--owner', 'web')).out, /^JOB.*\nops.fine .*\n$/)
+  t.match(await cli('retry-run', 'ops/failed'), { code: 0, out: /run today .* no scheduler executes it/ })
+  t.match(await client.once('ops/failed', 'today', ({ run }) => run.attempt), { ran: true, result: 2 })
+  t.match(await cli('retry-run', 'ops/failed'), { code: 117, err: /is done, and only a failed run can be retried/ })
+  t.match(await cli('run-now', 'ops/gone'), { code: 0, out: /^requested run 2.*\+00:00 /, err: /has been overdue/ })
+  t.match(await cli('forget-run', '--all', 'ops/gone'), { code: 0 })
+  t.match(await cli('runs', 'ops/gone'), { code: 117, err: /there is no job named ops.gone/ })
 })

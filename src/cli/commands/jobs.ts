@@ -1,6 +1,6 @@
-// `jobs`, `runs` and `forget-run`: inspect and reset run-once jobs, which are locks acquired with `--once`.
+// `jobs`, `runs`, `retry-run`, `run-now` and `forget-run`: inspect and steer jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
-import type { RunInfo } from '../../client/internal.ts'
+import type { JobPage, JobStatus, Operations, RequestedRun, RunFailure, RunInfo } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
@@ -11,23 +11,54 @@ import { Output } from '../output/output.ts'
 import { cellMax, printable, tableLines } from '../output/table.ts'
 import type { Cell } from '../output/table.ts'
 
+type Job = JobPage['jobs'][number]
+
+interface JobsFlags extends ConnectionFlags {
+  readonly limit: number
+  readonly failed: boolean
+  readonly owner?: string
+}
+
 export function addJobs(program: Command): void {
-  const command = withExamples(program.command('jobs'), 'holdfast jobs', 'holdfast jobs billing/ --json')
+  const command = withExamples(program.command('jobs'), 'holdfast jobs', 'holdfast jobs billing/ --failed')
     .summary('list jobs and their latest runs')
-    .description('List the jobs (locks acquired with --once) and the latest run of each, sorted by name.')
+    .description(
+      'List the jobs (locks acquired with --once), sorted by name, with the latest run of each and when the next is due.',
+    )
     .argument('[prefix]', 'list only jobs with this prefix', '')
+    .option('--failed', 'list only jobs that are overdue, or whose latest run has failed', false)
+    .option('--owner <text>', 'list only jobs whose latest run has an owner or identity that contains this text')
     .addOption(limitOption())
-  withConnection(command).action(async (prefix: string, flags: ConnectionFlags & { readonly limit: number }) => {
-    await using store = openConnection(flags)
-    const { items, isCut } = await readPages(flags.limit, async (page) => {
-      const { jobs, cursor } = await store.operations.jobs({ ...page, prefix })
-      return { items: jobs, cursor }
-    })
-    const rows = items.map(({ job, last, waiting }) => [job, ...runRow(last), waiting])
-    const output = new Output(flags)
-    output.result({ jobs: items, isCut }, () => tableLines(['JOB', ...runHeader, 'WAITERS'], rows, { cellMax }))
-    if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
+  withConnection(command).action(listJobs)
+}
+
+async function listJobs(prefix: string, flags: JobsFlags): Promise<void> {
+  await using store = openConnection(flags)
+  const { failed, owner, limit } = flags
+  const isListed = ({ last, schedule }: Job): boolean =>
+    (!failed || schedule?.overdue === true || last?.state === 'failed' || last?.state === 'given_up') &&
+    (owner === undefined || (last !== null && ownerText(last, '').includes(owner)))
+  // A filter searches all jobs, of which a cluster has at most 10,000.
+  const all = await readPages(failed || owner !== undefined ? Infinity : limit, async (page) => {
+    const { jobs, cursor } = await store.operations.jobs({ ...page, prefix })
+    return { items: jobs.filter(isListed), cursor }
   })
+  const [jobs, isCut] = [all.items.slice(0, limit), all.isCut || all.items.length > limit]
+  const rows = jobs.map(({ job, last, waiting, schedule }) => [
+    job,
+    ...runRow(last, schedule?.overdue === true),
+    waiting,
+    nextRunText(schedule),
+  ])
+  const output = new Output(flags)
+  output.result({ jobs, isCut }, () => tableLines(['JOB', ...runHeader, 'WAITERS', 'NEXT RUN'], rows, { cellMax }))
+  if (isCut) output.remark(`showing only the first ${limit}; increase --limit to see more`)
+}
+
+function nextRunText(schedule: Job['schedule']): string | null {
+  if (schedule === undefined || schedule === null) return null
+  if (schedule.overdue) return `overdue since ${timeText(schedule.dueAt)}`
+  return schedule.requested.length > 0 ? 'requested' : timeText(schedule.dueAt)
 }
 
 export function addRuns(program: Command): void {
@@ -42,31 +73,88 @@ export function addRuns(program: Command): void {
 
 async function listRuns(job: string, flags: ConnectionFlags & { limit: number; failures: boolean }): Promise<void> {
   await using store = openConnection(flags)
-  let first: object | undefined
+  let first: Omit<JobStatus, 'cursor'> | undefined
   const { items: runs, isCut } = await readPages(flags.limit, async (request) => {
     const { cursor = null, ...page } = await store.operations.job(job, request)
     first ??= page
     return { items: page.runs, cursor }
   })
+  const { waiting = 0, reopened = [], schedule = null } = first ?? {}
+  if (runs.length + waiting + reopened.length === 0 && schedule === null)
+    throw new Failure('refused', `there is no job named ${printable(job)}. Run \`holdfast jobs\` to list the jobs`)
   const output = new Output(flags)
   output.result({ ...first, runs, isCut }, () =>
     flags.failures
       ? tableLines(['RUN', 'ATTEMPT', 'OWNER', 'ENDED', 'CAUSE'], runs.flatMap(failureRows))
-      : tableLines(runHeader, runs.map(runRow), { cellMax }),
+      : tableLines(
+          runHeader,
+          runs.map((run) => runRow(run)),
+          { cellMax },
+        ),
   )
+  if (schedule?.overdue === true) output.remark(overdueRemark(schedule.dueAt))
   if (isCut) output.remark(`showing only the latest ${flags.limit}; increase --limit to see more`)
 }
 
 function failureRows({ name, failures = [] }: RunInfo): readonly (readonly Cell[])[] {
   return failures
     .toReversed()
-    .map(({ attempt, counted, owner, endedAt, endedBy, cause }) => [
+    .map(({ attempt, counted, owner, endedAt, ...how }) => [
       name,
       counted ? String(attempt) : `${attempt} (not counted)`,
       owner,
-      endedAt.replace(/\.\d+/, ''),
-      cause ?? endedBy.replaceAll('_', ' '),
+      timeText(endedAt),
+      causeOf(how),
     ])
+}
+
+export function addRetryRun(program: Command): void {
+  const command = withExamples(
+    program.command('retry-run'),
+    'holdfast retry-run backup',
+    'holdfast retry-run backup 2026-12-24',
+  )
+    .summary('retry a failed run of a job')
+    .description(
+      'End the backoff of a failed run, and give it another attempt if it has none left. For a scheduled job, a scheduler starts the attempt within 10 seconds. Otherwise the next request for the run does.',
+    )
+    .argument('<name>', 'job (lock) name')
+    .argument('[run]', 'run name (default: the latest run)')
+  withConnection(command).action(async (job: string, run: string | undefined, flags: ConnectionFlags) => {
+    await using store = openConnection(flags)
+    await printRequest(store.operations, await store.operations.retryRun({ job, run }), flags)
+  })
+}
+
+export function addRunNow(program: Command): void {
+  const command = withExamples(program.command('run-now'), 'holdfast run-now backup')
+    .summary('start an extra run of a scheduled job')
+    .description(
+      'Ask the schedulers of a job for an extra run, which is named after the current time. One of them starts it within 10 seconds, or after the run in progress. The schedule does not change.',
+    )
+    .argument('<name>', 'job (lock) name')
+  withConnection(command).action(async (job: string, flags: ConnectionFlags) => {
+    await using store = openConnection(flags)
+    await printRequest(store.operations, await store.operations.runNow(job), flags)
+  })
+}
+
+async function printRequest(operations: Operations, request: RequestedRun, flags: ConnectionFlags): Promise<void> {
+  const { job, run, scheduled } = request
+  const output = new Output(flags)
+  const which = `run ${printable(run)} of job ${printable(job)}`
+  output.result({ job, run, scheduled }, () => [
+    scheduled
+      ? `requested ${which}; a scheduler that is up starts it within 10 seconds`
+      : `${which} can be attempted again; no scheduler executes it, so start the job as usual`,
+  ])
+  // The request has taken effect, so this read must not make the command fail.
+  const status = scheduled ? await operations.job(job, { limit: 1 }).catch(() => null) : null
+  if (status?.schedule?.overdue === true) output.remark(overdueRemark(status.schedule.dueAt))
+}
+
+function overdueRemark(dueAt: string): string {
+  return `the job has been overdue since ${timeText(dueAt)}; check that its schedulers are running and that no run hangs`
 }
 
 export function addForgetRun(program: Command): void {
@@ -77,11 +165,11 @@ export function addForgetRun(program: Command): void {
   )
     .summary('delete the record of a job run so that it can run again')
     .description(
-      'Delete the record of a run that has completed or exhausted its attempts, so that it can run again. Schedulers pick up their latest run within 30 seconds. An attempt in progress is not affected.',
+      'Delete the record of a run that has completed or exhausted its attempts, so that it can run again. Schedulers pick up their latest run within 10 seconds. An attempt in progress is not affected.',
     )
     .argument('<name>', 'job (lock) name')
     .argument('[run]', 'run name')
-    .option('--all', 'delete the records of all runs, which removes the job', false)
+    .option('--all', 'delete the records of all runs and the schedule, which removes the job', false)
   withConnection(command).action(forget)
 }
 
@@ -90,8 +178,9 @@ async function forget(job: string, run: string | undefined, flags: ConnectionFla
   if (flags.all === (run !== undefined))
     throw new Failure('usage', 'specify either a run name or --all. Nothing was sent')
   await using store = openConnection(flags)
+  const { schedule = null } = flags.all ? await store.operations.job(job, { limit: 1 }) : {}
   const forgotten = await store.operations.forgetRuns({ job, run })
-  if (forgotten === 0)
+  if (forgotten === 0 && schedule === null)
     throw new Failure(
       'refused',
       `job ${printable(job)} has no matching finished run. ${withLockName('Run `holdfast runs NAME` to list its runs', job)}`,
@@ -101,19 +190,27 @@ async function forget(job: string, run: string | undefined, flags: ConnectionFla
 
 const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION', 'CAUSE']
 
-function runRow(run: RunInfo | null): readonly Cell[] {
-  if (run === null) return runHeader.map(() => null)
+function runRow(run: RunInfo | null, isOverdue = false): readonly Cell[] {
+  if (run === null) return runHeader.map((title) => (title === 'STATE' && isOverdue ? 'overdue' : null))
   const { name, state, attempt, maxAttempts, startedAt, endedAt, endedBy = 'released', failures } = run
   const how = endedBy === 'released' ? state : `${state} (${endedBy})`
-  const cause = state === 'done' ? null : (failures?.at(-1)?.cause ?? null)
+  const failure = state === 'done' ? undefined : failures?.at(-1)
   const took = endedAt === undefined ? null : durationText(Date.parse(endedAt) - Date.parse(startedAt))
   return [
     name,
-    how.replaceAll('_', ' '),
+    isOverdue && state === 'done' ? 'overdue' : how.replaceAll('_', ' '),
     `${attempt} of ${maxAttempts}`,
     ownerText(run, '-'),
-    startedAt.replace(/\.\d+/, ''),
+    timeText(startedAt),
     took,
-    cause,
+    failure === undefined ? null : causeOf(failure),
   ]
+}
+
+function causeOf({ cause, endedBy }: Pick<RunFailure, 'cause' | 'endedBy'>): string {
+  return cause ?? endedBy.replaceAll('_', ' ')
+}
+
+function timeText(time: string): string {
+  return time.replace(/\.\d+/, '')
 }
