@@ -3,7 +3,7 @@ import { html } from './preact.js'
 import { badge, bar, Card, definitionList, empty, loaded, Title } from './components.js'
 import { copyable } from './copy-button.js'
 import { duration, number, pluralize, size } from './format.js'
-import { jobTable, useJobs } from './jobs-page.js'
+import { jobTable, troubleTime, useJobs } from './jobs-page.js'
 import { useLocks } from './lists.js'
 import { lockTable, waiterCount } from './locks-page.js'
 import { ExpiringCertificates, lagOf, Members } from './members.js'
@@ -79,19 +79,19 @@ function Totals({ totals: { held, waiting, sessions }, memory: { usedBytes, limi
   </div>`
 }
 
-/** Lists the jobs whose latest run failed, most recent first. Hidden if all jobs were checked and none has failed. */
+/** Lists the failed and overdue jobs, most recent first. Hidden if all jobs were checked and there are none. */
 function FailedJobs() {
   const live = useJobs({}, { onlyFailed: true })
   const { data, failure } = live
   if (data === null && failure === null) return html`<p class="visually-hidden loading">Loading</p>`
-  if (data?.runs.length === 0 && data.cursor === null) return null
-  return html`<${Card} title="Failed jobs" note=${html`<a href="#/jobs?only=failed">View all</a>`}>
-    ${loaded(live, ({ runs, cursor, searched }) => {
-      const latest = runs.toSorted((a, b) => Date.parse(b.startedAt) - Date.parse(a.startedAt)).slice(0, rowsShown)
+  if (data?.jobs.length === 0 && data.cursor === null) return null
+  return html`<${Card} title="Failed and overdue jobs" note=${html`<a href="#/jobs?only=failed">View all</a>`}>
+    ${loaded(live, ({ jobs, cursor, searched }) => {
+      const latest = jobs.toSorted((a, b) => troubleTime(b) - troubleTime(a)).slice(0, rowsShown)
       const partial = cursor && `Only the first ${number(searched)} jobs by name were checked.`
       return [
-        runs.length === 0 ? empty('No failed jobs were found.') : jobTable(latest),
-        footnote(runs.length, partial),
+        jobs.length === 0 ? empty('No failed or overdue jobs were found.') : jobTable(latest),
+        footnote(jobs.length, partial),
       ]
     })}
   <//>`

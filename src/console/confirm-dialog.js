@@ -1,4 +1,4 @@
-// The confirmation dialog for revoking, breaking or ending. It explains the consequences and requires a reason.
+// The confirmation dialog for an operator's action. It explains the consequences, and asks why a lock is taken away.
 import { html, useLayoutEffect, useRef, useState } from './preact.js'
 import { Name } from './components.js'
 import { sentence } from './format.js'
@@ -7,10 +7,11 @@ import { refresh } from './live.js'
 /** @import { ApiError } from './api.js' */
 
 /**
- * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry.
- * @param {{ label: string, children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
+ * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry,
+ * unless it `startsWork`. Such an action takes nothing from a holder, so it needs no reason.
+ * @param {{ label: string, startsWork?: boolean, children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
  */
-export function ConfirmDialog({ label, children, action, onClose }) {
+export function ConfirmDialog({ label, startsWork = false, children, action, onClose }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
   const reason = useRef(/** @type {HTMLInputElement | null} */ (null))
   const [failure, fail] = useState(/** @type {ApiError | null} */ (null))
@@ -29,19 +30,23 @@ export function ConfirmDialog({ label, children, action, onClose }) {
     <form onSubmit=${confirm}>
       <h2 id="question">${label}?</h2>
       <div id="consequence">${children}</div>
-      <label>Reason<input required pattern=".*[^ ].*" maxlength="256" autocomplete="off" ref=${reason} /></label>
-      <p role="alert" class="failure">${failure && outcomeOf(failure)}</p>
+      ${startsWork ? null : html`<label>Reason<input required pattern=".*[^ ].*" maxlength="256" autocomplete="off" ref=${reason} /></label>`}
+      <p role="alert" class="failure">${failure && outcomeOf(failure, startsWork)}</p>
       <div class="choice">
         <button type="button" onClick=${close}>${isSettled ? 'Close' : 'Cancel'}</button>
-        <button class="filled bad" disabled=${isPending || isSettled}>${label}</button>
+        <button class=${startsWork ? null : 'filled bad'} disabled=${isPending || isSettled}>${label}</button>
       </div>
     </form>
   </dialog>`
 }
 
-/** @param {ApiError} failure */
-function outcomeOf({ code, message, reason }) {
-  if (code === 'unreachable' || code === 'outcome_unknown') return 'The outcome is unknown. It is safe to retry.'
+/**
+ * @param {ApiError} failure
+ * @param {boolean} startsWork
+ */
+function outcomeOf({ code, message, reason }, startsWork) {
+  if (code === 'unreachable' || code === 'outcome_unknown')
+    return `The outcome is unknown. ${startsWork ? 'Check the runs before you try again.' : 'It is safe to retry.'}`
   if (code !== 'token_stale') return `The request was rejected. ${sentence(message)}`
   if (reason === undefined) return 'Nothing changed, because that holder no longer has the lock.'
   return [

@@ -1,33 +1,108 @@
-// The page of one job: its recent runs, their owners and outcomes, and the causes of failed attempts.
-import { html } from './preact.js'
-import { badge, Card, empty, loaded, Name, Title } from './components.js'
+// The page of one job: its schedule, its recent runs and the causes of failed attempts. Operators can start runs here.
+import { html, useState } from './preact.js'
+import { mayOperate } from './access-key.js'
+import { call } from './api.js'
+import { badge, Card, definitionList, empty, loaded, Name, Title } from './components.js'
+import { ConfirmDialog } from './confirm-dialog.js'
 import { duration, pluralize, timestamp } from './format.js'
 import { ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
-/** @import { Job, Run } from './responses.d.ts' */
+/** @import { Caller, Job, Run } from './responses.d.ts' */
+/** @typedef {((run: string | null) => void) | null} OnStart Takes the run to retry, or null for an extra run. */
 
-/** @param {{ query: URLSearchParams }} props */
-export function JobPage({ query }) {
+/** @param {{ query: URLSearchParams, caller: Caller }} props */
+export function JobPage({ query, caller }) {
   const name = query.get('name') ?? ''
   /** @type {import('./live.js').Live<Job>} */
   const live = useLive((read) => read(`v1/jobs/${encodeURIComponent(name)}`), [name])
-  const waiting = live.data?.waiting ?? 0
+  const { waiting = 0, schedule } = live.data ?? {}
+  const [chosen, choose] = useState(/** @type {{ run: string | null } | null} */ (null))
+  // A cluster that reports no schedule field cannot start runs either.
+  /** @type {OnStart} */
+  const onStart = mayOperate(caller, name) && schedule !== undefined ? (run) => choose({ run }) : null
   return html`
     <${Title} text=${name} below="Jobs" copyLabel="job name">
       ${waiting === 0 ? null : badge('warn', pluralize(waiting, 'waiter'))}
     <//>
+    ${schedule && scheduleCard(schedule, onStart)}
     <${Card} title="Runs" note=${html`<a href=${linkTo('lock', { name })}>View lock</a>`}>
-      ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('This job has no recorded runs.') : runTable(runs)))}
+      ${loaded(live, ({ runs }) => (runs.length === 0 ? empty('This job has no recorded runs.') : runTable(runs, onStart)))}
     <//>
     ${failureCard(live.data?.runs ?? [])}
+    ${chosen && html`<${StartRun} job=${name} run=${chosen.run} isScheduled=${Boolean(schedule)} onClose=${() => choose(null)} />`}
   `
 }
 
-/** @param {readonly Run[]} runs */
-function runTable(runs) {
+/**
+ * @param {NonNullable<Job['schedule']>} schedule
+ * @param {OnStart} onStart
+ */
+function scheduleCard({ dueAt, overdue, requested }, onStart) {
+  const names = requested.map((run, index) => [index === 0 ? null : ', ', html`<${Name} text=${run} />`])
+  return html`<${Card}>
+    <div class="lead">
+      <p>${overdue ? 'A run was due at' : 'The next run is due at'} <b>${timestamp(dueAt)}</b></p>
+      ${overdue ? overdueBadge() : null}
+      ${onStart && html`<span class="actions"><button onClick=${() => onStart(null)}>Run now</button></span>`}
+    </div>
+    ${definitionList({
+      'What to check': overdue
+        ? 'No run has begun since. Its schedulers may be down, or an earlier run may hang.'
+        : null,
+      'Requested by an operator': requested.length === 0 ? 'No runs' : html`${names}`,
+    })}
+  <//>`
+}
+
+export function overdueBadge() {
+  return badge('bad', 'overdue', 'A run was due more than a minute ago, and none has begun since')
+}
+
+/** @param {{ job: string, run: string | null, isScheduled: boolean, onClose: () => void }} props */
+function StartRun({ job, run, isScheduled, onClose }) {
+  const path = `v1/jobs/${encodeURIComponent(job)}`
+  const action = () =>
+    run === null
+      ? call(`${path}/run-now`, { method: 'POST' })
+      : call(`${path}/retry`, { method: 'POST', body: { run } })
+  const what =
+    run === null
+      ? html`<p>
+          <b><${Name} text=${job} /></b> gets an extra run. Its schedule does not change.
+        </p>`
+      : html`<p>
+          The run <b><${Name} text=${run} /></b> gets another attempt, without a backoff.
+        </p>`
+  return html`<${ConfirmDialog}
+    label=${run === null ? 'Run this job now' : 'Retry this run'}
+    startsWork
+    action=${action}
+    onClose=${onClose}
+  >
+    ${what}
+    <p>
+      ${isScheduled ? 'A scheduler starts it within 10 seconds, or after the run in progress.' : 'This job has no scheduler, so the attempt starts when a process next requests the run.'}
+    </p>
+  <//>`
+}
+
+/**
+ * @param {readonly Run[]} runs
+ * @param {OnStart} onStart
+ */
+function runTable(runs, onStart) {
+  /** @type {import('./table.js').Column<Run>} */
+  const retry = {
+    title: 'Actions',
+    kind: 'unlabeled',
+    cell: (run) =>
+      hasFailed(run)
+        ? html`<span class="actions"><button onClick=${() => onStart?.(run.name)}>Retry</button></span>`
+        : null,
+  }
   return table({ label: 'Runs', rows: runs, keyOf: ({ token }) => token }, [
     { title: 'Run', cell: ({ name }) => html`<b><${Name} text=${name} /></b>` },
     runColumns.state,
@@ -35,8 +110,14 @@ function runTable(runs) {
     runColumns.owner,
     runColumns.started,
     runColumns.duration,
-    { title: 'Cause', cell: causeOfFailure },
+    runColumns.cause,
+    ...(onStart !== null && runs.some(hasFailed) ? [retry] : []),
   ])
+}
+
+/** @param {Run} run */
+export function hasFailed({ state }) {
+  return state === 'failed' || state === 'given_up'
 }
 
 /** @param {readonly Run[]} runs */
@@ -72,8 +153,8 @@ const causes = {
 
 /** @param {Run} run */
 function causeOfFailure({ state, endedBy = 'unknown', failures }) {
-  if (state === 'done' || state === 'running') return null
-  return failures?.at(-1)?.cause ?? causes[endedBy]
+  const last = failures?.at(-1)
+  return state === 'done' ? null : (last?.cause ?? causes[last?.endedBy ?? endedBy])
 }
 
 /** @type {Record<Run['state'], { tone: import('./components.js').Tone, hint: string }>} */
@@ -92,6 +173,7 @@ export const runColumns = {
     sort: { id: 'state', by: ({ state }) => state },
   },
   owner: { title: 'Owner', cell: ownerName },
+  cause: { title: 'Cause', hint: 'Why the last attempt failed', cell: causeOfFailure },
   started: {
     title: 'Started',
     kind: 'quiet',

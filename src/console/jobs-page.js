@@ -1,14 +1,13 @@
-// The jobs page: lists locks acquired with `once`, each with its latest run.
+// The jobs page: lists locks acquired with `once`, each with its latest run and its schedule.
 import { html } from './preact.js'
 import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
-import { number } from './format.js'
-import { runColumns } from './job-page.js'
+import { number, timestamp } from './format.js'
+import { hasFailed, overdueBadge, runColumns } from './job-page.js'
 import { pageParams, Pager, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
 import { table } from './table.js'
 
-/** @import { Jobs, Run } from './responses.d.ts' */
-/** @typedef {Run & { job: string }} LatestRun */
+/** @import { Jobs, JobSummary, Run } from './responses.d.ts' */
 
 /** The API cannot filter jobs by state, so the console searches this many for each page of failed jobs. */
 export const jobsSearchedMax = 1000
@@ -23,7 +22,7 @@ export function JobsPage({ query }) {
   const next = live.data?.cursor
   const scope = next ? ` among these ${number(jobsSearchedMax)}` : cursor ? ' on this page' : ''
   const none = onlyFailed
-    ? empty(`No failed jobs${scope}.`)
+    ? empty(`No failed or overdue jobs${scope}.`)
     : prefix
       ? empty('No matching jobs have run.')
       : empty('No jobs have run.', 'holdfast run --once today backup -- sleep 5')
@@ -32,51 +31,84 @@ export function JobsPage({ query }) {
       <${Switch} options=${views} current=${onlyFailed ? 'Failed' : 'All'} />
       <${Search} prefix=${prefix} />
     <//>
-    <${Card}>${loaded(live, ({ runs }) => (runs.length === 0 ? none : jobTable(runs, sort)))}<//>
+    <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs, sort)))}<//>
     <${Pager} cursor=${cursor} next=${next} isSorted=${sort !== ''} />
   `
 }
 
 /**
- * Loads the latest run of each job on one page. The search for failures is too costly to repeat on every event.
+ * Loads one page of jobs. The search for failed and overdue ones is too costly to repeat on every event.
  * @param {import('./api.js').Query} query
  * @param {{ onlyFailed: boolean }} filter
- * @returns {import('./live.js').Live<{ runs: readonly LatestRun[], cursor: string | null, searched: number }>}
+ * @returns {import('./live.js').Live<{ jobs: readonly JobSummary[], cursor: string | null, searched: number }>}
  */
 export function useJobs(query, { onlyFailed }) {
   const load = async (/** @type {import('./live.js').Read} */ read) => {
-    /** @type {LatestRun[]} */
-    const runs = []
+    /** @type {JobSummary[]} */
+    const jobs = []
     let [cursor, searched] = [query['cursor'] ?? null, 0]
     do {
       /** @type {Jobs} */
       const page = await read('v1/jobs', { ...query, cursor })
-      for (const { job, last } of page.jobs)
-        if (last !== null && (!onlyFailed || hasFailed(last))) runs.push({ ...last, job })
+      jobs.push(...page.jobs.filter((job) => (onlyFailed ? needsAttention(job) : Boolean(job.last ?? job.schedule))))
       searched += page.jobs.length
       cursor = page.cursor
-    } while (onlyFailed && cursor !== null && searched < jobsSearchedMax && runs.length < failuresPerPage)
-    return { runs, cursor, searched }
+    } while (onlyFailed && cursor !== null && searched < jobsSearchedMax && jobs.length < failuresPerPage)
+    return { jobs, cursor, searched }
   }
   return useLive(load, [query, onlyFailed], { hasEvents: !onlyFailed })
 }
 
-/** @param {Run} run */
-function hasFailed({ state }) {
-  return state === 'failed' || state === 'given_up'
+/** @param {JobSummary} job */
+function needsAttention({ last, schedule }) {
+  return schedule?.overdue === true || (last !== null && hasFailed(last))
+}
+
+/** Returns when the job became overdue, or else when its latest run started. @param {JobSummary} job */
+export function troubleTime({ last, schedule }) {
+  return Date.parse((schedule?.overdue ? schedule.dueAt : last?.startedAt) ?? '')
 }
 
 /**
- * @param {readonly LatestRun[]} runs
+ * @param {readonly JobSummary[]} jobs
  * @param {string} [sort]
  */
-export function jobTable(runs, sort) {
-  return table({ label: 'Jobs', rows: runs, keyOf: ({ job }) => job, sort }, [
+export function jobTable(jobs, sort) {
+  const state = ofLastRun(runColumns.state)
+  return table({ label: 'Jobs', rows: jobs, keyOf: ({ job }) => job, sort }, [
     { title: 'Job', cell: ({ job }) => lockLink(job, 'job'), sort: { id: 'name', by: ({ job }) => job } },
-    { title: 'Last run', cell: ({ name }) => html`<${Name} text=${name} />` },
-    runColumns.state,
-    runColumns.owner,
-    runColumns.started,
-    runColumns.duration,
+    ofLastRun({ title: 'Last run', cell: ({ name }) => html`<${Name} text=${name} />` }),
+    {
+      title: state.title,
+      cell: (job) => (job.schedule?.overdue ? overdueBadge() : state.cell(job)),
+      sort: { id: 'state', by: ({ last, schedule }) => (schedule?.overdue ? 'overdue' : last?.state) },
+    },
+    ofLastRun(runColumns.owner),
+    ofLastRun(runColumns.started),
+    ofLastRun(runColumns.duration),
+    ...(jobs.some(({ schedule }) => schedule) ? [nextRun] : []),
+    ofLastRun(runColumns.cause),
   ])
+}
+
+/** @type {import('./table.js').Column<JobSummary>} */
+const nextRun = {
+  title: 'Due',
+  hint: 'When the next run is due',
+  kind: 'quiet',
+  cell: ({ schedule }) => (schedule ? timestamp(schedule.dueAt) : null),
+  sort: { id: 'due', by: ({ schedule }) => (schedule ? Date.parse(schedule.dueAt) : undefined) },
+}
+
+/**
+ * Applies a column to the job's latest run. A job that has only been scheduled has none.
+ * @param {import('./table.js').Column<Run>} column
+ * @returns {import('./table.js').Column<JobSummary>}
+ */
+function ofLastRun({ cell, sort, ...rest }) {
+  return {
+    ...rest,
+    cell: ({ last }) => last && cell(last),
+    ...(sort && { sort: { id: sort.id, by: ({ last }) => (last === null ? undefined : sort.by(last)) } }),
+  }
 }

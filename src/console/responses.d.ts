@@ -16,6 +16,7 @@ export type Sessions = Static<typeof api.SessionsView>
 export type Session = Static<typeof api.SessionView>
 export type Jobs = Static<typeof api.JobsView>
 export type Job = Static<typeof api.JobView>
+export type JobSummary = Jobs['jobs'][number]
 export type Run = Job['runs'][number]
 export type History = Static<typeof LastEvents>
 export type PastEvent = History['events'][number]

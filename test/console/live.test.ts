@@ -137,7 +137,7 @@ t.test('the overview says when it has searched only some of the jobs and contend
   await page.getByText('Showing 5 of at least 500. Only the first 500 contended locks by name were ranked.').waitFor()
   await page.getByText('Only the first 1,000 jobs by name were checked.').waitFor()
   await page.getByRole('link', { name: 'View all' }).first().click()
-  await page.getByText('No failed jobs among these 1,000.').waitFor()
+  await page.getByText('No failed or overdue jobs among these 1,000.').waitFor()
   await page.getByRole('link', { name: 'Next page' }).click()
   t.same(await column(page, 'Jobs', 1), ['job/last'])
 })
