@@ -56,7 +56,7 @@ const cores: readonly {
     name: 'sends messages before their state is on disk',
     core: broken.sendsBeforeSync,
     bounds: { from: 'nothing' },
-    message: /its disk knows/,
+    message: /speaks in a term it has not stored/,
     steps: 1,
   },
   {
@@ -70,7 +70,7 @@ const cores: readonly {
     name: 'commits entries of old terms by counting',
     core: broken.countsOldTerms,
     bounds: { from: 'uncommitted' },
-    message: /only entries of its own term/,
+    message: /of an earlier term by counting/,
     steps: 8,
   },
   {
@@ -84,7 +84,7 @@ const cores: readonly {
     name: 'acknowledges entries that it has not stored',
     core: broken.acknowledgesReceived,
     bounds: { from: 'nothing' },
-    message: /it promises 1, its disk ends at 0/,
+    message: /acknowledges entry 1, which is not on its disk/,
     steps: 6,
   },
   {
@@ -105,14 +105,14 @@ const cores: readonly {
     name: 'counts itself after its own removal',
     core: broken.countsNonVoters,
     bounds: { changes: 1 },
-    message: /durable on 1 disks only/,
+    message: /is committed on 1 disks/,
     steps: 5,
   },
   {
     name: 'counts a disk as soon as it is named as a replacement',
     core: broken.countsReplacementEarly,
     bounds: { disks: 1 },
-    message: /durable on 1 disks only/,
+    message: /is committed on 1 disks/,
     steps: 9,
   },
 ]

@@ -2,10 +2,12 @@
 // entries, which the invariants need.
 import { assert } from '../../src/base/assert.ts'
 import type { Term } from '../../src/base/ids.ts'
+import { checkCommitInOwnTerm, hasEntryIn } from '../support/raft/invariants.ts'
 import { Interned } from './interned.ts'
 import { logOf } from './member.ts'
 import type { Member } from './member.ts'
 import { PairCache } from './pair-cache.ts'
+import { self } from './symmetry.ts'
 
 /** How many more times each kind of event may happen. */
 export interface Budget {
@@ -109,7 +111,7 @@ export class Ledger {
     const log = logOf(member)
     // A leader that commits its own removal steps down in the same turn.
     assert(member.led.includes(by), `entry ${commitIndex} is committed by a member that does not lead`)
-    assert(log[commitIndex - 1]?.term === by, 'a leader commits by counting only entries of its own term')
+    checkCommitInOwnTerm({ id: self, term: by, has: hasEntryIn(log) }, commitIndex)
     const fresh = log.slice(past.committed.length, commitIndex).map(({ term }) => ({ term, by }))
     return this.pages.numberOf({ left, past: { ...past, committed: [...past.committed, ...fresh] } })
   }

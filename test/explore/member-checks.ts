@@ -1,11 +1,11 @@
 // Invariants of a single member, relating its Raft state, its disk and its messages (C09-C11, C17). Invariants within
 // the Raft state are covered by the core's own `checkState` and `checkTransition`.
 import { assert } from '../../src/base/assert.ts'
-import type { NodeId } from '../../src/base/ids.ts'
 import type { Apply } from '../../src/raft/effect.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { termAt } from '../../src/raft/log.ts'
 import type { RaftState } from '../../src/raft/state.ts'
+import { checkMessage, isSameEntry } from '../support/raft/invariants.ts'
 import type { Disk, Envelope } from './member.ts'
 import { self } from './symmetry.ts'
 
@@ -44,36 +44,11 @@ export function checkApplied(log: readonly Entry[], { entries }: Apply): void {
 /** Checks, when a message is sent, that the term, vote and entries that it claims are on disk. */
 export function checkSent({ hardState, entries, diskId, voterSince }: Disk, { to, happening }: Envelope): void {
   if (happening.kind !== 'message') return
-  const { voter, message } = happening
-  const { currentTerm, votedFor } = hardState
-  assert(currentTerm >= message.term, `it speaks in term ${message.term}, its disk knows ${currentTerm}`)
-  assert(
-    voter === null || (voter.disk === diskId && voterSince !== null),
-    `it speaks as ${voter?.disk}, which does not count`,
-  )
-  const promised =
-    message.kind === 'appendAccepted' ? message.matchIndex : message.kind === 'requestVote' ? message.lastLogIndex : 0
-  // The promised entries may have been truncated since, by a later leader or by this term's leader. In the latter case
-  // no other candidate can win the term.
-  const isOver = currentTerm > message.term || (message.kind === 'requestVote' && entries.at(-1)?.term === message.term)
-  assert(isOver || entries.length >= promised, `it promises ${promised}, its disk ends at ${entries.length}`)
-  let vote: NodeId | null = null
-  if (message.kind === 'requestVote') vote = self
-  else if (message.kind === 'requestVoteResponse' && message.granted) vote = to
-  const isStored = vote === null || currentTerm > message.term || votedFor === vote
-  assert(isStored, `it votes for ${vote} in term ${message.term} before its disk knows`)
-  assert(vote === null || voter !== null, `it does not count and votes for ${vote}`)
+  const end = { lastIndex: entries.length, lastTerm: entries.at(-1)?.term ?? 0 }
+  checkMessage({ ...happening, from: self, to }, { diskId, isVoter: voterSince !== null, hardState, ...end }, null)
 }
 
 /** Whether both logs reach `index` and are equal up to it. */
-export function isSameUpTo(a: readonly Entry[], b: readonly Entry[], index: number): boolean {
-  if (a.length < index || b.length < index) return false
-  for (let position = 0; position < index; position++) if (!isSame(a[position], b[position])) return false
-  return true
-}
-
-function isSame(a: Entry | undefined, b: Entry | undefined): boolean {
-  if (a === b) return true
-  if (a === undefined || b === undefined || a.term !== b.term || a.payload.length !== b.payload.length) return false
-  return JSON.stringify(a.note) === JSON.stringify(b.note)
+function isSameUpTo(a: readonly Entry[], b: readonly Entry[], index: number): boolean {
+  return a.length >= index && a.every((entry, at) => at >= index || (b[at] !== undefined && isSameEntry(entry, b[at])))
 }

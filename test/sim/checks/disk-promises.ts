@@ -5,8 +5,9 @@ import { assert } from '../../../src/base/assert.ts'
 import { asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import { termAt } from '../../../src/raft/log.ts'
-import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import type { DurableDisk } from '../../../src/testing/memory-disk.ts'
+import { checkMessage, Votes } from '../../support/raft/invariants.ts'
+import type { SentMessage } from '../../support/raft/invariants.ts'
 import type { Machine } from '../machines/machine.ts'
 
 interface PromiseRecord {
@@ -17,35 +18,19 @@ interface PromiseRecord {
   ackIndex: Index
 }
 
-/** A Raft message and the disk on whose behalf it is sent. */
-export interface SentMessage {
-  readonly voter: VoterProof | null
-  readonly message: Message
-}
-
 export class DiskPromises {
-  readonly #votes = new Map<string, NodeId>()
+  readonly #votes = new Votes()
   readonly #byDisk = new Map<DiskId, PromiseRecord>()
 
-  /** A message must not promise what is not on disk, and no disk votes twice in a term. */
-  sent(from: Machine, to: NodeId, { voter, message }: SentMessage): void {
-    const disk = from.disk.durable()
-    const { meta } = disk
+  sent(from: Machine, to: NodeId, { voter, message }: Pick<SentMessage, 'voter' | 'message'>): void {
+    const { meta, hardState, lastIndex, start, entryAt } = from.disk.durable()
     assert(meta !== null, () => `11: ${from.id} speaks without a name`)
-    const isItself = voter === null || (meta.voterSince !== null && voter.disk === meta.diskId)
-    assert(
-      isItself,
-      () => `H28: ${from.id} speaks as ${voter?.disk}, its disk is ${meta.diskId}, counted: ${meta.voterSince}`,
-    )
-    const isPreVote = message.kind === 'preVote' || message.kind === 'preVoteResponse'
-    assert(
-      isPreVote || disk.hardState.currentTerm >= message.term,
-      () => `11: ${from.id} speaks in a term it has not stored`,
-    )
+    const lastTerm = message.kind === 'requestVote' ? (entryAt(lastIndex) ?? start).term : 0
+    const disk = { diskId: meta.diskId, isVoter: meta.voterSince !== null, hardState, lastIndex, lastTerm }
+    checkMessage({ from: from.id, to, voter, message }, disk, this.#votes)
     const promised = this.#promisedBy(meta.diskId)
+    const isPreVote = message.kind === 'preVote' || message.kind === 'preVoteResponse'
     if (!isPreVote && message.term > promised.term) promised.term = message.term
-    if (message.kind === 'requestVoteResponse' && message.granted) this.#vote(from, voter, message.term, to)
-    if (message.kind === 'requestVote') this.#vote(from, voter, message.term, from.id)
     if (message.kind === 'appendAccepted') this.#checkAcknowledged(from, message.matchIndex)
     const isNewer =
       message.kind === 'appendAccepted' &&
@@ -69,7 +54,7 @@ export class DiskPromises {
     if (meta === null) return true
     const { term, ackTerm, ackIndex } = this.#promisedBy(meta.diskId)
     const { currentTerm, votedFor } = hardState
-    const vote = this.#votes.get(`${meta.diskId} ${currentTerm}`) ?? votedFor
+    const vote = this.#votes.of(meta.diskId, currentTerm) ?? votedFor
     return currentTerm < term || vote !== votedFor || (currentTerm === ackTerm && lastIndex < ackIndex)
   }
 
@@ -91,18 +76,6 @@ export class DiskPromises {
     // If the log starts after this index, or soon will, the entry is covered by the applied state.
     const isInLog = raft !== undefined && stored !== null && index >= raft.log.start.index
     assert(!isInLog || termAt(raft.log, index) === stored, () => `11: ${from.id} acknowledges another entry`)
-  }
-
-  #vote(voter: Machine, proof: VoterProof | null, term: Term, candidate: NodeId): void {
-    const { meta, hardState } = voter.disk.durable()
-    assert(proof !== null, () => `H28: ${voter.id} votes in term ${term}, but does not count`)
-    const key = `${meta?.diskId} ${term}`
-    const given = this.#votes.get(key) ?? candidate
-    assert(given === candidate, () => `10: ${voter.id} votes in term ${term} for ${given} and for ${candidate}`)
-    this.#votes.set(key, candidate)
-    const isStored =
-      hardState.currentTerm > term || (hardState.currentTerm === term && hardState.votedFor === candidate)
-    assert(isStored, () => `11: ${voter.id} votes in term ${term} without having stored it`)
   }
 
   #promisedBy(diskId: DiskId): PromiseRecord {

@@ -5,7 +5,7 @@ import type { LockEvent } from '../../../src/lockfsm/state/event.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import type { Cursor, PageItem } from '../../../src/node/events/page.ts'
 import { eventsOf, Mirror } from '../../lockfsm/mirror.ts'
-import { isSameData } from './same-data.ts'
+import { isSameData } from '../../support/same-data.ts'
 
 export class EventChecks {
   readonly mirror = new Mirror()

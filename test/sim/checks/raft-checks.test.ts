@@ -201,7 +201,7 @@ t.test(
     const { meta } = b.disk.durable()
     assert(meta !== null, 'it has a name')
     Object.assign(meta, { voterSince: null })
-    t.throws(sends(b, a.id, checks, message), /^H28: n\d speaks as \S+, its disk is \S+, counted: null/)
+    t.throws(sends(b, a.id, checks, message), /^H28: n\d speaks as \S+, its disk is \S+, a voter: false/)
     const vote: Message = { kind: 'requestVoteResponse', term: raft.currentTerm, granted: true }
     t.throws(sends(b, a.id, checks, vote, null), /^H28: n\d votes in term \d+, but does not count/)
     checks.sent(b, a.id, { voter: null, message })

@@ -1,7 +1,6 @@
-// Checks the Raft invariants across members (C01-C17 of test/CATALOGUE.md). The checks run after every event loop turn
-// of every node and whenever a frame is sent, against the disk contents that would survive a power loss. Numbers refer
-// to the catalog: 10 and 11 are in disk-promises.ts; 12, 13 and 15 are `checkState`; 16 is in voter-disks.ts; 18 is the
-// trace hash. The checks do their own counting, so that a bug in the core cannot weaken them.
+// Checks the Raft invariants across members (C01-C17 of test/CATALOGUE.md) after every event loop turn of every node and
+// whenever a frame is sent, against the disk contents that would survive a power loss. Most rules are shared with the other
+// harnesses (support/raft/invariants.ts). 10 and 11 are observed in disk-promises.ts, and 16 in voter-disks.ts.
 import { checkLog, checkStateExceptLog } from '../../../src/raft/invariants.ts'
 import type { Log } from '../../../src/raft/log.ts'
 import { assert } from '../../../src/base/assert.ts'
@@ -12,17 +11,11 @@ import { lastTerm, termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 import type { DurableDisk } from '../../../src/testing/memory-disk.ts'
+import * as invariants from '../../support/raft/invariants.ts'
+import type { HasEntry, SentMessage } from '../../support/raft/invariants.ts'
 import type { Machine } from '../machines/machine.ts'
-import { EntryMap } from './entry-map.ts'
 import { DiskPromises } from './disk-promises.ts'
-import type { SentMessage } from './disk-promises.ts'
 import { VoterDisks, entryOf } from './voter-disks.ts'
-import { isSameBytes, isSameData } from './same-data.ts'
-
-interface SeenEntry {
-  readonly prevTerm: Term
-  readonly entry: Entry
-}
 
 /** A member's state at its last check. It is discarded when the member's process ends. */
 interface MemberState {
@@ -43,7 +36,7 @@ export class RaftChecks {
   readonly promises = new DiskPromises()
   readonly #machines: readonly Machine[]
   readonly #committedSink: (entry: Entry) => void
-  readonly #entries = new EntryMap<SeenEntry>()
+  readonly #logMatching = new invariants.LogMatching()
   /** The committed log, starting at index 1. Its entries must never change (7). */
   readonly #committed: Entry[] = []
   readonly #seen = new Map<NodeId, MemberState>()
@@ -69,25 +62,18 @@ export class RaftChecks {
     return this.#voterDisks.isCommitted(machine)
   }
 
-  /** 3 (log matching): on every disk, the same index and term mean the same entry and the same prefix. */
   written(machine: Machine, batch: LogBatch): void {
     const first = batch.entries[0]
     if (first === undefined) return
     let prevTerm = termOnDisk(machine.disk.durable(), asIndex(first.index - 1))
     for (const entry of batch.entries) {
       assert(prevTerm !== null, () => `3: ${machine.id} writes entry ${entry.index} behind a hole`)
-      const seen = this.#entries.get(entry)
-      if (seen === undefined) this.#entries.set(entry, { prevTerm, entry })
-      else {
-        const { index, term } = entry
-        assert(seen.prevTerm === prevTerm, () => `3: entry ${index} ${term} follows different terms`)
-        assert(isSame(seen.entry, entry), () => `3: entry ${index} ${term} differs between members`)
-      }
+      this.#logMatching.add(entry, prevTerm)
       prevTerm = entry.term
     }
   }
 
-  sent(from: Machine, to: NodeId, sent: SentMessage): void {
+  sent(from: Machine, to: NodeId, sent: Pick<SentMessage, 'voter' | 'message'>): void {
     this.promises.sent(from, to, sent)
   }
 
@@ -134,12 +120,9 @@ export class RaftChecks {
     const { currentTerm, role } = raft
     assert(currentTerm >= seen.term, () => `9: the term of ${machine.id} went back`)
     if (role.kind === 'leader' && (seen.role !== 'leader' || seen.term !== currentTerm)) {
-      const leader = this.leaders.get(currentTerm) ?? machine.id
-      assert(leader === machine.id, () => `1: ${leader} and ${machine.id} lead term ${currentTerm}`)
-      this.leaders.set(currentTerm, leader)
+      invariants.checkOneLeader(this.leaders, machine.id, currentTerm)
       const last = this.#committed.at(-1)
-      const hasAll = last === undefined || last.term > currentTerm || termAt(raft.log, last.index) === last.term
-      assert(hasAll, () => `4: ${machine.id} leads term ${currentTerm} without committed entry ${last?.index}`)
+      if (last !== undefined && last.term <= currentTerm) invariants.checkLeaderHas(leaderOf(machine, raft), last)
     }
     seen.role = role.kind
     seen.term = currentTerm
@@ -152,11 +135,7 @@ export class RaftChecks {
     // A commit index that a new leader learned as a follower in the same turn was decided by the previous leader.
     const counts = ledBefore || (raft.role.kind === 'leader' && commitIndex >= raft.role.termStart)
     if (counts && commitIndex > seen.commitIndex) {
-      const term = termAt(raft.log, commitIndex)
-      assert(
-        term === raft.currentTerm,
-        () => `8: ${machine.id} commits entry ${commitIndex} of an earlier term by counting`,
-      )
+      invariants.checkCommitInOwnTerm(leaderOf(machine, raft), commitIndex)
       // The leader may have changed the membership in this turn, before or after the commit, so try both
       // configurations.
       const counted = [...new Set([raft.log.lastIndex, Math.max(commitIndex, seen.lastIndex)])].map((end) => {
@@ -166,10 +145,7 @@ export class RaftChecks {
           on: this.#machines.filter((holder) => this.#holds(holder, voters.get(holder.id), raft)).length,
         }
       })
-      assert(
-        counted.some(({ on, of }) => on * 2 > of),
-        () => `6: entry ${commitIndex} is committed on ${counted[0]?.on} disks`,
-      )
+      invariants.checkOnQuorum(commitIndex, counted)
       this.#checkLaterLeaders(machine, raft)
     }
     seen.commitIndex = commitIndex
@@ -214,7 +190,7 @@ export class RaftChecks {
         this.#voterDisks.committed(entry)
         this.#committedSink(entry)
       } else {
-        assert(isSame(committed, entry), () => `7: committed entry ${index} is another at ${machine.id}`)
+        invariants.checkSameCommit(machine.id, index, invariants.isSameEntry(committed, entry))
       }
     }
     seen.appliedIndex = raft.appliedIndex
@@ -255,16 +231,8 @@ function checkMemoryIsDisk(machine: Machine, { durability, log, currentTerm, vot
   assert(disk.hardState.votedFor === votedFor, () => `17: the disk of ${machine.id} has another vote`)
 }
 
-function isSame(a: Entry, b: Entry): boolean {
-  if (a === b) return true
-  const { payload } = b
-  return (
-    a.index === b.index &&
-    a.term === b.term &&
-    a.time === b.time &&
-    isSameData(a.note, b.note) &&
-    isSameBytes(a.payload, payload)
-  )
+function leaderOf({ id }: Machine, { currentTerm, log }: RaftState): { id: NodeId; term: Term; has: HasEntry } {
+  return { id, term: currentTerm, has: ({ index, term }) => termAt(log, asIndex(index)) === term }
 }
 
 /**

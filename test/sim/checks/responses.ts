@@ -11,7 +11,7 @@ import { grantedAttemptsOf } from '../../../src/lockfsm/state/state.ts'
 import { grantOf } from '../../../src/lockfsm/rules/holders.ts'
 import type { ApiResponse } from '../machines/api.ts'
 import { attemptTagOf } from '../machines/frontend.ts'
-import { isSameData } from './same-data.ts'
+import { isSameData } from '../../support/same-data.ts'
 
 export class ResponseChecks {
   /** True once a member has installed a snapshot, and has therefore skipped some outcomes. */

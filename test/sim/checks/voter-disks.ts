@@ -6,6 +6,7 @@ import type { DiskId, Index, NodeId } from '../../../src/base/ids.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
 import { termAt } from '../../../src/raft/log.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
+import { isConfirmedVoter } from '../../support/raft/invariants.ts'
 import { membersAfter, namingIn, votersAfter } from '../../support/raft/log-image.ts'
 import type { Machine } from '../machines/machine.ts'
 
@@ -29,7 +30,7 @@ export class VoterDisks {
     const naming = namingIn({ entries: this.#changes }, machine.id)
     const { meta, start } = machine.disk.durable()
     if (meta === null || meta.diskId !== named?.diskId) return false
-    return naming === 0 || (meta.voterSince !== null && Math.max(meta.voterSince, start.index) >= naming)
+    return naming === 0 || isConfirmedVoter({ voterSince: meta.voterSince, start: start.index }, naming)
   }
 
   /** Returns each voter's disk according to the leader's log up to index `end`. */

@@ -3,7 +3,7 @@
 // retried with other delays before it is discarded.
 import type { Events } from '../scenario/events.ts'
 import type { Plan } from '../scenario/plan.ts'
-import { isSameData } from '../checks/same-data.ts'
+import { isSameData } from '../../support/same-data.ts'
 import { createRandom } from '../engine/random.ts'
 import { runSeed, SeedFailed } from './run.ts'
 import type { RunOptions } from './run.ts'

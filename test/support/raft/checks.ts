@@ -1,18 +1,20 @@
-// Checks invariants that span several members, or a member and its disk (C01-C11, C13-C15, C17; DESIGN 3, 4, 6). The
-// world runs them after every step and for every message sent; the core's `checkState` covers a single member. They
-// compare against the world's whole history, not only its current state.
+// Checks the world of Raft cores after every step and for every message sent, against its whole history. It passes what it
+// observes to the shared invariants (invariants.ts), and adds those of cluster time and of a member's own writes (C02, C17;
+// DESIGN 3, 4, 6).
 import { assert } from '../../../src/base/assert.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { ClusterTime, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Apply, Persist, ReadReady } from '../../../src/raft/effect.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
-import type { Message, VoterProof } from '../../../src/raft/message.ts'
+import type { Message } from '../../../src/raft/message.ts'
 import { lastTerm } from '../../../src/raft/log.ts'
 import { currentDisk } from '../../../src/raft/voter-disks.ts'
-import { majority } from '../../../src/raft/quorum.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { Disk } from './disk.ts'
-import { emptyPrefix, imageTermAt, namingIn, payloadText, prefixAt, votersAfter } from './log-image.ts'
+import * as invariants from './invariants.ts'
+import { hasEntryIn, isConfirmedVoter, isSameEntry, LogMatching, Votes } from './invariants.ts'
+import type { SentMessage } from './invariants.ts'
+import { emptyPrefix, imageTermAt, namingIn, prefixAt, votersAfter } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {
@@ -20,10 +22,8 @@ export interface History {
   readonly initialMembers: Configuration
   /** The leader of each term. */
   readonly leaderOf: Map<Term, NodeId>
-  /** The vote that each disk of a member *sent* in each term. */
-  readonly votes: Map<string, NodeId>
-  /** The log prefix that ends with the entry of this term and index. */
-  readonly prefixOf: Map<string, number>
+  readonly votes: Votes
+  readonly logMatching: LogMatching
   /** The prefix committed at each index, from 1, and the term of the leader that committed it. */
   readonly committed: number[]
   readonly committedIn: Term[]
@@ -62,8 +62,8 @@ export function createHistory(names: PrefixNames, startTime: ClusterTime | 0, in
     names,
     initialMembers,
     leaderOf: new Map(),
-    votes: new Map(),
-    prefixOf: new Map(),
+    votes: new Votes(),
+    logMatching: new LogMatching(),
     committed,
     committedIn: [],
     committedLog: { entries: [], prefixes: committed, start: asIndex(0) },
@@ -75,12 +75,7 @@ export function createHistory(names: PrefixNames, startTime: ClusterTime | 0, in
 
 /** Log Matching, for an entry that was just appended to a log or was there at the start. */
 export function checkLogMatching(history: History, log: LogImage, entry: Entry): void {
-  const place = `${entry.term}/${entry.index}`
-  const prefix = prefixAt(log, entry.index)
-  assert(prefix !== null, `entry ${place} is in the log`)
-  const known = history.prefixOf.get(place)
-  assert(known === undefined || known === prefix, `log matching: two logs differ at or before ${place}`)
-  history.prefixOf.set(place, prefix)
+  history.logMatching.add(entry, log.entries[entry.index - 2]?.term ?? 0)
 }
 
 /** Called before a step at the member's time `now`. A leader's time advances by at most 200 ms per step. */
@@ -150,74 +145,56 @@ export function checkMember(
   if (state.commitIndex > commitBefore) checkCommit(history, member, all)
 }
 
-function checkLeader(history: History, member: ObservedMember): void {
-  const { state } = member
-  const known = history.leaderOf.get(state.currentTerm)
-  assert(
-    known === undefined || known === member.id,
-    `election safety: ${known} and ${member.id} lead term ${state.currentTerm}`,
-  )
-  if (known !== undefined) return
-  history.leaderOf.set(state.currentTerm, member.id)
+function checkLeader(history: History, { id, state, log }: ObservedMember): void {
+  const term = state.currentTerm
+  if (!invariants.checkOneLeader(history.leaderOf, id, term)) return
   // A candidate of an earlier term may still win after a later leader has committed more.
-  const committed = asIndex(history.committedIn.findLastIndex((term) => term < state.currentTerm) + 1)
-  const same = prefixAt(member.log, committed) === (history.committed[committed - 1] ?? emptyPrefix)
-  assert(same, `leader completeness: ${member.id} leads term ${state.currentTerm} without committed entry ${committed}`)
+  const committed = history.committedLog.entries[history.committedIn.findLastIndex((by) => by < term)]
+  invariants.checkLeaderHas({ id, term, has: hasEntryIn(log.entries) }, committed)
 }
 
 function checkCommit(history: History, member: ObservedMember, all: readonly ObservedMember[]): void {
-  const { state, log } = member
-  const known = asIndex(Math.min(state.commitIndex, history.committed.length))
-  const same = known === 0 || prefixAt(log, known) === history.committed[known - 1]
-  assert(same, `state machine safety: ${member.id} commits another entry at or before ${known}`)
+  const { id, state, log } = member
+  const { commitIndex, currentTerm: term } = state
+  const known = asIndex(Math.min(commitIndex, history.committed.length))
+  invariants.checkSameCommit(id, known, known === 0 || prefixAt(log, known) === history.committed[known - 1])
   if (state.role.kind === 'leader') {
-    const last = log.entries[state.commitIndex - 1]
-    assert(last?.term === state.currentTerm, 'a leader commits by counting only entries of its own term')
-    if (member.timeBound !== null) member.timeBound.committed = last.time
+    invariants.checkCommitInOwnTerm({ id, term, has: hasEntryIn(log.entries) }, commitIndex)
+    if (member.timeBound !== null) member.timeBound.committed = log.entries[commitIndex - 1]?.time ?? null
   }
-  if (state.commitIndex <= history.committed.length) return
-  assert(state.role.kind === 'leader', `${member.id} commits ${state.commitIndex} before any leader does`)
-  const prefix = prefixAt(log, state.commitIndex)
-  // H28: count only current disks that are confirmed voters. One of them may have been lost since it acknowledged.
-  const voters = votersAfter(log.entries, history.initialMembers)
-  const durableOn = all.filter(({ id, disk }) => {
-    const voterSince = voters.find((voter) => voter.id === id)?.diskId
-    const naming = namingIn(log, id)
-    if (disk.diskId === voterSince)
-      return isConfirmedVoter(disk, naming) && prefixAt(disk.log, state.commitIndex) === prefix
-    const former = disk.lost.find(({ diskId }) => diskId === voterSince)
-    return former !== undefined && isConfirmedVoter(former, naming) && former.everDurable.has(prefix ?? 0)
-  }).length
-  assert(
-    durableOn >= majority(voters.length),
-    `committed on quorum: ${state.commitIndex} is durable on ${durableOn} only`,
-  )
-  history.committedLog.entries.push(...log.entries.slice(history.committed.length, state.commitIndex))
-  for (const name of log.prefixes.slice(history.committed.length, state.commitIndex)) {
+  if (commitIndex <= history.committed.length) return
+  assert(state.role.kind === 'leader', `${id} commits ${commitIndex} before any leader does`)
+  const prefix = prefixAt(log, commitIndex)
+  const count = invariants.countVoterDisks(log.entries, history.initialMembers, (voter) => {
+    const disk = all.find((each) => each.id === voter)?.disk
+    if (disk === undefined) return []
+    const lost = disk.lost.filter(({ everDurable }) => everDurable.has(prefix ?? 0))
+    return (prefixAt(disk.log, commitIndex) === prefix ? [disk, ...lost] : lost).map(voterDiskOf)
+  })
+  invariants.checkOnQuorum(commitIndex, [count])
+  history.committedLog.entries.push(...log.entries.slice(history.committed.length, commitIndex))
+  for (const name of log.prefixes.slice(history.committed.length, commitIndex)) {
     history.committed.push(name)
-    history.committedIn.push(state.currentTerm)
+    history.committedIn.push(term)
   }
 }
 
-/**
- * Whether the disk has confirmed its voter status as of the entry `naming`. Trimmed entries are committed, so a log
- * that starts at or after that entry also counts.
- */
-function isConfirmedVoter({ voterSince, log }: Pick<Disk, 'voterSince' | 'log'>, naming: Index): boolean {
-  return voterSince !== null && (voterSince >= naming || log.start >= naming)
+function voterDiskOf({ diskId, voterSince, log }: Pick<Disk, 'diskId' | 'voterSince' | 'log'>): invariants.VoterDisk {
+  return { diskId, voterSince, start: log.start }
 }
 
-/** Checks that a peer's disk has every entry up to the leader's match index, unless the peer has a later term (C15). */
-export function checkMatch(leader: ObservedMember, peer: NodeId, disk: Disk): void {
-  const { currentTerm, role } = leader.state
-  if (role.kind !== 'leader' || disk.hardState.currentTerm > currentTerm) return
-  const progress = role.progress.get(peer)
-  // The leader's match index for a wiped disk is stale until the next contact. Only the match index of a voter's current disk
-  // must be right.
-  const isSame = disk.diskId === currentDisk(leader.state, peer)
-  const match =
-    (disk.lost.length === 0 ? progress?.matchIndex : isSame ? progress?.voterMatchIndex : null) ?? asIndex(0)
-  assert(prefixAt(disk.log, match) === prefixAt(leader.log, match), `${leader.id} believes that ${peer} has ${match}`)
+export function checkMatch(
+  { state, log }: ObservedMember,
+  id: NodeId,
+  { diskId, hardState, lost, ...disk }: Disk,
+): void {
+  const progress = state.role.kind === 'leader' ? state.role.progress.get(id) : undefined
+  if (progress === undefined) return
+  const { matchIndex, voterMatchIndex } = progress
+  invariants.checkProgress(
+    { term: state.currentTerm, entries: log.entries, peerDisk: currentDisk(state, id), matchIndex, voterMatchIndex },
+    { id, diskId, term: hardState.currentTerm, entries: disk.log.entries, hasLostDisk: lost.length > 0 },
+  )
 }
 
 /**
@@ -232,7 +209,8 @@ export function checkStillDurable(history: History, members: readonly Pick<Obser
   const durableOn = members.filter(({ id, disk }) => {
     const named = voters.find((voter) => voter.id === id)?.diskId
     if (named === undefined) return false
-    const isDurableVoter = disk.diskId === named && isConfirmedVoter(disk, namingIn(history.committedLog, id))
+    const isDurableVoter =
+      disk.diskId === named && isConfirmedVoter(voterDiskOf(disk), namingIn(history.committedLog, id))
     return !isDurableVoter || prefixAt(disk.log, committed) === prefix
   }).length
   assert(durableOn * 2 >= voters.length, `committed entry ${committed} is durable on ${durableOn} disks only`)
@@ -243,20 +221,15 @@ export function checkApply(member: ObservedMember, effect: Apply, applied: numbe
   for (const entry of effect.entries) {
     assert(entry.index === next++, 'entries are applied once, in order, without gaps')
     const own = member.log.entries[entry.index - 1]
-    const same = own?.term === entry.term && own.time === entry.time && payloadText(own) === payloadText(entry)
-    assert(same, `what is applied at ${entry.index} is what the log holds`)
+    assert(own !== undefined && isSameEntry(own, entry), `what is applied at ${entry.index} is what the log holds`)
   }
   assert(next - 1 <= member.state.commitIndex, 'only committed entries are applied')
 }
 
-/** Linearizability: a read sees everything that was committed anywhere when it was requested. */
 export function checkRead(history: History, effect: ReadReady): void {
   const atLeast = history.readsAt.get(effect.id)
   assert(atLeast !== undefined, `read ${effect.id} was asked for`)
-  assert(
-    effect.index >= atLeast,
-    `stale read ${effect.id}: at ${effect.index}, ${atLeast} were committed when it began`,
-  )
+  invariants.checkReadIndex(effect.index, atLeast)
 }
 
 /**
@@ -271,43 +244,17 @@ export function promisedPrefix(log: LogImage, message: Message): number | null {
   return prefix
 }
 
-/**
- * Called when a message is sent: its claims must be on disk, and a vote must not contradict an earlier one (C10, C11).
- */
-export function checkSent(
-  history: History,
-  disk: Disk,
-  sent: { from: NodeId; to: NodeId; voter: VoterProof | null; message: Message; promised: number | null },
-): void {
-  const { from, voter, message, promised } = sent
-  assert(
-    voter === null || (voter.disk === disk.diskId && isConfirmedVoter(disk, namingIn(disk.log, from))),
-    `${from} speaks as ${voter?.disk}, but is ${disk.diskId}`,
-  )
-  const { currentTerm, votedFor } = disk.hardState
-  // A pre-vote names the term after the sender's own. A granted pre-vote names whatever later term was asked for, so it
-  // proves nothing here.
-  const isGrant = message.kind === 'preVoteResponse' && message.granted
-  const spokenIn = isGrant ? 0 : message.kind === 'preVote' ? message.term - 1 : message.term
-  assert(currentTerm >= spokenIn, `${from} speaks in term ${spokenIn}, its disk knows ${currentTerm}`)
+/** Called when a message is sent. The entries on disk must be the very ones that the message was created for. */
+export function checkSent(history: History, disk: Disk, sent: SentMessage & { promised: number | null }): void {
+  const { from, message, promised } = sent
+  const { diskId, hardState, log } = disk
+  const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(log, from))
+  const end = { lastIndex: log.entries.length, lastTerm: log.entries.at(-1)?.term ?? 0 }
+  invariants.checkMessage(sent, { diskId, isVoter, hardState, ...end }, history.votes)
   assert(
     promised === null || promised === emptyPrefix || disk.everDurable.has(promised),
     `${from} promises entries that its disk never had`,
   )
-  if (message.kind === 'appendAccepted' && message.term === currentTerm) {
-    assert(
-      prefixAt(disk.log, message.matchIndex) === promised,
-      `${from} acknowledges entries that its disk no longer has`,
-    )
-  }
-  const voted =
-    message.kind === 'requestVote' ? from : message.kind === 'requestVoteResponse' && message.granted ? sent.to : null
-  if (voted === null) return
-  assert(voter !== null, `${from} votes for ${voted} although its disk is not a voter`)
-  const isStored = currentTerm > message.term || votedFor === voted
-  assert(isStored, `${from} votes for ${voted} in term ${message.term} before its disk knows`)
-  const place = `${voter.disk} in ${message.term}`
-  const before = history.votes.get(place)
-  assert(before === undefined || before === voted, `${place} votes for ${before} and for ${voted}`)
-  history.votes.set(place, voted)
+  if (message.kind === 'appendAccepted' && message.term === hardState.currentTerm)
+    assert(prefixAt(log, message.matchIndex) === promised, `${from} acknowledges entries that its disk no longer has`)
 }
