@@ -1,26 +1,39 @@
-// Fuzzes the API with random requests and random bytes. Every response must be a documented one.
+// Fuzzes every operation of the API with random requests, and the server with random bytes. Every response must be a
+// documented one.
 import { fc } from '../support/fast-check.ts'
+import { Ajv } from 'ajv'
 import t from 'tap'
+import type { Test } from 'tap'
 import { errorRows } from '../../src/api/errors.ts'
-import { ask, get, openSession } from './calling.ts'
+import { responseSchemas, routes } from '../../src/http/routes.ts'
+import type { Route } from '../../src/http/routes.ts'
+import type { App } from '../../src/http/server.ts'
+import * as operations from '../../src/service/operations/index.ts'
+import { ask, get, openSession, tokenOf } from './calling.ts'
 import type { Answer, Asked } from './calling.ts'
 import { startOneMember } from './one-member.ts'
+import { encode, mostly, requestsFor } from './random-requests.ts'
+import type { FieldValues } from './random-requests.ts'
 import { connectTo } from './raw-connection.ts'
 
-const member = await startOneMember()
-const { app } = member
-t.teardown(() => member[Symbol.asyncDispose]())
+t.setTimeout(240_000)
 
 const knownCodes: ReadonlyMap<string, number> = new Map(
   Object.entries(errorRows).map(([code, { status }]) => [code, status]),
 )
 
-/** Throws if the response is undocumented or an internal error. */
-function check({ status, body, text, headers }: Answer, { method }: Pick<Asked, 'method'>): void {
+/** Starts a member without a network. `check` throws if a response is undocumented or an internal error. */
+async function start(t: Test): Promise<{ app: App; check: (answer: Answer, request: Pick<Asked, 'method'>) => void }> {
+  const member = await startOneMember()
+  t.teardown(() => member[Symbol.asyncDispose]())
+  const cluster = member.node.bootstrapRecord?.clusterId
+  return { app: member.app, check: (answer, { method }) => checkResponse(answer, method, cluster) }
+}
+
+function checkResponse({ status, body, text, headers }: Answer, method: string, cluster: unknown): void {
   const say = `${status} ${text}`
   if (!/^\d+$/.test(String(headers['holdfast-index']))) throw new Error(`no Holdfast-Index: ${say}`)
-  if (headers['holdfast-cluster'] !== member.node.bootstrapRecord?.clusterId)
-    throw new Error(`no Holdfast-Cluster: ${say}`)
+  if (headers['holdfast-cluster'] !== cluster) throw new Error(`no Holdfast-Cluster: ${say}`)
   if (status < 400) return
   if (headers['content-type'] !== 'application/problem+json; charset=utf-8') throw new Error(`no problem: ${say}`)
   if (method === 'HEAD') return
@@ -28,166 +41,71 @@ function check({ status, body, text, headers }: Answer, { method }: Pick<Asked, 
   if (body.code === 'internal') throw new Error(`a bug: ${say}`)
 }
 
-const odd = fc.constantFrom<unknown>(
-  0,
-  -1,
-  0.5,
-  2 ** 53,
-  -(2 ** 53),
-  1e308,
-  '',
-  '0',
-  'NaN',
-  null,
-  true,
-  [],
-  {},
-  '\ud800',
-  'x'.repeat(600),
-)
-const orOdd = <Value>(value: fc.Arbitrary<Value>) =>
-  fc.oneof({ weight: 30, arbitrary: value }, { weight: 1, arbitrary: odd })
-const oddName = fc.oneof(
-  fc.constantFrom('.', '..', '', '%', ' ', '\u0000', '?x', '#'),
-  fc.string({ unit: 'binary', maxLength: 20 }),
-)
-const name = fc.oneof({ weight: 6, arbitrary: fc.constantFrom('a', 'b', 'a/b') }, { weight: 1, arbitrary: oddName })
-const kept = [await openSession(app), await openSession(app)]
-const ending = await openSession(app)
-const session = fc.oneof(
-  { weight: 8, arbitrary: fc.constantFrom(...kept, ending) },
-  { weight: 1, arbitrary: fc.constantFrom('s-999', 'x', 'a b', 's-0') },
-)
-const requestId = fc.oneof(
-  { weight: 8, arbitrary: fc.nat(20).map((n) => `r-0123456789abcdef-${n}`) },
-  { weight: 1, arbitrary: fc.oneof(fc.constant('short'), fc.string({ maxLength: 140 })) },
-)
-const token = fc.integer({ min: 1, max: 60 })
-const ttlMs = fc.constantFrom(1000, 30_000, 86_400_000)
-const metadata = fc.dictionary(fc.string(), fc.jsonValue())
-const label = fc.string({ maxLength: 260 })
-// Valid waits are short here, and invalid ones are rejected.
-const waitMs = fc.constantFrom(0, 0, 1, 20)
-const some = <Fields extends object>(
-  fields: { [Key in keyof Fields]: fc.Arbitrary<Fields[Key]> },
-  requiredKeys: (keyof Fields)[] = [],
-) => fc.record<Fields, keyof Fields>(fields, { requiredKeys })
-const acquireBody = fc.oneof(
-  some({
-    ttlMs: orOdd(ttlMs),
-    waitMs: orOdd(waitMs),
-    requestId: orOdd(requestId),
-    owner: orOdd(label),
-    metadata: orOdd(metadata),
-  }),
-  some({ session: orOdd(session), waitMs: orOdd(waitMs), pollMs: orOdd(waitMs), requestId: orOdd(requestId) }, [
-    'session',
-  ]),
-)
-const oddBody = fc.oneof(
-  fc.json(),
-  fc.string({ maxLength: 50 }),
-  fc.uint8Array({ maxLength: 50 }),
-  fc.constant(undefined),
-  fc.dictionary(fc.string(), fc.anything()),
-)
-const orOddBody = (body: fc.Arbitrary<unknown>) =>
-  fc.oneof({ weight: 12, arbitrary: body }, { weight: 1, arbitrary: oddBody })
+const ajv = new Ajv({ strict: false, validateFormats: false })
 
-interface Call {
-  readonly method: Asked['method']
-  readonly path: string
-  readonly body: unknown
+/** A success must match its schema. An error that a valid path can cause must be listed for the operation. */
+function checkContract(route: Route, { status, body, text, headers }: Answer, listed: ReadonlySet<string>): void {
+  const schema = responseSchemas(route)[status]
+  const say = `${route.operation.name}: ${status} ${text}`
+  const isJson = String(headers['content-type']).startsWith('application/json')
+  if (status < 400 && schema === undefined) throw new Error(`an undocumented status: ${say}`)
+  if (schema !== undefined && isJson && !ajv.validate(schema, body)) throw new Error(`${ajv.errorsText()}: ${say}`)
+  if (![404, 405, 415].includes(status) && !listed.has(`${route.operation.name} ${status}`))
+    throw new Error(`not in the OpenAPI document: ${say}`)
 }
-const call = (
-  method: Asked['method'],
-  path: fc.Arbitrary<string>,
-  body: fc.Arbitrary<unknown> = fc.constant(undefined),
-): fc.Arbitrary<Call> =>
-  fc.record({ method: fc.constant(method), path, body: method === 'GET' ? body : orOddBody(body) })
-const ofLock = (rest: string) => name.map((lock) => `/v1/locks/${encoded(lock)}${rest}`)
-const ofSession = (rest: string) => session.map((id) => `/v1/sessions/${encoded(id)}${rest}`)
-const ofRequest = fc.tuple(name, requestId).map(([lock, id]) => `/v1/locks/${encoded(lock)}/requests/${encoded(id)}`)
-const at = (...paths: string[]) => fc.constantFrom(...paths)
-const known = fc.oneof(
-  { weight: 8, arbitrary: call('POST', ofLock('/acquire'), acquireBody) },
-  {
-    weight: 4,
-    arbitrary: call('POST', ofLock('/release'), some({ token: orOdd(token), session: orOdd(session) }, ['token'])),
-  },
-  {
-    weight: 2,
-    arbitrary: call('POST', ofLock('/renew'), some({ token: orOdd(token), ttlMs: orOdd(ttlMs) }, ['token'])),
-  },
-  { weight: 1, arbitrary: call('POST', ofLock('/check'), some({ token: orOdd(token) })) },
-  {
-    weight: 2,
-    arbitrary: call(
-      'POST',
-      at('/v1/sessions'),
-      some({ ttlMs: orOdd(ttlMs), name: orOdd(label), metadata: orOdd(metadata), requestId: orOdd(requestId) }),
+
+/** Each operation's name with each of its statuses in the OpenAPI document. */
+async function listedStatuses(app: App): Promise<ReadonlySet<string>> {
+  const paths: Record<string, { operationId: string; responses: object }>[] = Object.values(
+    Object((await get(app, '/openapi.json')).body['paths']),
+  )
+  const described = paths.flatMap((methods) => Object.values(methods))
+  return new Set(
+    described.flatMap(({ operationId, responses }) =>
+      Object.keys(responses).map((status) => `${operationId} ${status}`),
     ),
-  },
-  { weight: 2, arbitrary: call('POST', ofSession('/renew'), some({ ttlMs: orOdd(ttlMs) })) },
-  {
-    weight: 1,
-    arbitrary: call(
-      'POST',
-      at('/v1/sessions/renew'),
-      some({ sessions: orOdd(fc.array(orOdd(session), { maxLength: 5 })) }, ['sessions']),
+  )
+}
+
+// Valid waits are short, so that every call ends soon.
+const waitMs = fc.constantFrom(0, 1, 20)
+
+/** What the responses so far have created. Names change with the round, because most locks are never released. */
+interface Created {
+  readonly sessions: string[]
+  readonly tokens: number[]
+  round: number
+}
+
+function fieldValues(created: Created): FieldValues {
+  const member = fc.constantFrom('n1', 'n9')
+  const recent = (values: readonly unknown[]) => fc.nat(2).map((age) => values.at(-1 - age) ?? values[0])
+  return {
+    lock: fc.constantFrom('a', 'a/b').map((name) => `${name}${created.round >> 1}`),
+    session: mostly(recent(created.sessions), fc.constantFrom('s-999', 's-1', 'x', 's-0'), 5),
+    requestId: mostly(
+      fc.nat(8).map((n) => `r-0123456789abcdef-${created.round >> 1}-${n}`),
+      fc.constant('short'),
+      10,
     ),
-  },
-  // Always name a target, or the call would wait several seconds for another leader.
-  {
-    weight: 1,
-    arbitrary: fc.record({
-      method: fc.constant('POST' as const),
-      path: at('/v1/cluster/transfer'),
-      body: fc.record({ to: orOdd(fc.constantFrom('n1', 'n9')) }),
-    }),
-  },
-  { weight: 1, arbitrary: call('DELETE', at(`/v1/sessions/${ending}`, '/v1/sessions/s-999')) },
-  { weight: 1, arbitrary: call('DELETE', ofRequest) },
-  { weight: 1, arbitrary: call('GET', ofRequest) },
-  { weight: 1, arbitrary: call('GET', ofSession('')) },
-  { weight: 1, arbitrary: call('GET', ofLock('')) },
-  {
-    weight: 2,
-    arbitrary: call(
-      'GET',
-      at('/v1/sessions', '/v1/locks', '/v1/cluster', '/healthz', '/readyz', '/metrics', '/openapi.json'),
-    ),
-  },
-)
-const otherMethods = fc.constantFrom<Asked['method']>('PUT', 'PATCH', 'HEAD', 'OPTIONS', 'DELETE', 'GET')
-const asked = fc.oneof(
-  { weight: 12, arbitrary: known },
-  { weight: 1, arbitrary: fc.tuple(known, otherMethods).map(([known, method]) => ({ ...known, method })) },
-  {
-    weight: 1,
-    arbitrary: fc
-      .tuple(known, fc.string({ maxLength: 40 }))
-      .map(([known, text]) => ({ ...known, path: `/${encoded(text)}` })),
-  },
-)
-const query = fc.oneof(
-  { weight: 20, arbitrary: fc.constant('') },
-  {
-    weight: 2,
-    arbitrary: fc.constantFrom(
-      '?consistency=stale',
-      '?limit=1',
-      '?limit=x',
-      '?cursor=bDph',
-      '?prefix=a',
-      '?session=s-1',
-      '?=',
-      '?&&',
-      '?__proto__=1',
-    ),
-  },
-  { weight: 1, arbitrary: fc.webQueryParameters().map((text) => `?${text}`) },
-)
+    token: recent(created.tokens),
+    ...{ waitMs, pollMs: waitMs, id: member, to: member },
+    address: fc.constant('n9.invalid:7200'),
+    cursor: fc.constantFrom('bDph', 'czox', 'cjox', 'x'),
+  }
+}
+
+/** A stream never ends by itself, so only its head is read. */
+async function inject(app: App, request: Asked): Promise<Answer> {
+  const { method, url, headers = {} } = request
+  if (method !== 'GET' || !url.startsWith('/v1/events')) return ask(app, request)
+  const response = await app.inject({ method, url, headers, payloadAsStream: true })
+  const stream = response.stream()
+  const text = response.statusCode === 200 ? '' : Buffer.concat(await stream.toArray()).toString()
+  response.raw.res.destroy()
+  return { status: response.statusCode, headers: response.headers, text, body: text === '' ? {} : JSON.parse(text) }
+}
+
 const oddHeaders = fc.record(
   {
     'content-type': fc.constantFrom(
@@ -196,48 +114,86 @@ const oddHeaders = fc.record(
       ';',
       'multipart/form-data; boundary=x',
     ),
-    'idempotency-key': fc.oneof(
-      requestId.filter((text) => /^[\x20-\x7e]*$/.test(text)),
-      fc.constant('"r-0123456789abcdef"'),
-    ),
+    'idempotency-key': fc.oneof(fc.string({ maxLength: 140 }), fc.constant('"r-0123456789abcdef"')),
     accept: fc.constantFrom('text/html', '*/*'),
     'accept-version': fc.constant('2.0'),
     'x-http-method-override': fc.constant('DELETE'),
   },
   { requiredKeys: [] },
 )
-const headers = fc.oneof({ weight: 6, arbitrary: fc.constant({}) }, { weight: 1, arbitrary: oddHeaders })
+const otherMethods = fc.constantFrom<Asked['method']>('PUT', 'PATCH', 'HEAD', 'OPTIONS', 'DELETE', 'GET')
 
-/** Half a surrogate pair has no encoding in UTF-8. These are the invalid bytes that some clients send for it. */
-function encoded(text: string): string {
-  return /\p{Cs}/u.test(text) ? '%ED%A0%80' : encodeURIComponent(text)
+interface RandomRequest {
+  /** Null if the request has another method or path than its operation. */
+  readonly operation: string | null
+  readonly request: Asked
 }
 
-t.test('every random request gets a documented response', async (t) => {
-  const seen = new Map<number, number>()
-  await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.tuple(asked, query, headers), { minLength: 10, maxLength: 40, size: 'max' }),
-      async (calls) => {
-        const answering = calls.map(async ([{ method, path, body }, query, headers]) => {
-          const request = { method, url: path + query, body, headers }
-          const answer = await ask(app, request)
-          check(answer, request)
-          seen.set(answer.status, (seen.get(answer.status) ?? 0) + 1)
-        })
-        await Promise.all(answering)
-      },
-    ),
-    { numRuns: 120 },
+function anyRequest(known: FieldValues): fc.Arbitrary<RandomRequest> {
+  const choice = (route: Route, weight: number, forced: readonly string[] = []) => ({
+    weight,
+    arbitrary: fc
+      .tuple(requestsFor(route, known, forced), mostly(fc.constant({}), oddHeaders, 8))
+      .map(([request, headers]) => ({ operation: route.operation.name, request: { ...request, headers } })),
+  })
+  // Grants, waiters and sessions give the other operations something to act on.
+  const acquires = routes.filter(({ operation }) => operation === operations.acquireLock)
+  const routed = fc.oneof(
+    ...routes.map((route) => choice(route, route.operation.requires?.permission === 'hold' ? 2 : 1)),
+    ...acquires.flatMap((route) => [choice(route, 6), choice(route, 16, ['requestId', 'waitMs', 'pollMs'])]),
   )
+  const change = fc.oneof(
+    otherMethods.map((method) => ({ method })),
+    fc.string({ maxLength: 40 }).map((text) => ({ url: `/${encode(text)}` })),
+    fc.constant({ url: '/openapi.json' }),
+  )
+  const stray = fc
+    .tuple(routed, change)
+    .map(([{ request }, other]) => ({ operation: null, request: { ...request, ...other } }))
+  return mostly(routed, stray, 10)
+}
+
+t.test('every random request for any operation gets a documented response', async (t) => {
+  const { app, check } = await start(t)
+  const listed = await listedStatuses(app)
+  const created: Created = { sessions: [await openSession(app)], tokens: [1], round: 0 }
+  const statuses = new Set<number>()
+  const unreached = new Set(Object.values(operations).map(({ name }) => name))
+  const batch = fc.array(anyRequest(fieldValues(created)), { minLength: 10, maxLength: 40, size: 'max' })
+  const call = async ({ operation, request }: RandomRequest): Promise<void> => {
+    const answer = await inject(app, request)
+    check(answer, request)
+    statuses.add(answer.status)
+    if (answer.status === 201) created.sessions.push(String(answer.body.session))
+    if (answer.status === 200 && operation === 'acquireLock') created.tokens.push(tokenOf(answer))
+    const route = routes.find((each) => each.operation.name === operation)
+    if (route === undefined) return
+    checkContract(route, answer, listed)
+    if (![400, 405, 415].includes(answer.status)) unreached.delete(route.operation.name)
+  }
+  // A change of the cluster waits for seconds for other members, so the next batch does not wait for it.
+  const slow: Promise<void>[] = []
+  const callSoon = (each: RandomRequest): Promise<void> | number =>
+    each.request.url.startsWith('/v1/cluster/')
+      ? slow.push(call(each).catch((error) => void t.error(error)))
+      : call(each)
+  await fc.assert(
+    fc.asyncProperty(batch, async (requests) => {
+      created.round++
+      await Promise.all(requests.map(async (each) => callSoon(each)))
+    }),
+    { numRuns: 150 },
+  )
+  await Promise.all(slow)
   // If validation rejected all requests, this test would find nothing.
-  t.comment(JSON.stringify(Object.fromEntries(seen)))
+  t.same([...unreached], [], 'every operation accepted a request')
   for (const status of [200, 201, 202, 204, 400, 404, 405, 409, 410, 412, 415, 422, 423])
-    t.ok((seen.get(status) ?? 0) > 0, `${status} was among the answers`)
+    t.ok(statuses.has(status), `${status} was among the responses`)
   t.equal((await get(app, '/readyz')).status, 200)
 })
 
 t.test('random bytes get a documented response or none', async (t) => {
+  const { app, check } = await start(t)
   const send = await connectTo(app, 100)
   const valid = Buffer.from(
     'POST /v1/locks/a/acquire HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: 2\r\n\r\n{}',
@@ -274,6 +230,7 @@ t.test('random bytes get a documented response or none', async (t) => {
 })
 
 t.test('malformed and unusual request headers get documented responses', async (t) => {
+  const { app, check } = await start(t)
   const send = await connectTo(app)
   const end = 'connection: close\r\n\r\n'
   const cases: readonly (readonly [status: number, text: string])[] = [
