@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { withCoverage } from './coverage.mjs'
+import { openJournal } from './results.mjs'
 import { run, runSuites, testEnvironment } from './runner.mjs'
 import { suites } from './suites.mjs'
 
@@ -11,11 +12,15 @@ const usage = `usage: npm test -- [TIER | SUITE ... | FILE ...]
   npm test                   the quick tier, about three minutes
   npm test -- long           the long tier, which CI runs after the quick tier
   npm test -- all            both tiers, with a coverage report
+  npm test -- release        all three tiers, for hours; with --resume, only what has not passed yet
   npm test -- SUITE ...      these suites; a suite that is a single program also takes flags, such as --help
   npm test -- FILE.test.ts   this file from source; --grep TEXT selects tests by title, --watch reruns on every save
   npm test -- FILE.test.js   this compiled file, with the same flags
 
-${suites.map(({ name, tier, about }) => `  ${name.padEnd(12)}${tier.padEnd(8)}${about}`).join('\n')}`
+${suites.map(({ name, tier, about }) => `  ${name.padEnd(14)}${tier.padEnd(9)}${about}`).join('\n')}`
+
+/** The tiers that each word selects. */
+const tiersOf = { quick: ['quick'], long: ['long'], all: ['quick', 'long'], release: ['quick', 'long', 'release'] }
 
 process.chdir(fileURLToPath(new URL('../..', import.meta.url)))
 process.exitCode = await main(process.argv.slice(2))
@@ -31,20 +36,25 @@ async function main([first = 'quick', ...rest]) {
     return build() || run([`build/${program}`, ...rest]).status
   }
 
-  const tiers = args.flatMap(
-    (word) => ({ all: ['quick', 'long'], release: ['quick', 'long', 'release'] })[word] ?? word,
-  )
-  const isSelected = ({ name, tier }) => args.includes(name) || (tier !== 'manual' && tiers.includes(tier))
-  const unknown = args.find(
-    (word) => !['quick', 'long', 'release', 'all', ...suites.map(({ name }) => name)].includes(word),
-  )
+  const isRelease = args.includes('release')
+  const tiers = args.flatMap((word) => tiersOf[word] ?? [])
+  const selected = suites.filter(({ name, tier }) => args.includes(name) || tiers.includes(tier))
+  const known = [...Object.keys(tiersOf), ...suites.map(({ name }) => name), ...(isRelease ? ['--resume'] : [])]
+  const unknown = args.find((word) => !known.includes(word))
   if (unknown !== undefined) {
     const wantsHelp = ['--help', '-h'].includes(unknown)
     console.log(wantsHelp ? usage : `There is no suite named "${unknown}".\n\n${usage}`)
     return wantsHelp ? 0 : 2
   }
-  const runSelected = (coverage) => runSuites(suites.filter(isSelected), { required: args, coverage })
+  if (isRelease) return build() || runRelease(selected, { isResumed: args.includes('--resume') })
+  const runSelected = (coverage) => runSuites(selected, { required: args, coverage })
   return build() || (args.includes('all') ? withCoverage(runSelected) : runSelected(null))
+}
+
+/** A release needs every suite, so one that this machine cannot run is a failure. */
+function runRelease(selected, { isResumed }) {
+  const journal = openJournal('.holdfast/release.jsonl', { isResumed })
+  return runSuites(selected, { required: selected.map(({ name }) => name), coverage: null, journal })
 }
 
 /** Runs single files with their full TAP output. */

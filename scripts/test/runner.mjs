@@ -1,14 +1,19 @@
-// Runs suites. Each test file is a plain Node.js process that prints TAP. Tap's own runner would add module loaders to
-// every process that a test starts, which doubles the start time of a node.
+// Runs suites. Test files run in plain Node.js processes, several in each (batch.mjs). Tap's own runner would add module
+// loaders to every process that a test starts, which doubles the start time of a node.
 import { spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { cpuSeconds, excerpt, printResult, printSummary, splitOutput } from './results.mjs'
 import { suites } from './suites.mjs'
 
 /** Tests with real processes mostly wait, so more of them run than there are cores. */
 const concurrency = Math.min(availableParallelism() * 2, 8)
 const timeoutSeconds = 900
+/** Larger batches save little more, and leave cores idle at the end of a run. */
+const batchSizeMax = 16
 export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
 
 /**
@@ -17,53 +22,68 @@ export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
  */
 const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '--interrupt-budget=1000000'] : []
 
+let cpuCounted = 0
+let isInterrupted = false
 const children = new Set()
 // A terminal sends SIGINT to the children, too.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
   process.on(signal, () => {
+    isInterrupted = true
     if (signal !== 'SIGINT') for (const child of children) child.kill(signal)
     void Promise.all([...children].map(exitOf)).then(() => process.exit(130))
   })
 
 /**
- * Prints a line for each test file, the output of those that failed, and `N passed, N failed`. Returns an exit code.
+ * Prints a line for each test file and program, and then a summary. Returns an exit code.
  * @param {import('./suites.mjs').Suite[]} selected
- * @param {{ required: string[], coverage: string | null }} options A suite that this machine cannot run is skipped,
- *   unless it is `required`. `coverage` is the directory for coverage data.
+ * @param {object} options
+ * @param {string[]} options.required A suite that this machine cannot run is skipped, unless it is named here.
+ * @param {string | null} options.coverage The directory for coverage data.
+ * @param {ReturnType<typeof import('./results.mjs').openJournal>} [options.journal] Its results are not run again.
  */
-export async function runSuites(selected, { required, coverage }) {
-  const logs = mkdtempSync(join(tmpdir(), 'holdfast-test-logs-'))
-  process.on('exit', () => rmSync(logs, { recursive: true, force: true }))
-  const results = []
+export async function runSuites(selected, { required, coverage, journal }) {
+  const scratch = mkdtempSync(join(tmpdir(), 'holdfast-test-logs-'))
+  process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
+  const results = [...(journal?.earlier ?? [])]
   const report = (result) => {
+    // The failures of an interrupted run are caused by the signal.
+    if (isInterrupted) return
     results.push(result)
-    console.log(`${result.failed === 0 ? 'ok    ' : 'not ok'} ${result.title}`)
+    journal?.save(result)
+    printResult(result)
   }
   const runnable = selected.filter(({ name, needs = [] }) => {
     const [obstacle] = needs.flatMap((need) => need.obstacle() ?? [])
     if (obstacle === undefined) return true
-    if (required.includes(name)) report({ title: name, passed: 0, failed: 1, output: obstacle })
+    if (required.includes(name)) report(failure(name, 'the whole suite', obstacle))
     else console.log(`skipped ${name}: ${obstacle}`)
     return false
   })
   for (const before of new Set(runnable.map((suite) => suite.before))) await before?.()
 
-  const queue = jobsOf(runnable)
-  const work = async () => {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift())
-      report(await runJob(job, { log: join(logs, String(queue.length)), cache: join(logs, 'cache'), coverage }))
+  const isDone = (suite, name) => results.some((result) => result.suite === suite.name && result.name === name)
+  const jobs = jobsOf(runnable, isDone)
+  const context = { scratch, coverage, report, isResumed: (journal?.earlier.length ?? 0) > 0 }
+  const work = async (queue) => {
+    for (let job = queue.shift(); job !== undefined && !isInterrupted; job = queue.shift()) await runJob(job, context)
   }
-  await Promise.all(Array.from({ length: concurrency }, work))
-
-  const failures = results.filter(({ failed }) => failed > 0)
-  for (const { title, output } of failures) console.log(`\nFailed: ${title}\n${excerpt(output)}`)
-  const sum = (field) => results.reduce((total, result) => total + result[field], 0)
-  console.log(`${sum('passed')} passed, ${sum('failed')} failed`)
-  return failures.length === 0 ? 0 : 1
+  const sharing = jobs.filter(({ suite }) => !suite.usesAllCores)
+  await Promise.all(Array.from({ length: concurrency }, () => work(sharing)))
+  await work(jobs.filter(({ suite }) => suite.usesAllCores))
+  if (isInterrupted) return 130
+  printSummary(results)
+  return results.some(({ failed }) => failed > 0) ? 1 : 0
 }
 
-/** Missing programs are installed in the background, one after the other, while earlier suites run. */
-function jobsOf(selected) {
+function failure(suite, name, output) {
+  return { suite, name, passed: 0, failed: 1, seconds: 0, cpu: 0, output }
+}
+
+/**
+ * A job is a batch of test files, or one run of a program. Missing programs are installed in the background, one after
+ * the other, while earlier suites run.
+ */
+function jobsOf(selected, isDone) {
   let installing = Promise.resolve()
   return selected.flatMap((suite) => {
     const installed = (suite.needs ?? []).map((need) => {
@@ -71,13 +91,31 @@ function jobsOf(selected) {
       installing = done.catch(() => {})
       return done
     })
-    const failure = Promise.all(installed).then(
+    const installError = Promise.all(installed).then(
       () => null,
       (error) => error.message,
     )
-    const files = suite.program === undefined ? filesOf(suite) : [suite.program]
-    return files.map((file) => ({ suite, file, failure }))
+    if (suite.program === undefined) {
+      const files = filesOf(suite).filter((file) => !isDone(suite, sourceOf(file)))
+      return batchesOf(suite, files).map((batch) => ({ suite, files: batch, installError }))
+    }
+    return Object.entries(suite.runs ?? { [sourceOf(suite.program)]: [] })
+      .filter(([name]) => !isDone(suite, name))
+      .map(([name, args]) => ({ suite, name, args, installError }))
   })
+}
+
+/** Neighbors load the same modules. The batches depend only on the list of files, so that a failure is repeatable. */
+function batchesOf({ sharesProcesses }, files) {
+  if (!sharesProcesses) return files.map((file) => [file])
+  const count = Math.ceil(files.length / batchSizeMax)
+  const sorted = files.toSorted()
+  const start = (batch) => Math.round((batch * files.length) / count)
+  return Array.from({ length: count }, (_, batch) => sorted.slice(start(batch), start(batch + 1)))
+}
+
+function sourceOf(file) {
+  return file.replace(/^build\//, '').replace(/\.js$/, '.ts')
 }
 
 /**
@@ -93,50 +131,76 @@ function filesOf(suite) {
     return matching.filter((file) => !rivals.some((rival) => rival.length > path.length && file.startsWith(rival)))
   })
   const isLeftOut = (file) => suite.except?.some((path) => file.startsWith(path))
-  return [...new Set(files)].filter((file) => !isLeftOut(file)).map((file) => `test/${file}`)
+  return [...new Set(files)].filter((file) => !isLeftOut(file)).map((file) => `build/test/${file}`)
 }
 
-async function runJob({ suite, file, failure }, { log, cache, coverage }) {
-  const name = `${suite.name}: ${file.replace(/\.js$/, '.ts')}`
-  const installError = await failure
-  if (installError !== null) return { title: name, passed: 0, failed: 1, output: installError }
+async function runJob({ suite, files, name, args, installError }, context) {
+  const error = await installError
+  if (error !== null) context.report(failure(suite.name, name ?? sourceOf(files[0]), error))
+  else if (files === undefined) context.report(await runProgram(suite, name, args, context))
+  else await runFiles(suite, files, context)
+}
 
+async function runProgram(suite, name, args, context) {
+  const resume = context.isResumed && suite.resumes ? ['--resume'] : []
+  const { exitCode, output, ...times } = await runLogged(suite, [`build/${suite.program}`, ...args, ...resume], context)
+  if (exitCode === 0) process.stdout.write(output)
+  const failed = Math.sign(exitCode)
+  return { suite: suite.name, name, passed: 1 - failed, failed, ...times, output: excerpt(output) }
+}
+
+/** Reports one result for each file. Starts another process whenever one ends before the last file. */
+export async function runFiles(suite, files, context) {
+  const batch = fileURLToPath(new URL('batch.mjs', import.meta.url))
+  for (let left = files; left.length > 0 && !isInterrupted;) {
+    const { exitCode, output } = await runLogged(suite, [batch, ...left], context)
+    const { results, rest, isInFile } = splitOutput(output)
+    const last = results.at(-1)
+    const ending = `${rest}\nThe process ended with code ${exitCode}`
+    if (isInFile || last === undefined) results.push(failure(suite.name, '', `${ending} before its tests had ended`))
+    else if (exitCode !== 0 && last.failed === 0) Object.assign(last, { failed: 1, output: ending })
+    for (const [at, result] of results.entries()) {
+      const repeat =
+        at === 0 ? '' : `\nTo repeat it after the files that shared its process:\n  ${repeatCommand(left, at)}`
+      context.report({
+        ...result,
+        suite: suite.name,
+        name: sourceOf(left[at]),
+        output: excerpt(result.output) + repeat,
+      })
+    }
+    left = left.slice(results.length)
+  }
+}
+
+function repeatCommand(files, last) {
+  return `node scripts/test/batch.mjs ${files.slice(0, last + 1).join(' ')}`
+}
+
+/** Runs Node.js as the suite needs it, and collects its output. */
+async function runLogged(suite, args, { scratch, coverage }) {
   const isRecorded = coverage !== null && suite.coverage !== false
   const preload = isRecorded ? [`--import=${new URL('coverage-recorder.mjs', import.meta.url).href}`] : []
   // Node.js 22 and later can reuse compiled modules, which would make coverage imprecise.
-  const env = { ...testEnvironment, ...(isRecorded ? { HOLDFAST_COVERAGE: coverage } : { NODE_COMPILE_CACHE: cache }) }
+  const recording = isRecorded ? { HOLDFAST_COVERAGE: coverage } : { NODE_COMPILE_CACHE: join(scratch, 'cache') }
+  const env = { ...testEnvironment, ...recording }
   // Loading these certificates can double the start time of every Node.js process.
   if (!suite.usesRegistry) env.NODE_EXTRA_CA_CERTS = undefined
   const startedAt = performance.now()
+  const log = join(scratch, randomUUID())
   const descriptor = openSync(log, 'w')
   // Suites without coverage have busy loops, or run on another Node.js.
   const flags = suite.coverage === false ? [] : [...v8Flags, ...preload]
-  const { child, status } = run([...flags, `build/${file}`], { node: suite.node, env, output: descriptor })
+  const { child, status } = run([...flags, ...args], { node: suite.node, env, output: descriptor })
   closeSync(descriptor)
   // Tap's own timeout cannot interrupt a busy loop.
-  const timer = suite.tier === 'manual' ? null : setTimeout(() => child.kill('SIGKILL'), timeoutSeconds * 1500)
+  const timer = setTimeout(() => child.kill('SIGKILL'), (suite.hoursMax ?? 0) * 3_600_000 || timeoutSeconds * 1500)
   const exitCode = await status
   clearTimeout(timer)
-
-  const output = readFileSync(log, 'utf8')
-  if (suite.program !== undefined && exitCode === 0) process.stdout.write(output)
-  const { passed, failed } =
-    suite.program === undefined ? countAssertions(output) : { passed: 1 - Math.sign(exitCode), failed: 0 }
-  const seconds = ((performance.now() - startedAt) / 1000).toFixed(1)
-  return { title: `${name} (${passed} passed, ${seconds} s)`, passed, failed: failed || Math.sign(exitCode), output }
-}
-
-/** Reads tap's summary, such as `# { total: 9, pass: 8, fail: 1 }`. Skipped tests and files without tests fail. */
-function countAssertions(output) {
-  const [, total = 0, passed = 0] = [...output.matchAll(/^# \{ total: (\d+)(?:, pass: (\d+))?/gm)].at(-1) ?? []
-  return { passed: Number(passed), failed: Number(total) === 0 ? 1 : total - passed }
-}
-
-/** The output without the assertions that passed. */
-function excerpt(output) {
-  const lines = output.split('\n').filter((line) => !/^\s*(ok \d+(?!.*# (SKIP|TODO))|1\.\.\d+$|$)/.test(line))
-  const start = Math.max(0, lines.findIndex((line) => /^\s*not ok /.test(line)) - 3)
-  return (start > 0 ? lines.slice(start, start + 150) : lines.slice(-150)).join('\n')
+  // The system adds the CPU time of a child to ours when the child ends.
+  const cpu = cpuSeconds() - cpuCounted
+  cpuCounted += cpu
+  return { exitCode, output: readFileSync(log, 'utf8'), seconds: (performance.now() - startedAt) / 1000, cpu }
 }
 
 /**

@@ -1,5 +1,7 @@
-// The table of test suites. `npm test` runs the quick tier, and CI also runs the long tier. Manual suites take too long
-// for CI, and run only when they are named. Suites start in the order of the table.
+// The table of test suites. `npm test` runs the quick tier, which covers every module and needs only Node.js. CI adds the
+// long tier: everything else that an ordinary change can break. `npm test -- release` adds the release tier, whose suites
+// are slow or test what rarely changes. Suites start in the order of the table.
+import { randomInt } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgresql, releases, root } from './needs.mjs'
@@ -7,11 +9,16 @@ import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgres
 /**
  * @typedef {object} Suite
  * @property {string} name
- * @property {'quick' | 'long' | 'release' | 'manual'} tier
+ * @property {'quick' | 'long' | 'release'} tier
  * @property {string} about
  * @property {string[]} [paths] Prefixes of test files below `test/`. The longest matching prefix claims a file.
  * @property {string[]} [except] Prefixes of test files that it leaves out.
  * @property {string} [program] A program with its own flags, instead of test files. It passes if it exits with 0.
+ * @property {true} [sharesProcesses] Several of its files run in one process (batch.mjs).
+ * @property {Record<string, string[]>} [runs] The flags of each run of the program, by name. The default is one run.
+ * @property {true} [resumes] The program takes `--resume`.
+ * @property {true} [usesAllCores] It runs after all other suites, and alone.
+ * @property {number} [hoursMax] The time limit of each process, if it needs more than a few minutes.
  * @property {import('./needs.mjs').Need[]} [needs]
  * @property {() => Promise<void>} [before] Runs before any test starts.
  * @property {string} [node] Repeats the files of other suites on this Node.js.
@@ -39,7 +46,8 @@ export const suites = [
     name: 'unit',
     tier: 'quick',
     about: 'every test file that no other suite claims',
-    paths: ['', 'http/routes/locks', 'http/routes/sessions', 'http/access/every-route', 'http/bad-input'],
+    paths: [''],
+    sharesProcesses: true,
   },
   {
     name: 'system',
@@ -70,26 +78,25 @@ export const suites = [
     tier: 'long',
     about: 'the simulator with its scripted histories and checks, short explorations, and a sample of the mutants',
     paths: ['sim/', 'explore/', 'mutants/sample', 'chaos/', 'support/'],
+    sharesProcesses: true,
     coverage: false,
   },
   {
     name: 'integration',
     tier: 'long',
     about: 'the HTTP API, the client and the testing kit against in-process clusters, and slow property tests',
-    paths: [
-      ...['http/', 'testing/', 'client/locks/', 'client/calls/long-wait', 'client/bundle', 'sim/histories/'],
-      ...['raft/schedules', 'storage/level-damage', 'lockfsm/checkpoint/load'],
-      ...['client/shared/option-table', 'service/tenants'],
-    ],
+    paths: [...['sim/histories/', 'raft/schedules', 'storage/level-damage']],
+    sharesProcesses: true,
   },
   {
     name: 'newest-node',
-    tier: 'long',
+    tier: 'release',
     about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 26',
     paths: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
     // These test only our own logic, on top of the transports that the others cover.
     except: ['http/routes/', 'client/locks/', 'client/shared/option-table'],
     node: newestNode.path,
+    sharesProcesses: true,
     needs: [newestNode],
     coverage: false,
   },
@@ -103,7 +110,7 @@ export const suites = [
   },
   {
     name: 'engines',
-    tier: 'long',
+    tier: 'release',
     about: 'the tarball on Node.js 22, 24 and 26',
     paths: ['package/versions'],
     needs: [nodejs(22), nodejs(24), newestNode],
@@ -172,7 +179,7 @@ export const suites = [
   },
   {
     name: 'deploy',
-    tier: 'long',
+    tier: 'release',
     about: 'the Kubernetes manifests and the Compose file',
     paths: ['install/kubernetes', 'install/compose'],
     needs: [
@@ -192,7 +199,7 @@ export const suites = [
   },
   {
     name: 'members',
-    tier: 'long',
+    tier: 'release',
     about: 'hosts in network namespaces that are added, lost and removed under load',
     program: 'test/chaos/members/main.js',
     needs: namespaces,
@@ -207,7 +214,7 @@ export const suites = [
   },
   {
     name: 'secure-guide',
-    tier: 'long',
+    tier: 'release',
     about: 'the guide to securing a cluster, on three hosts in network namespaces and with Prometheus',
     program: 'test/docs/secure-guide/main.js',
     needs: [...namespaces, debian('prometheus')],
@@ -215,10 +222,11 @@ export const suites = [
   },
   {
     name: 'debian',
-    tier: 'manual',
+    tier: 'release',
     about: 'the Debian package and the container image on a clean Debian',
     paths: ['install/debian.', 'install/image'],
     usesRegistry: true,
+    hoursMax: 2,
     needs: [
       root,
       nodejs(24),
@@ -231,23 +239,51 @@ export const suites = [
   },
   {
     name: 'explore',
-    tier: 'manual',
+    tier: 'release',
     about: 'every interleaving of small clusters',
     program: 'test/explore/main.js',
+    usesAllCores: true,
+    hoursMax: 1,
+    coverage: false,
+  },
+  {
+    name: 'seeds',
+    tier: 'release',
+    about: '2,000 seeds of the simulator that no earlier run has tried',
+    program: 'test/sim/main.js',
+    runs: freshSeeds({ parts: 8, each: 250 }),
+    usesAllCores: true,
+    hoursMax: 1,
+    coverage: false,
   },
   {
     name: 'mutants',
-    tier: 'manual',
+    tier: 'release',
     about: 'deliberate bugs, each of which a test must catch',
     program: 'test/mutants/main.js',
+    // Simulator seeds for each mutant measure the simulator, and would take hours more.
+    runs: { 'all mutants': ['--seeds', '0'] },
+    resumes: true,
+    usesAllCores: true,
+    hoursMax: 6,
+    coverage: false,
   },
   {
     name: 'fuzz-disk',
-    tier: 'manual',
+    tier: 'release',
     about: 'a flipped bit at every byte of small logs and states',
     program: 'test/storage/fuzz-disk.js',
+    usesAllCores: true,
+    hoursMax: 2,
+    coverage: false,
   },
 ]
+
+/** The seeds are split into parts, so that an interrupted run loses little. */
+function freshSeeds({ parts, each }) {
+  const flags = () => ['--quiet', '--seeds', `${each}`, '--from', `${randomInt(10_000_000, 2_000_000_000)}`]
+  return Object.fromEntries(Array.from({ length: parts }, (_, part) => [`part ${part + 1} of ${parts}`, flags()]))
+}
 
 /** Packing rewrites files in `build`, so it cannot run beside tests. */
 async function pack() {

@@ -1,0 +1,78 @@
+// Runs small test files in shared processes, as `npm test` does. Every way in which a file can go wrong must fail that
+// file and no other.
+import t from 'tap'
+import type { Test } from 'tap'
+import { execFile } from 'node:child_process'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { root } from '../support/compiled.ts'
+
+interface FileResult {
+  readonly failed: number
+  readonly output: string
+}
+
+const passes = "t.test('passes', async (t) => t.pass());"
+
+/** Runs files with these bodies in order, and returns their results by name. */
+async function runFiles(t: Test, bodies: Record<string, string>): Promise<Record<string, FileResult | undefined>> {
+  const files = Object.entries(bodies).map(([name, body]) => [`${name}.mjs`, `import t from 'tap'\n${body}`] as const)
+  const directory = t.testdir(Object.fromEntries(files))
+  const program = `
+    import { runFiles } from './scripts/test/runner.mjs'
+    const [scratch, ...files] = process.argv.slice(1)
+    await runFiles({ name: 'suite' }, files, { scratch, coverage: null, report: (result) => console.log(JSON.stringify(result)) })`
+  const args = ['--input-type=module', '-e', program, directory, ...files.map(([name]) => join(directory, name))]
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: root })
+  const results = stdout
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as FileResult & { name: string })
+  t.same(
+    results.map(({ name }) => name),
+    args.slice(4),
+    'each file has one result',
+  )
+  return Object.fromEntries(Object.keys(bodies).map((name, at) => [name, results[at]]))
+}
+
+t.test('files share a process, and the teardown of each runs before the next one loads', async (t) => {
+  const { first, second } = await runFiles(t, {
+    first: `${passes} globalThis.state = 'open'; t.teardown(() => (globalThis.state = 'closed'))`,
+    second: "t.equal(globalThis.state, 'closed')",
+  })
+  t.same([first?.failed, second?.failed], [0, 0])
+})
+
+t.test('a file that changes global state does not affect the next one', async (t) => {
+  const results = await runFiles(t, {
+    environment: `${passes} process.env.LEFT_OVER = '1'`,
+    clock: 't.equal(process.env.LEFT_OVER, undefined); Date.now = () => 1',
+    last: 't.not(Date.now(), 1)',
+  })
+  t.same(
+    Object.values(results).map((result) => result?.failed),
+    [0, 0, 0],
+  )
+})
+
+t.test('each way to go wrong fails its own file, and the files after it still run', async (t) => {
+  const faults = {
+    assertion: ["t.test('fails', async (t) => t.equal(1, 2))", /not ok 1 - should be equal/],
+    load: [`${passes} throw new Error('while loading')`, /while loading/],
+    empty: ['', /has no assertions/],
+    skip: [`${passes} t.test('skipped', { skip: true }, async () => {})`, /SKIP/],
+    exit: [`${passes} t.test('exits', async () => process.exit(0))`, /ended with code 0 before its tests had ended/],
+    exitCode: [`${passes} process.exitCode = 3`, /set the exit code 3/],
+    hang: [`${passes} t.test('waits', () => new Promise(() => {}))`, /unfinished/],
+    lateThrow: [`${passes} t.teardown(() => void setImmediate(() => setImmediate(() => JSON.parse('late'))))`, /JSON/],
+  } as const
+  const bodies = Object.entries(faults).map(([name, [body]]) => [name, body] as const)
+  const results = await runFiles(t, { first: passes, ...Object.fromEntries(bodies), last: passes })
+  for (const [name, [, message]] of Object.entries(faults)) {
+    t.ok(results[name]?.failed, name)
+    t.match(results[name]?.output, message)
+  }
+  t.same([results['first']?.failed, results['last']?.failed], [0, 0])
+  t.match(results['assertion']?.output, /batch\.mjs \S+first\.mjs \S+assertion\.mjs$/, 'the command that repeats it')
+})
