@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises'
 import { eventually } from '../../http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
 import type { Interceptor } from '../../support/client/client-world.ts'
+import { timerTimeOf } from '../../support/timer-time.ts'
 
 t.test('withLock() runs the work while the lock is held, and returns its result', async (t) => {
   const { client, holders, leases } = await startWorld(t)
@@ -182,9 +183,8 @@ t.test('minHoldMs: the lock is released after the work, and stays in cooldown fo
   await client.withLock('exact', { minHoldMs: 1500 }, () => 'done')
   t.same([...new Set(sent)], ['POST /v1/locks/exact/acquire', 'POST /v1/locks/exact/release'])
   t.equal(await other().tryAcquire('exact'), null)
-  await other().acquire('exact')
-  const restedMs = performance.now() - began
-  t.ok(restedMs >= 1400 && restedMs < 15_000, `${restedMs}`)
+  t.ok((await timerTimeOf(other().acquire('exact'))) < 15_000)
+  t.ok(performance.now() - began >= 1400)
 })
 
 /** Simulates cluster version 1, which rejects the field `minHoldMs`. */

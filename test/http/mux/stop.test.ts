@@ -7,6 +7,7 @@ import { eventually } from '../calling.ts'
 import { startOneMember } from '../one-member.ts'
 import { listen, open } from '../raw-connection.ts'
 import { LineClient, offer } from './line-client.ts'
+import { timerTimeOf } from '../../support/timer-time.ts'
 
 t.test('a client that does not close its end does not delay shutdown', async (t) => {
   const { app, ...member } = await startOneMember()
@@ -18,9 +19,7 @@ t.test('a client that does not close its end does not delay shutdown', async (t)
   socket.write(offer)
   await once(socket, 'data')
   socket.pause()
-  const began = performance.now()
-  await app.close()
-  t.ok(performance.now() - began < 3000)
+  t.ok((await timerTimeOf(app.close())) < 3000)
 })
 
 t.test('a client that requests a multiplexed connection during shutdown does not delay it', async (t) => {

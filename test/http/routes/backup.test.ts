@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { get as request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { Backups } from '../../../src/node/checkpoints/backup.ts'
@@ -64,11 +65,9 @@ t.test('a backup waits for a slow reader, and ends if the reader disconnects', a
   const { app, seen, port } = await serveEndless()
   t.teardown(() => app.close())
   const answer = await begin(port)
-  await new Promise((resolve) => setTimeout(resolve, 300))
-  const whileSlow = seen.pieces
-  await new Promise((resolve) => setTimeout(resolve, 200))
-  t.equal(seen.pieces, whileSlow, 'no more is read meanwhile')
-  t.ok(whileSlow < 100, `${whileSlow} pieces were read ahead`)
+  // The backup can supply a piece in every turn, but the kernel's buffers hold only a few dozen.
+  for (let turn = 0; turn < 1000; turn++) await nextTurn()
+  t.ok(seen.pieces < 100, `${seen.pieces} pieces were read ahead`)
   t.equal(seen.closed, 0)
   answer.on('error', () => {})
   answer.destroy()

@@ -6,6 +6,7 @@ import { createTcpWire } from '../../../src/node/links/tcp.ts'
 import type { LinkClosed } from '../../../src/node/links/wire.ts'
 import { FakeLink } from '../../support/node/fake-wire.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
+import { timerTimeOf } from '../../support/timer-time.ts'
 
 function monitoredLink() {
   const host = new ManualHost()
@@ -142,8 +143,8 @@ t.test('over TCP, a silent link is closed at once, even if the other end has not
   silent.on('error', () => {})
   t.teardown(() => silent.destroy())
   const before = performance.now()
+  t.ok((await timerTimeOf(closed)) < 10_000)
+  t.ok(performance.now() - before > 2400)
   t.equal((await closed).why, 'silent')
-  const afterMs = performance.now() - before
-  t.ok(afterMs > 2400 && afterMs < 10_000, `after ${afterMs} ms`)
   await wire.close()
 })

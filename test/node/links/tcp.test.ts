@@ -5,9 +5,12 @@ import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
 import { createTcpWire, type TcpOptions, type TcpWire } from '../../../src/node/links/tcp.ts'
 import type { Link, LinkHandlers } from '../../../src/node/links/wire.ts'
+import { timerTimeOf } from '../../support/timer-time.ts'
 
 const peer = asNodeId('n2')
-const limits = { frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 300 }
+/** Only the tests of the timeout shorten it, because a busy machine could stall any dial for that long. */
+const limits = { frameBytesMax: 100_000, queueBytesMax: 4_000_000, dialTimeoutMs: 60_000 }
+const shortTimeout = { dialTimeoutMs: 300 }
 
 async function someWire(t: Test, options: Partial<TcpOptions> = {}): Promise<TcpWire> {
   const wire = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, ...limits, ...options })
@@ -87,18 +90,17 @@ async function linkedPair(t: Test, options: Partial<TcpOptions> = {}) {
 async function rawClient(
   t: Test,
   options: Partial<TcpOptions> = {},
-): Promise<{ socket: Socket; recorder: Recorder; link: Link }> {
+): Promise<{ socket: Socket; recorder: Recorder; link: Link; wire: TcpWire }> {
   const wire = await someWire(t, options)
   const incoming = nextLink(wire)
   const socket = connect(wire.port, '127.0.0.1')
   socket.on('error', () => {})
   t.teardown(() => socket.destroy())
   await once(socket, 'connect')
-  return { socket, ...(await incoming) }
+  return { socket, wire, ...(await incoming) }
 }
 
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
-const settle = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 30))
 
 t.test('frames travel in both directions and keep their order', async (t) => {
   const { outbound, inbound } = await linkedPair(t)
@@ -166,7 +168,7 @@ t.test('the frames of one turn are sent in one write, at once by a flush', async
   t.equal(link.queuedBytes, 50 * 28)
   wire.flush()
   t.equal(link.queuedBytes, 0)
-  await settle()
+  while (chunks.length === 0) await nextTurn()
   t.same(
     chunks.map((chunk) => chunk.length),
     [50 * 28],
@@ -182,7 +184,7 @@ t.test('if nothing listens at the address, the link closes as refused', async (t
   wire.dial(wire.peer, recorder)
   t.same(recorder.events, [], 'no callback before dial has returned')
   await recorder.reaches(1)
-  await settle()
+  await wire.close()
   t.same(recorder.events, ['closed refused'])
   t.match(recorder.detail, /ECONNREFUSED/)
 })
@@ -197,8 +199,9 @@ t.test('if the dial times out, the link closes as unreachable', async (t) => {
   stopped.kill('SIGSTOP')
   const fillers = Array.from({ length: 4 }, () => connect(port, '127.0.0.1').on('error', () => {}))
   t.teardown(() => fillers.forEach((socket) => socket.destroy()))
-  await settle()
-  const wire = await wireTo(t, port)
+  // With a backlog of 1, the kernel completes two connections.
+  while (fillers.filter(({ connecting }) => !connecting).length < 2) await nextTurn()
+  const wire = await wireTo(t, port, shortTimeout)
   const recorder = new Recorder()
   wire.dial(wire.peer, recorder)
   await recorder.reaches(1)
@@ -210,12 +213,12 @@ t.test('if the other end closes or resets within a frame, the link closes withou
   header.writeUInt32BE(1000, 0)
   const ways: readonly ((socket: Socket) => void)[] = [(socket) => socket.end(), (socket) => socket.resetAndDestroy()]
   for (const way of ways) {
-    const { socket, link, recorder } = await rawClient(t)
+    const { socket, link, recorder, wire } = await rawClient(t)
     socket.write(Buffer.concat([header, Buffer.alloc(500)]))
     while (link.receivedBytes < 508) await nextTurn()
     way(socket)
     await recorder.reaches(1)
-    await settle()
+    await wire.close()
     t.same(recorder.events, ['closed closed'])
   }
 })
@@ -265,7 +268,7 @@ t.test('garbage and frames over the limit close the link, and only that link', a
     socket.write(input)
     await once(socket, 'close')
   }
-  await settle()
+  for (const recorder of recorders.slice(1)) await recorder.reaches(1)
   sound.write(Buffer.from('00000003' + '352441c2' + '616263', 'hex'))
   await recorders[0]?.reaches(1)
   t.same(
@@ -306,7 +309,7 @@ t.test('a burst over the limit does not close the link while the other end reads
 })
 
 t.test('close sends queued frames, notifies both ends once, and delivers nothing afterwards', async (t) => {
-  const { outbound, inbound } = await linkedPair(t)
+  const { outbound, inbound, accepting, dialing } = await linkedPair(t)
   for (let frame = 0; frame < 200; frame++) outbound.link.send(Buffer.from(`${frame}`.padEnd(5000)))
   outbound.link.close()
   outbound.link.close()
@@ -314,7 +317,7 @@ t.test('close sends queued frames, notifies both ends once, and delivers nothing
   inbound.link.send(Buffer.from('crossing'))
   await inbound.recorder.reaches(201)
   await outbound.recorder.reaches(2)
-  await settle()
+  await Promise.all([accepting.close(), dialing.close()])
   t.equal(inbound.recorder.frames.length, 200)
   t.equal(inbound.recorder.events.at(-1), 'closed closed')
   t.same(outbound.recorder.events, ['open', 'closed local'])
@@ -342,7 +345,7 @@ t.test('a handler that closes its link in the middle of a chunk gets no further 
   await recorder.reaches(1)
   for (const text of ['a', 'b', 'c']) link.send(Buffer.from(text))
   await isClosed
-  await settle()
+  await wire.close()
   t.same(events, ['a', 'closed local'])
 })
 
@@ -354,19 +357,17 @@ t.test('a link that is closed while it is dialed never opens', async (t) => {
   wire.dial(wire.peer, recorder).close()
   t.same(recorder.events, [], 'no callback within the call')
   await recorder.reaches(1)
-  await settle()
+  await wire.close()
   t.same(recorder.events, ['closed local'])
 })
 
 t.test('after close, a link does not wait long for the other end to close, too', async (t) => {
-  const { socket, recorder, link } = await rawClient(t)
+  const { socket, recorder, link } = await rawClient(t, shortTimeout)
   socket.pause()
   link.send(Buffer.alloc(limits.frameBytesMax))
   link.close()
-  const before = Date.now()
-  await recorder.reaches(1)
+  t.ok((await timerTimeOf(recorder.reaches(1))) < 2000)
   t.same(recorder.events, ['closed local'])
-  t.ok(Date.now() - before < 2000)
 })
 
 t.test('closing the wire closes its links, and frees the port', async (t) => {
