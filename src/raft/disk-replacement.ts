@@ -9,7 +9,7 @@
 import { asIndex } from '../base/ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { isChanging, isEligible } from './configuration.ts'
-import type { Effect, RefuseReplacement } from './effect.ts'
+import type { Effect, RejectReplacement } from './effect.ts'
 import type { ReplaceMember } from './input.ts'
 import { currentDisk, currentDiskSince, isVoter, updateMembers } from './voter-disks.ts'
 import { createProgress } from './progress.ts'
@@ -21,7 +21,7 @@ export function replaceMember(state: RaftState, request: ReplaceMember, effects:
   const { member, diskId } = request
   const reason = whyNotReplace(state, request)
   if (reason !== null || state.role.kind !== 'leader') {
-    effects.push({ kind: 'refuseReplacement', member, diskId, reason: reason ?? 'notLeader' })
+    effects.push({ kind: 'rejectReplacement', member, diskId, reason: reason ?? 'notLeader' })
     return
   }
   appendOwn(
@@ -34,7 +34,7 @@ export function replaceMember(state: RaftState, request: ReplaceMember, effects:
   state.role.progress.set(member, createProgress(state.log.lastIndex, -Infinity))
 }
 
-function whyNotReplace(state: RaftState, { member, diskId }: ReplaceMember): RefuseReplacement['reason'] | null {
+function whyNotReplace(state: RaftState, { member, diskId }: ReplaceMember): RejectReplacement['reason'] | null {
   const { role, members, self } = state
   if (role.kind !== 'leader') return 'notLeader'
   if (role.transfer !== null || !isEligible(state)) return 'transferring'

@@ -12,17 +12,17 @@ export type Effect =
   | Send
   | Apply
   | ReadReady
-  | RefuseProposal
-  | RefuseRead
-  | RefuseTransfer
+  | RejectProposal
+  | RejectRead
+  | RejectTransfer
   | LoadEntries
   | RoleChanged
   | SendSnapshot
   | InstallSnapshot
   | IgnoreSnapshot
   | StoreVoterSince
-  | RefuseReplacement
-  | RefuseChange
+  | RejectReplacement
+  | RejectChange
 
 /** One atomic write: first the truncation, then the entries. Write numbers only increase. */
 export interface Persist {
@@ -60,19 +60,19 @@ export interface ReadReady {
 }
 
 /** The proposal of this step was not appended and never will be. */
-export interface RefuseProposal {
-  readonly kind: 'refuseProposal'
+export interface RejectProposal {
+  readonly kind: 'rejectProposal'
   readonly reason: 'notLeader' | 'transferring' | 'overloaded'
 }
 
 /** No leader is available for this read. The caller retries when there is one. */
-export interface RefuseRead {
-  readonly kind: 'refuseRead'
+export interface RejectRead {
+  readonly kind: 'rejectRead'
   readonly id: number
 }
 
-export interface RefuseTransfer {
-  readonly kind: 'refuseTransfer'
+export interface RejectTransfer {
+  readonly kind: 'rejectTransfer'
   readonly reason: 'notLeader' | 'unknownMember' | 'alreadyTransferring' | 'timedOut'
 }
 
@@ -128,16 +128,16 @@ export interface StoreVoterSince {
 }
 
 /** The replacement requested in this step was not appended and never will be. */
-export interface RefuseReplacement {
-  readonly kind: 'refuseReplacement'
+export interface RejectReplacement {
+  readonly kind: 'rejectReplacement'
   readonly member: NodeId
   readonly diskId: DiskId
   readonly reason: 'notLeader' | 'transferring' | 'unknownMember' | 'takingOver' | 'underWay' | 'alreadyCurrent'
 }
 
 /** The membership change requested in this step was not appended and never will be. */
-export interface RefuseChange {
-  readonly kind: 'refuseChange'
+export interface RejectChange {
+  readonly kind: 'rejectChange'
   readonly reason:
     | 'notLeader'
     | 'transferring'

@@ -39,7 +39,7 @@ export interface Received {
   readonly message: Message
 }
 
-/** Appends one entry, or results in `refuseProposal`. */
+/** Appends one entry, or results in `rejectProposal`. */
 export interface Propose {
   readonly kind: 'propose'
   readonly payload: Uint8Array
@@ -50,7 +50,7 @@ export interface Propose {
 
 /**
  * Requests a linearizable read; `id` is unique across all process epochs of this node. Results in `readReady` or
- * `refuseRead`. There may be no result if the leader is lost, or two if its response is duplicated.
+ * `rejectRead`. There may be no result if the leader is lost, or two if its response is duplicated.
  */
 export interface Read {
   readonly kind: 'read'
@@ -96,7 +96,7 @@ export interface EntriesLoaded {
   readonly entries: readonly Entry[]
 }
 
-/** Transfers leadership to `to`, or to the most up-to-date member. Results in `roleChanged` or `refuseTransfer`. */
+/** Transfers leadership to `to`, or to the most up-to-date member. Results in `roleChanged` or `rejectTransfer`. */
 export interface TransferLeadership {
   readonly kind: 'transferLeadership'
   readonly to: NodeId | null
@@ -123,14 +123,14 @@ export interface SnapshotEnded {
   readonly index: Index | null
 }
 
-/** An operator asks to make `diskId` the disk of `member`. Appends an entry, or results in `refuseReplacement`. */
+/** An operator asks to make `diskId` the disk of `member`. Appends an entry, or results in `rejectReplacement`. */
 export interface ReplaceMember {
   readonly kind: 'replaceMember'
   readonly member: NodeId
   readonly diskId: DiskId
 }
 
-/** Appends a membership change, or results in `refuseChange`. */
+/** Appends a membership change, or results in `rejectChange`. */
 export interface ChangeMembers {
   readonly kind: 'changeMembers'
   readonly change: MemberChange

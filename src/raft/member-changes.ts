@@ -6,7 +6,7 @@
 import { unreachable } from '../base/assert.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { sortedById, isChanging, isEligible, memberIn } from './configuration.ts'
-import type { Effect, RefuseChange } from './effect.ts'
+import type { Effect, RejectChange } from './effect.ts'
 import type { Configuration, MembersChanged } from './entry.ts'
 import type { ChangeMembers, MemberChange } from './input.ts'
 import { createProgress } from './progress.ts'
@@ -21,7 +21,7 @@ export function changeMembers(state: RaftState, { change, addresses }: ChangeMem
   const { role } = state
   const reason = whyNotChange(state, change)
   if (reason !== null || role.kind !== 'leader') {
-    effects.push({ kind: 'refuseChange', reason: reason ?? 'notLeader' })
+    effects.push({ kind: 'rejectChange', reason: reason ?? 'notLeader' })
     return
   }
   const { kind, member } = change
@@ -36,7 +36,7 @@ export function changeMembers(state: RaftState, { change, addresses }: ChangeMem
 }
 
 /** The reason why the change would be rejected now; null if it would be appended. */
-export function whyNotChange(state: RaftState, change: MemberChange): RefuseChange['reason'] | null {
+export function whyNotChange(state: RaftState, change: MemberChange): RejectChange['reason'] | null {
   const { role, configuration, voters } = state
   if (role.kind !== 'leader') return 'notLeader'
   if (role.transfer !== null || !isEligible(state)) return 'transferring'

@@ -21,12 +21,12 @@ export type Proposal = { readonly payload: Uint8Array; readonly note: EntryNote 
 export function propose(state: RaftState, proposal: Proposal & { readonly exempt: boolean }, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'leader') {
-    effects.push({ kind: 'refuseProposal', reason: 'notLeader' })
+    effects.push({ kind: 'rejectProposal', reason: 'notLeader' })
   } else if (role.transfer !== null) {
     // Reject proposals during a leadership transfer, or the target might never catch up (thesis §3.10).
-    effects.push({ kind: 'refuseProposal', reason: 'transferring' })
+    effects.push({ kind: 'rejectProposal', reason: 'transferring' })
   } else if (proposal.payload.length > 0 && roomForProposals(state, proposal.exempt) < proposal.payload.length) {
-    effects.push({ kind: 'refuseProposal', reason: 'overloaded' })
+    effects.push({ kind: 'rejectProposal', reason: 'overloaded' })
   } else {
     appendOwn(state, role, proposal, effects)
   }

@@ -22,7 +22,7 @@ export function read(state: RaftState, id: number, effects: Effect[]): void {
   } else if (role.kind === 'follower' && role.leader !== null) {
     send(state, effects, role.leader, { kind: 'readIndex', term: state.currentTerm, id })
   } else {
-    effects.push({ kind: 'refuseRead', id })
+    effects.push({ kind: 'rejectRead', id })
   }
 }
 
@@ -36,7 +36,7 @@ export function onReadIndex(state: RaftState, from: NodeId, message: ReadIndex, 
 }
 
 export function onReadIndexResponse(message: ReadIndexResponse, effects: Effect[]): void {
-  if (message.index === null) effects.push({ kind: 'refuseRead', id: message.id })
+  if (message.index === null) effects.push({ kind: 'rejectRead', id: message.id })
   else effects.push({ kind: 'readReady', id: message.id, index: message.index })
 }
 
@@ -67,8 +67,8 @@ export function confirmReads(state: RaftState, leader: Leader, effects: Effect[]
 }
 
 /** Rejects our own pending reads when we lose leadership. Reads from other members time out there. */
-export function refuseReads(state: RaftState, reads: LeaderReads, effects: Effect[]): void {
+export function rejectReads(state: RaftState, reads: LeaderReads, effects: Effect[]): void {
   for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
-    if (request.from === state.self) effects.push({ kind: 'refuseRead', id: request.id })
+    if (request.from === state.self) effects.push({ kind: 'rejectRead', id: request.id })
   }
 }

@@ -7,7 +7,7 @@ import { persistHardState } from './durability.ts'
 import type { Effect } from './effect.ts'
 import { createProgress } from './progress.ts'
 import { appendOwn } from './propose.ts'
-import { createReads, refuseReads } from './reads.ts'
+import { createReads, rejectReads } from './reads.ts'
 import { createRounds } from './rounds.ts'
 import type { Follower, Leader, RaftState } from './state.ts'
 
@@ -31,7 +31,7 @@ export function drawRetryPause(state: RaftState, retryFastUntil: number): number
 /** Enters a later term, with no vote given and no leader known (§5.1). */
 export function enterTerm(state: RaftState, term: Term, effects: Effect[]): void {
   const { role } = state
-  if (role.kind === 'leader') refuseReads(state, role.reads, effects)
+  if (role.kind === 'leader') rejectReads(state, role.reads, effects)
   state.currentTerm = term
   state.votedFor = null
   state.leaderOfTerm = null
@@ -46,7 +46,7 @@ export function enterTerm(state: RaftState, term: Term, effects: Effect[]): void
  * (B06).
  */
 export function stepDown(state: RaftState, leader: Leader, effects: Effect[]): void {
-  refuseReads(state, leader.reads, effects)
+  rejectReads(state, leader.reads, effects)
   state.role = followerOf(null, state.now + drawElectionTimeout(state))
 }
 

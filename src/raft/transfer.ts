@@ -18,14 +18,14 @@ export const offerAfterMs = 3000
 export function transferLeadership(state: RaftState, to: NodeId | null, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'leader') {
-    effects.push({ kind: 'refuseTransfer', reason: 'notLeader' })
+    effects.push({ kind: 'rejectTransfer', reason: 'notLeader' })
     return
   }
   const target = to ?? mostUpToDate(state, role)
   if (target === null || !state.voters.includes(target)) {
-    effects.push({ kind: 'refuseTransfer', reason: 'unknownMember' })
+    effects.push({ kind: 'rejectTransfer', reason: 'unknownMember' })
   } else if (role.transfer !== null && role.transfer.isRequested && role.transfer.to !== target) {
-    effects.push({ kind: 'refuseTransfer', reason: 'alreadyTransferring' })
+    effects.push({ kind: 'rejectTransfer', reason: 'alreadyTransferring' })
   } else if (target === state.self) {
     // The target is already the leader, so report success.
     effects.push({ kind: 'roleChanged', role: 'leader', term: state.currentTerm, leader: state.self })
@@ -53,7 +53,7 @@ export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]
   const { transfer } = leader
   const isSlow = oldestWriteAgeMs(state) >= offerAfterMs
   if (transfer !== null && state.now >= transfer.deadline) {
-    if (transfer.isRequested) effects.push({ kind: 'refuseTransfer', reason: 'timedOut' })
+    if (transfer.isRequested) effects.push({ kind: 'rejectTransfer', reason: 'timedOut' })
     leader.transfer = null
   } else if (transfer !== null && !transfer.isRequested && !transfer.isTimeoutNowSent && !isSlow) {
     leader.transfer = null

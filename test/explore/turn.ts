@@ -258,11 +258,11 @@ class Turn {
         assert(this.#snapshot !== null, 'a snapshot has arrived')
         return this.#endSnapshot(this.#snapshot.from, effect.snapshot.index)
       case 'roleChanged':
-      case 'refuseProposal':
-      case 'refuseRead':
-      case 'refuseTransfer':
-      case 'refuseReplacement':
-      case 'refuseChange':
+      case 'rejectProposal':
+      case 'rejectRead':
+      case 'rejectTransfer':
+      case 'rejectReplacement':
+      case 'rejectChange':
       // Nothing to do: the core's state already records the pending write.
       case 'storeVoterSince':
         return

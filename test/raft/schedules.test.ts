@@ -18,10 +18,10 @@ const wanted = [
   'truncation over a write under way',
   'load',
   'readReady',
-  'refuseRead',
-  'refuseProposal overloaded',
-  'refuseProposal transferring',
-  'refuseTransfer timedOut',
+  'rejectRead',
+  'rejectProposal overloaded',
+  'rejectProposal transferring',
+  'rejectTransfer timedOut',
   ...['candidate', 'follower', 'leader', 'preCandidate'].flatMap((role) => [
     `preVote at ${role}`,
     `preVoteResponse at ${role}`,
@@ -47,10 +47,10 @@ const wanted = [
   'snapshotEnded at leader',
   'snapshotEnded at follower',
   'storeVoterSince',
-  'refuseReplacement notLeader',
-  'refuseReplacement takingOver',
-  'refuseReplacement underWay',
-  'refuseReplacement alreadyCurrent',
+  'rejectReplacement notLeader',
+  'rejectReplacement takingOver',
+  'rejectReplacement underWay',
+  'rejectReplacement alreadyCurrent',
   'timeoutNow at follower',
   'readIndex at leader',
   'readIndexResponse at follower',
@@ -123,13 +123,13 @@ function note(seen: Set<string>, event: WorldEvent): void {
   } else if (event.kind === 'effect') {
     const { effect, member } = event
     if (effect.kind === 'loadEntries') seen.add('load')
-    if (effect.kind === 'readReady' || effect.kind === 'refuseRead') seen.add(effect.kind)
+    if (effect.kind === 'readReady' || effect.kind === 'rejectRead') seen.add(effect.kind)
     if (effect.kind === 'sendSnapshot' || effect.kind === 'ignoreSnapshot') seen.add(effect.kind)
     if (effect.kind === 'storeVoterSince') seen.add(effect.kind)
-    if (effect.kind === 'refuseProposal' || effect.kind === 'refuseTransfer')
+    if (effect.kind === 'rejectProposal' || effect.kind === 'rejectTransfer')
       seen.add(`${effect.kind} ${effect.reason}`)
     if (effect.kind === 'installSnapshot') seen.add(`installSnapshot${effect.keepsTail ? ' with a tail' : ''}`)
-    if (effect.kind === 'refuseReplacement') seen.add(`${effect.kind} ${effect.reason}`)
+    if (effect.kind === 'rejectReplacement') seen.add(`${effect.kind} ${effect.reason}`)
     if (effect.kind === 'persist' && effect.trimTo !== null) seen.add(`trim at ${member.state.role.kind}`)
     if (effect.kind === 'persist' && effect.truncateFrom !== null) {
       seen.add('truncation')

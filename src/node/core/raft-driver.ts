@@ -10,9 +10,9 @@ import type {
   IgnoreSnapshot,
   InstallSnapshot,
   LoadEntries,
-  RefuseChange,
-  RefuseReplacement,
-  RefuseTransfer,
+  RejectChange,
+  RejectReplacement,
+  RejectTransfer,
   RoleChanged,
   Send,
 } from '../../raft/effect.ts'
@@ -35,13 +35,13 @@ export interface RaftDriverEvents {
   apply(entries: readonly Entry[]): void
   readReady(id: number, index: Index): void
   readRejected(id: number): void
-  transferRejected(reason: RefuseTransfer['reason']): void
+  transferRejected(reason: RejectTransfer['reason']): void
   roleChanged(change: RoleChanged): void
   sendSnapshot(to: NodeId): void
   installSnapshot(effect: InstallSnapshot): void
   ignoreSnapshot(effect: IgnoreSnapshot): void
   storeVoterSince(by: Index): void
-  replacementRejected(rejection: RefuseReplacement): void
+  replacementRejected(rejection: RejectReplacement): void
   /** Whether there is work to do as soon as the disk becomes idle. */
   isDiskAwaited(): boolean
   /** Whether a caller on this node is waiting for committed entries to be applied. */
@@ -64,7 +64,7 @@ export class RaftDriver {
   /** The last durable write. The Raft core may not learn of it until the next turn. */
   #durableWrite = asWriteNumber(0)
   #rejection: Extract<NotExecutedCode, 'no_leader' | 'overloaded'> | null = null
-  #changeRejection: RefuseChange['reason'] | null = null
+  #changeRejection: RejectChange['reason'] | null = null
   readonly #deferredApply = new DeferredApply()
   #isDraining = false
 
@@ -138,7 +138,7 @@ export class RaftDriver {
   }
 
   /** Appends a membership change. Returns null on success, or the reason for the rejection. */
-  changeMembers(input: Omit<ChangeMembers, 'kind'>, now: number): RefuseChange['reason'] | null {
+  changeMembers(input: Omit<ChangeMembers, 'kind'>, now: number): RejectChange['reason'] | null {
     this.#changeRejection = null
     this.step({ kind: 'changeMembers', now, ...input })
     return this.#changeRejection
@@ -167,17 +167,17 @@ export class RaftDriver {
         return this.#events.apply(effect.entries)
       case 'readReady':
         return this.#events.readReady(effect.id, effect.index)
-      case 'refuseRead':
+      case 'rejectRead':
         return this.#events.readRejected(effect.id)
-      case 'refuseProposal':
+      case 'rejectProposal':
         // A leadership transfer also counts as `no_leader`: the next leader accepts the commands, or this one does
         // afterwards.
         this.#rejection = effect.reason === 'overloaded' ? 'overloaded' : 'no_leader'
         return
-      case 'refuseChange':
+      case 'rejectChange':
         this.#changeRejection = effect.reason
         return
-      case 'refuseTransfer':
+      case 'rejectTransfer':
         return this.#events.transferRejected(effect.reason)
       case 'loadEntries':
         return this.#load(effect)
@@ -192,7 +192,7 @@ export class RaftDriver {
         return this.#events.ignoreSnapshot(effect)
       case 'storeVoterSince':
         return this.#events.storeVoterSince(effect.since)
-      case 'refuseReplacement':
+      case 'rejectReplacement':
         return this.#events.replacementRejected(effect)
       default:
         return unreachable(effect)

@@ -6,7 +6,7 @@ import type { Member } from '../../raft/entry.ts'
 import type { Progress } from '../../raft/progress.ts'
 import type { ChangeRejection, ChangeRequest } from '../../codec/member-frame.ts'
 import type { Index, NodeId } from '../../base/ids.ts'
-import type { RefuseChange } from '../../raft/effect.ts'
+import type { RejectChange } from '../../raft/effect.ts'
 import type { MemberChange } from '../../raft/input.ts'
 import { whyNotChange } from '../../raft/member-changes.ts'
 import { isInContact } from '../../raft/voter-disks.ts'
@@ -81,7 +81,7 @@ export class Reconfiguration {
     return true
   }
 
-  #append(change: MemberChange, now: number): RefuseChange['reason'] | null {
+  #append(change: MemberChange, now: number): RejectChange['reason'] | null {
     const { core, roster } = this.#deps
     const addresses = new Map(
       roster.committed().flatMap(({ id, address }) => (address === null ? [] : [[id, address]])),

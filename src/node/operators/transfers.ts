@@ -1,7 +1,7 @@
 // Operator requests to transfer leadership. The Raft core performs the transfer. A request completes as soon as this
 // node learns of a matching new leader, whatever caused the change.
 import type { NodeId } from '../../base/ids.ts'
-import type { RefuseTransfer } from '../../raft/effect.ts'
+import type { RejectTransfer } from '../../raft/effect.ts'
 import { OperatorRequests } from './requests.ts'
 import type { PendingRequest, RequestPolicy } from './requests.ts'
 
@@ -48,7 +48,7 @@ export class Transfers extends OperatorRequests<TransferResult, TransferCall, No
   }
 
   /** Handles the Raft core's rejection of a transfer. */
-  rejected(reason: RefuseTransfer['reason']): void {
+  rejected(reason: RejectTransfer['reason']): void {
     this.deps.host.report({ level: 'info', message: `leadership was not transferred: ${reason}` })
     // If this node no longer leads, the next leader change decides the requests.
     if (reason !== 'notLeader') this.#timeOutAll()

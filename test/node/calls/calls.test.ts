@@ -11,7 +11,7 @@ import {
 import type { Command, WithdrawnAttempt } from '../../../src/lockfsm/state/command.ts'
 import type { GrantResult, Result } from '../../../src/lockfsm/state/outcome.ts'
 import { Calls, responsePace } from '../../../src/node/calls/calls.ts'
-import type { Call } from '../../../src/node/calls/calls.ts'
+import type { OpenCall } from '../../../src/node/calls/calls.ts'
 import type { CommandResult, Submission, CommandHandle } from '../../../src/node/commands/submission.ts'
 import { Pacer } from '../../../src/node/host/pacer.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
@@ -62,7 +62,7 @@ class Harness {
     withdraw: (attempt) => this.withdrawn.push(attempt),
   })
 
-  begin(command: Command = acquire, waitMs = command.kind === 'acquire' ? command.pollMs : 0): Call {
+  begin(command: Command = acquire, waitMs = command.kind === 'acquire' ? command.pollMs : 0): OpenCall {
     return this.calls.begin({
       command,
       waitMs,

@@ -82,11 +82,11 @@ export function printEffect(effect: Effect): { text: string; trace: 'disk' | 'ap
       return { text: `applies ${printEntries(effect.entries)}`, trace: 'applies' }
     case 'readReady':
       return { text: `may answer read ${effect.id} at ${effect.index}`, trace: null }
-    case 'refuseProposal':
+    case 'rejectProposal':
       return { text: `refuses a proposal: ${effect.reason}`, trace: null }
-    case 'refuseRead':
+    case 'rejectRead':
       return { text: `refuses read ${effect.id}`, trace: null }
-    case 'refuseTransfer':
+    case 'rejectTransfer':
       return { text: `gives no leadership away: ${effect.reason}`, trace: null }
     case 'roleChanged':
       return { text: printRole(effect.role, effect.term, effect.leader), trace: null }
@@ -104,9 +104,9 @@ export function printEffect(effect: Effect): { text: string; trace: 'disk' | 'ap
       return { text: `ignores a snapshot of ${effect.snapshot.index}/${effect.snapshot.term}`, trace: null }
     case 'storeVoterSince':
       return { text: `stores that ${effect.diskId} is a voter since entry ${effect.since}`, trace: null }
-    case 'refuseChange':
+    case 'rejectChange':
       return { text: `changes no member: ${effect.reason}`, trace: null }
-    case 'refuseReplacement':
+    case 'rejectReplacement':
       return { text: `does not replace ${effect.member}: ${effect.reason}`, trace: null }
     case 'send':
       return null

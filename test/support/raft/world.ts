@@ -198,12 +198,12 @@ function carryOut(world: World, member: Member, effect: Effect): void {
       return
     case 'readReady':
       return checkRead(history, effect)
-    case 'refuseProposal':
-    case 'refuseRead':
-    case 'refuseTransfer':
+    case 'rejectProposal':
+    case 'rejectRead':
+    case 'rejectTransfer':
     case 'roleChanged':
-    case 'refuseReplacement':
-    case 'refuseChange':
+    case 'rejectReplacement':
+    case 'rejectChange':
       return
     case 'sendSnapshot':
       return beginTransfer(world, member, effect.to, world.snapshotMs ?? Infinity)
