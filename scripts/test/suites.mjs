@@ -76,7 +76,7 @@ export const suites = [
   {
     name: 'sim',
     tier: 'long',
-    about: 'the simulator with its scripted histories and checks, short explorations, and a sample of the mutants',
+    about: 'the simulator and its checks, short explorations, and a sample of the mutants',
     paths: ['sim/', 'explore/', 'mutants/sample', 'chaos/', 'support/'],
     sharesProcesses: true,
     coverage: false,
@@ -84,8 +84,12 @@ export const suites = [
   {
     name: 'integration',
     tier: 'long',
-    about: 'the HTTP API, the client and the testing kit against in-process clusters, and slow property tests',
-    paths: [...['sim/histories/', 'raft/schedules', 'storage/level-damage']],
+    about: "the simulator's scripted histories, slow property tests, and tests that wait for real leases",
+    paths: [
+      ...['sim/histories/', 'raft/schedules', 'storage/level-damage', 'lockfsm/checkpoint/load', 'service/tenants'],
+      ...['testing/partitions-property', 'testing/schedule-faults', 'http/mux/misuse'],
+      ...['client/bundle', 'client/shared/option-table'],
+    ],
     sharesProcesses: true,
   },
   {
