@@ -165,6 +165,7 @@ export const suites = [
     tier: 'long',
     about: 'client processes and their renewal threads while other processes saturate the CPU',
     paths: ['starved/'],
+    usesAllCores: true,
     coverage: false,
   },
   {
