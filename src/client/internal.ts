@@ -22,9 +22,12 @@ export type { Checked } from './calls/shapes.ts'
 export { processEnvironment } from './environment.ts'
 export { LockClient } from './lock-client.ts'
 export type { Environment } from './locks/context.ts'
-export { elapsedMs, systemClock } from './shared/clock.ts'
+export { runCampaign } from './locks/campaign.ts'
+export type { Campaign } from './locks/campaign.ts'
+export { Scope } from './locks/scope.ts'
+export { elapsedMs, systemClock, systemTimers } from './shared/clock.ts'
 export type { Instant } from './shared/clock.ts'
-export { howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
+export { categoryOf, howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
 export type { ErrorCode, Holder, HoldfastError, RunFailure, RunInfo } from './shared/errors.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
 export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'
@@ -42,6 +45,7 @@ export type {
   RunOptions,
   MultiLockWaiter,
   ShareOptions,
+  Trouble,
   Waiter,
 } from './shared/types.ts'
 export { firstHolders, Subscription } from './watching/subscription.ts'

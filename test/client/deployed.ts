@@ -8,6 +8,8 @@ export const clientDependencies = [
   'base/dns-lookup.js',
   'base/unique-id.js',
   'base/enums.js',
+  'base/partition-groups.js',
+  'base/real-timers.js',
   'base/run-names.js',
   'base/line-reader.js',
   'base/transient.js',

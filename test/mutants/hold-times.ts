@@ -75,14 +75,14 @@ export const holdTimeMutants: readonly Mutant[] = [
     breaks: 'H58',
     tests: ['testing/hold-limits'],
     unseen: 'simulated clients do not use this part of the client library',
-    edits: [{ file: 'src/client/locks/lock.ts', find: 'granted.maxValidForMs === undefined', put: 'true' }],
+    edits: [{ file: 'src/client/locks/lock.ts', find: 'maxHold === null', put: 'true' }],
   },
   {
     name: 'the client closes the session at the maximum hold time, which skips the lock delay',
     breaks: 'a time guarantee',
     tests: ['testing/hold-limits'],
     unseen: 'simulated clients do not use this part of the client library',
-    edits: [{ file: 'src/client/locks/session.ts', find: "loss.details.endedBy === 'max_hold'", put: 'false' }],
+    edits: [{ file: 'src/client/locks/session.ts', find: "endedBy !== 'max_hold'", put: 'true' }],
   },
   {
     name: 'the client only counts the locks of its session to find one that was broken',

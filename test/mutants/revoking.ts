@@ -71,7 +71,7 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'the client closes the session of a revoked lock at its deadline, and so skips the lock delay',
     breaks: 'a time guarantee',
     ...inClient,
-    edits: [{ file: 'src/client/locks/session.ts', find: "loss.details.endedBy === 'revoked'", put: 'false' }],
+    edits: [{ file: 'src/client/locks/session.ts', find: "endedBy !== 'revoked'", put: 'true' }],
   },
   {
     name: 'work that was stopped by a revocation counts as a success',

@@ -5,8 +5,8 @@
 // exits with the same code and leaves a restart to its caller. Without a command, it prints each leader change.
 //
 // `holdfast proclaim` changes the value, for example when a leader learns its address only after it has started.
-import { isHoldfastError, Proclaimer } from '../../client/internal.ts'
-import type { ErrorCode, Lock, LockClient } from '../../client/internal.ts'
+import { categoryOf, Proclaimer, runCampaign, Scope, systemClock, systemTimers } from '../../client/internal.ts'
+import type { Campaign, ClientLock, Trouble } from '../../client/internal.ts'
 import { closeClient, openClient, openConnection } from '../common/connection.ts'
 import {
   count,
@@ -18,7 +18,6 @@ import {
   withConnection,
   withExamples,
 } from '../common/flags.ts'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { Option } from 'commander'
 import { failureOf } from '../common/failures.ts'
@@ -26,6 +25,8 @@ import type { ConnectionFlags } from '../common/flags.ts'
 import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
+import type { PreparedCommand } from '../supervise/under-lock.ts'
+import { printable } from '../output/table.ts'
 import { watchHolder } from './watch.ts'
 
 interface ElectFlags extends ConnectionFlags {
@@ -34,6 +35,11 @@ interface ElectFlags extends ConnectionFlags {
   readonly owner?: string
   readonly value?: string
   readonly interval: number
+}
+
+interface Term {
+  readonly lock: ClientLock
+  readonly prepared: PreparedCommand
 }
 
 export function addElect(program: Command): void {
@@ -74,67 +80,41 @@ again. If the command exits, this process resigns and exits with the same code.`
 async function elect(name: string, command: readonly string[], flags: ElectFlags): Promise<number> {
   const output = new Output(flags)
   using signals = new SignalHandler()
-  const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
+  const prepareTerm = (): Promise<PreparedCommand> =>
+    prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace, output })
+  let prepared: PreparedCommand | null = null
+  let code: number | undefined
+  const onTrouble = ({ kind, message }: Trouble): void => {
+    if (kind === 'unreachable' && prepared !== null) output.remark(`${printable(message)} (still campaigning)`)
+  }
+  const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner, onTrouble })
+  const environment = { ...systemTimers, clock: systemClock, random: Math.random }
+  const campaign: Campaign<Term> = {
+    signal: signals.ended,
+    enter: async () => {
+      const term = (prepared ??= await prepareTerm())
+      const metadata = { value: flags.value ?? null }
+      return { prepared: term, lock: await client.acquire(name, { waitMs: Infinity, signal: signals.ended, metadata }) }
+    },
+    serve: async (term) => {
+      prepared = null
+      output.remark(`elected leader of ${name}, token ${term.lock.token}`)
+      const end = await runUnderLock({ ...term, callerReleases: false, signals, output })
+      if (end.kind === 'ended') code = end.code
+      else output.remark(`lost leadership of ${name}; terminated the command and campaigning again`)
+      return end.kind === 'ended' ? 'finished' : 'lost'
+    },
+    onError: (error) => {
+      // A supervisor sees an exit code, so a denial or another rejection ends the command.
+      if (categoryOf(error) !== 'outage') throw error
+      output.remark(`${failureOf(error).message} (still campaigning)`)
+    },
+  }
   try {
-    for (;;) {
-      const prepared = await prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace, output })
-      const lock = await campaign({ client, name, flags, signals, output })
-      output.remark(`elected leader of ${name}, token ${lock.token}`)
-      const end = await runUnderLock({ lock, callerReleases: false, prepared, signals, output })
-      if (end.kind === 'ended') return end.code
-      output.remark(`lost leadership of ${name}; terminated the command and campaigning again`)
-    }
-  } catch (error) {
-    if (signals.code !== null) return signals.code
-    throw error
+    await runCampaign({ environment, scope: new Scope() }, campaign)
+    return code ?? signals.code ?? 0
   } finally {
     await closeClient(client, output)
-  }
-}
-
-interface CampaignOptions {
-  readonly client: LockClient
-  readonly name: string
-  readonly flags: ElectFlags
-  readonly signals: SignalHandler
-  readonly output: Output
-}
-
-/** Transient errors, after which the candidate keeps campaigning. */
-const transientErrors: ReadonlySet<ErrorCode> = new Set([
-  'unreachable',
-  'bad_answer',
-  'outcome_unknown',
-  'no_leader',
-  'overloaded',
-  'disk_low',
-  'wait_timeout',
-  'session_ended',
-  'session_unknown',
-  'lock_lost',
-])
-const retryDelayMs = 1000
-/**
- * The longest wait allowed without a session; after it the candidate queues again. A session would preserve the queue
- * position. But without one, a leader whose lock was released by another client finds out at its next renewal, which
- * matters more.
- */
-const waitMs = 240_000
-
-async function campaign({ client, name, flags, signals, output }: CampaignOptions): Promise<Lock> {
-  const metadata = { value: flags.value ?? null }
-  let lastCode: ErrorCode | null = null
-  for (;;) {
-    try {
-      return await client.acquire(name, { waitMs, signal: signals.ended, metadata })
-    } catch (error) {
-      if (!isHoldfastError(error) || !transientErrors.has(error.code)) throw error
-      if (error.code === 'wait_timeout') continue
-      // Report an error only when its code differs from that of the previous attempt.
-      if (error.code !== lastCode) output.remark(`${failureOf(error).message} (still campaigning)`)
-      lastCode = error.code
-      await sleep(retryDelayMs * (0.5 + Math.random()), undefined, { signal: signals.ended })
-    }
   }
 }
 

@@ -12,9 +12,9 @@ const onTrouble = (): void => {}
 /** The caller must close the returned client with `closeClient`. */
 export function openClient(
   { endpoints, timeout }: ConnectionFlags,
-  { ttlMs, owner }: { readonly ttlMs: number; readonly owner: string | undefined },
+  options: Pick<ClientOptions, 'ttlMs' | 'owner' | 'onTrouble'>,
 ): LockClient {
-  return new LockClient({ endpoints, timeoutMs: timeout, ttlMs, owner, onTrouble })
+  return new LockClient({ endpoints, timeoutMs: timeout, onTrouble, ...options })
 }
 
 /** How long to wait for the cluster to confirm the final releases. It is short because it delays the process exit. */
@@ -40,7 +40,7 @@ export function openConnection({ endpoints, timeout }: ConnectionFlags, owner?: 
     operations,
     environment,
     [Symbol.asyncDispose]: async () => {
-      await operations.finishWithdrawals({ timeoutMs: Math.min(timeout, closeMaxMs) })
+      await operations.resources.endAll({ timeoutMs: Math.min(timeout, closeMaxMs) })
       environment.close()
     },
   }

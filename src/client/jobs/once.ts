@@ -1,7 +1,7 @@
 // Implements `once`: a job run that many processes request and only one executes.
 import type { ClientContext } from '../locks/context.ts'
 import type { HeldLock } from '../locks/lock.ts'
-import { acquireLock } from '../locks/session.ts'
+import { acquireLock } from '../locks/long-wait.ts'
 import { runUnderLock } from '../locks/with-lock.ts'
 import { isHoldfastError, lockLost } from '../shared/errors.ts'
 import type { OnceOptions, OnceResult, RunWork } from '../shared/job-types.ts'

@@ -3,15 +3,16 @@
 // A grant is returned only if it is certainly still held and the caller still wants it. Its validity counts from when
 // the request was sent, so after a long wait a fresh grant may look expired; a renewal settles that. An unusable grant
 // is released, so that it is not left without a holder, and the acquire is retried while time remains.
+import { retry } from '../shared/backoff.ts'
 import { HoldfastError, isHoldfastError, lockLost } from '../shared/errors.ts'
-import { pause } from '../shared/stop-signal.ts'
-import type { Nested, Scope } from './scope.ts'
-import type { AcquireOptions, AdoptOptions, LockOptions, TryAcquireOptions } from '../shared/types.ts'
+import type { Nested } from './scope.ts'
+import type { AcquireOptions, AdoptOptions, LockOptions, OnLost, TryAcquireOptions } from '../shared/types.ts'
 import { elapsedMs, marginMs } from '../shared/clock.ts'
 import type { ClientContext } from './context.ts'
-import { HeldGroup, HeldLock, isMaxHoldSpent, withMaxHold } from './lock.ts'
+import { HeldGroup } from './group.ts'
+import { HeldLock } from './lock.ts'
 import { heldRunIn, ttlWithin, withHoldingDefaults, withLockOptions } from '../shared/lock-options.ts'
-import type { GrantInfo, HeldLocks, LockLease, Validity } from './lock.ts'
+import type { GrantInfo, HeldLocks, LockKeeper, Validity } from './lock.ts'
 import type { LockGrant, OperationOptions } from '../calls/operations.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { AcquireRequest } from '../calls/acquisition.ts'
@@ -61,6 +62,11 @@ export function hasUsableValidity(
   return validForMs - elapsed > marginMs(ttlMs)
 }
 
+/** Whether the grant arrived so late that no more than the safety margin is left of its maximum hold time. */
+export function isMaxHoldSpent(context: ClientContext, { sentAt, maxValidForMs }: LockGrant, ttlMs: number): boolean {
+  return maxValidForMs !== undefined && !hasUsableValidity(context, { sentAt, validForMs: maxValidForMs, ttlMs })
+}
+
 /** Acquires a lock with its own TTL and no session. */
 export function acquireWithoutSession(
   context: ClientContext,
@@ -85,7 +91,7 @@ function acquireGrant<Taken>(
   given: InternalAcquireOptions,
   handOver: (locks: HeldLocks) => Taken,
 ): Promise<Taken> {
-  const { operations, resources, ownLocks, scope, options: defaults } = context
+  const { operations, resources, scope, options: defaults } = context
   const options = withHoldingDefaults(given, defaults)
   const { onLost = defaults.onLost, timeoutMs } = options
   const ttlMs = ttlWithin(options.ttlMs ?? defaults.ttlMs, options)
@@ -97,23 +103,12 @@ function acquireGrant<Taken>(
       if (validity !== null && !hasUsableValidity(context, granted))
         validity = await renewedValidity(context, { lock: name, granted, signal, timeoutMs })
       if (validity !== null && !isMaxHoldSpent(context, granted, ttlMs)) {
-        const hold = (facts: GrantInfo): HeldLock => {
-          const { name: lock, token } = facts
-          const lease = leaseWithoutSession(context, { lock, granted: facts, options: { ttlMs, onLost } })
-          const held = new HeldLock(
-            facts,
-            validity,
-            withMaxHold(context, lease, { lock, token, granted, ttlMs, onLost }),
-          )
-          resources.add(held)
-          ownLocks.add(held)
-          return held
-        }
-        return handOver(holdEach(name, granted, ttlMs, hold))
+        const hold = (grant: GrantInfo): HeldLock => holdWithoutSession(context, grant, validity)
+        return handOver(holdEach(name, granted, { ttlMs, withinMs: ttlMs, onLost }, hold))
       }
-      resources.endInBackground({ what: 'lock', name, ttlMs }, async (end) => {
-        await operations.releaseUnused({ ...end, lock: name, granted })
-      })
+      resources.endInBackground({ what: 'lock', name, ttlMs }, (end) =>
+        operations.releaseUnused({ ...end, lock: name, granted }),
+      )
       if (signal.aborted || wait.isExhausted) throw lateGrantError(name, granted.token)
     }
   })
@@ -126,7 +121,7 @@ const selfDeadlock =
  * Sends an acquire. If this client holds the lock itself, the error says so and a long wait is reported to `onTrouble`.
  */
 export async function sendAcquire(
-  { operations, ownLocks, options: { onTrouble } }: ClientContext,
+  { operations, resources, ownLocks, options: defaults }: ClientContext,
   options: Nested<InternalAcquireOptions>,
   request: Pick<AcquireRequest, 'lock' | 'session' | 'isSessionOpen' | 'ttlMs' | 'waitMs' | 'signal'> &
     Pick<LockOptions, 'owner'>,
@@ -138,7 +133,16 @@ export async function sendAcquire(
   const waits = (): void => {
     const own = [lock, ...(others ?? [])].find((name) => ownLocks.shouldReport(name))
     if (own !== undefined)
-      onTrouble({ kind: 'waits_for_itself', message: `still waiting for lock ${own}: ${selfDeadlock}`, lock: own })
+      defaults.onTrouble({
+        kind: 'waits_for_itself',
+        message: `still waiting for lock ${own}: ${selfDeadlock}`,
+        lock: own,
+      })
+  }
+  // This client may have finished the run already, and must not execute it again because that release was cut off.
+  if (options.once !== undefined) {
+    const withinMs = request.waitMs + (timeoutMs ?? defaults.timeoutMs)
+    await resources.confirmReleases(lock, { signal: request.signal, timeoutMs: withinMs })
   }
   try {
     return await operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, ...request }))
@@ -146,24 +150,32 @@ export async function sendAcquire(
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error
     // State the wait with its unit, which helps a caller who passed seconds instead of milliseconds.
-    const message = error.message.replace(' in time', ` within ${request.waitMs} ms`)
+    const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${request.waitMs} ms` : error.message
     const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
-    if (message === error.message && !isOwn) throw error
+    if (code === 'lock_held' && !isOwn) throw error
     throw new HoldfastError(code, isOwn ? `${message}: ${selfDeadlock}` : message, { details })
   }
+}
+
+interface Holding {
+  readonly ttlMs: number
+  /** The TTL, capped at the maximum hold time. */
+  readonly withinMs: number
+  readonly onLost: OnLost
 }
 
 /** Calls `hold` for each lock of the grant, and returns the lock objects. */
 export function holdEach(
   name: string,
   granted: LockGrant,
-  ttlMs: number,
-  hold: (facts: GrantInfo) => HeldLock,
+  { ttlMs, withinMs, onLost }: Holding,
+  hold: (grant: GrantInfo) => HeldLock,
 ): HeldLocks {
-  const { token, mode, fence, sequence, minHoldMs, run, others } = granted
-  const facts = { name, token, mode, fence, sequence, ttlMs, minHoldMs, run }
-  const locks: [HeldLock, ...HeldLock[]] = [hold(facts)]
-  for (const other of others) locks.push(hold({ ...facts, name: other.lock, token: other.token, fence: other.token }))
+  const { token, mode, fence, sequence, minHoldMs, run, others, sentAt, maxValidForMs } = granted
+  const maxHold = maxValidForMs === undefined ? null : { from: sentAt, ms: maxValidForMs, ttlMs: withinMs }
+  const first = { name, token, mode, fence, sequence, ttlMs, minHoldMs, run, onLost, maxHold }
+  const locks: [HeldLock, ...HeldLock[]] = [hold(first)]
+  for (const other of others) locks.push(hold({ ...first, name: other.lock, token: other.token, fence: other.token }))
   return locks
 }
 
@@ -191,27 +203,19 @@ export function adoptLock(
   context: ClientContext,
   { name, token, options }: { readonly name: string; readonly token: number; readonly options: AdoptOptions },
 ): Promise<HeldLock> {
-  const { operations, resources, ownLocks, scope, options: defaults } = context
+  const { operations, scope, options: defaults } = context
   const { ttlMs = defaults.ttlMs, onLost = defaults.onLost, timeoutMs } = options
   return scope.run(options.signal, async (signal) => {
     const validity = await operations.renewLock({ lock: name, token, ttlMs, signal, timeoutMs })
     const holder = await operations.holder(name, token, { signal, timeoutMs })
     if (holder === null || !hasUsableValidity(context, { ...validity, ttlMs })) throw lateGrantError(name, token)
-    const lease = leaseWithoutSession(context, { lock: name, granted: { token }, options: { ttlMs, onLost } })
     // Renewals never extend past the maximum hold time. This estimate of it only lets the holder learn why its lock
     // ended.
-    const granted = { sentAt: validity.sentAt, maxValidForMs: holder.endsInMs }
+    const maxHold = holder.endsInMs === undefined ? null : { from: validity.sentAt, ms: holder.endsInMs, ttlMs }
     const mode = holder.mode === 'resting' ? 'exclusive' : holder.mode
-    const fence = holder.fence ?? (mode === 'exclusive' ? token : null)
-    const facts = { name, token, mode, fence, sequence: holder.sequence, ttlMs, minHoldMs: 0, run: heldRunIn(holder) }
-    const lock = new HeldLock(
-      facts,
-      validity,
-      withMaxHold(context, lease, { lock: name, token, granted, ttlMs, onLost }),
-    )
-    resources.add(lock)
-    ownLocks.add(lock)
-    return lock
+    const { sequence, fence = mode === 'exclusive' ? token : null } = holder
+    const grant = { name, token, mode, fence, sequence, ttlMs, minHoldMs: 0, run: heldRunIn(holder), onLost, maxHold }
+    return holdWithoutSession(context, grant, validity)
   })
 }
 
@@ -224,42 +228,22 @@ export function lateGrantError(lock: string, token: number): Error {
   })
 }
 
-function leaseWithoutSession(
-  { operations, leases, resources, ownLocks, options: defaults }: ClientContext,
-  {
-    lock,
-    granted,
-    options,
-  }: { lock: string; granted: Pick<LockGrant, 'token'>; options: Pick<AcquireOptions, 'ttlMs' | 'onLost'> },
-): LockLease {
-  const { ttlMs = defaults.ttlMs, onLost = defaults.onLost } = options
-  const { token } = granted
-  return {
+function holdWithoutSession(context: ClientContext, grant: GrantInfo, granted: Validity): HeldLock {
+  const { operations, leases, resources, options } = context
+  const { name: lock, token, ttlMs, onLost } = grant
+  const what = { kind: 'lock', lock, token } as const
+  const keeper: LockKeeper = {
+    session: undefined,
     hold: ({ lost, revoked }, { sentAt, validForMs, before }) =>
-      leases.hold({
-        what: { kind: 'lock', lock, token },
-        ttlMs,
-        sentAt,
-        validForMs,
-        before,
-        onLost,
-        lost,
-        revoked,
-        late: defaults.onTrouble,
-      }),
-    extend: (ttlMs) => operations.renewLock({ lock, token, ttlMs }),
-    downgrade: (options) => operations.downgrade({ ...options, lock, token }),
-    proclaim: (proclamation) => operations.proclaim(lock, token, proclamation),
-    proclaiming: operations.proclaiming,
-    release: ({ outcome, cause, signal, timeoutMs }) =>
-      operations.release({ lock, token, outcome, cause, signal, timeoutMs }),
-    abandon: () => {},
-    unconfirmed: (held) => resources.markUnconfirmed(held),
-    ended: (held) => {
-      resources.remove(held)
-      ownLocks.remove(held)
-    },
+      leases.hold({ what, ttlMs, sentAt, validForMs, before, onLost, lost, revoked, late: options.onTrouble }),
+    extend: (longerMs) => operations.renewLock({ lock, token, ttlMs: longerMs }),
+    isAlive: () => false,
+    orClosed: (error) => Promise.reject(error),
+    onEnd: () => {},
   }
+  const held = new HeldLock(context, grant, granted, keeper)
+  resources.add(held)
+  return held
 }
 
 const minDefaultMs = 100
@@ -270,20 +254,18 @@ const maxDefaultMs = 5000
  * if the lock was held at every attempt, or if the requested run is already done.
  */
 export async function tryWithBackoff<Taken>(
-  { environment }: Pick<ClientContext, 'environment'>,
-  { scope, retry = { attempts: 1 }, signal }: Pick<TryAcquireOptions, 'retry' | 'signal'> & { readonly scope: Scope },
-  attempt: () => Promise<Taken>,
+  { environment, scope }: Pick<ClientContext, 'environment' | 'scope'>,
+  options: Pick<TryAcquireOptions, 'retry' | 'signal'>,
+  acquire: () => Promise<Taken>,
 ): Promise<Taken | null> {
-  const { attempts, minMs = minDefaultMs, maxMs = Math.max(minMs, maxDefaultMs) } = retry
-  for (let number = 1; ; number++) {
-    try {
-      return await attempt()
-    } catch (error) {
-      if (isHoldfastError(error) && error.code === 'already_done') return null
-      if (!isHoldfastError(error) || error.code !== 'lock_held') throw error
-    }
-    if (number >= attempts) return null
-    const delayMs = environment.random() * Math.min(maxMs, minMs * 2 ** (number - 1))
-    await scope.run(signal, (signal) => pause(environment, { delayMs, signal }))
+  const { attempts = 1, minMs = minDefaultMs, maxMs = Math.max(minMs, maxDefaultMs) } = options.retry ?? {}
+  const backoff = { firstMs: minMs, maxMs }
+  const isHeld = (error: unknown): boolean => isHoldfastError(error) && error.code === 'lock_held'
+  const shouldRetry = (error: unknown, failures: number): boolean => isHeld(error) && failures < attempts
+  try {
+    return await scope.run(options.signal, (signal) => retry(environment, { backoff, signal, shouldRetry }, acquire))
+  } catch (error) {
+    if (isHeld(error) || (isHoldfastError(error) && error.code === 'already_done')) return null
+    throw error
   }
 }

@@ -9,7 +9,8 @@ import type { HoldfastError } from '../shared/errors.ts'
 import type { LeaseHandle } from '../renewal/lease-manager.ts'
 import type { ClientContext } from './context.ts'
 import type { Validity } from './lock.ts'
-import { pause, Stopper } from '../shared/stop-signal.ts'
+import { retry } from '../shared/backoff.ts'
+import { Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import { hasUsableValidity } from './acquire.ts'
 
@@ -22,8 +23,8 @@ export interface WaitingLeaseDeps {
   lost(reason: HoldfastError): void
 }
 
-/** The maximum retry delay. It is short because after an outage the session survives only for the rest of its TTL. */
-const retryMaxMs = 500
+/** The delays are short, because after an outage the session survives only for the rest of its TTL. */
+const backoff = { firstMs: 250, maxMs: 500 }
 
 export class WaitingLease implements LeaseHandle {
   readonly #deps: WaitingLeaseDeps
@@ -58,17 +59,15 @@ export class WaitingLease implements LeaseHandle {
   }
 
   async #confirmLoss(reason: HoldfastError): Promise<void> {
-    while (!this.#stopper.aborted) {
-      try {
-        const validity = await this.#deps.renew(this.#stopper)
-        if (!this.#stopper.aborted) this.#handle = this.#hold(validity)
-        return
-      } catch (error) {
-        if (hasSessionEnded(error)) return this.#deps.lost(reason)
-        if (!isHoldfastError(error)) throw error
-      }
-      const delayMs = this.#deps.environment.random() * retryMaxMs
-      await pause(this.#deps.environment, { delayMs, signal: this.#stopper }).catch(() => {})
+    const signal = this.#stopper
+    const shouldRetry = (error: unknown): boolean => isHoldfastError(error) && !hasSessionEnded(error)
+    try {
+      const validity = await retry(this.#deps.environment, { backoff, signal, shouldRetry }, () =>
+        this.#deps.renew(signal),
+      )
+      if (!signal.aborted) this.#handle = this.#hold(validity)
+    } catch {
+      if (!signal.aborted) this.#deps.lost(reason)
     }
   }
 }

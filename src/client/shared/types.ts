@@ -65,11 +65,18 @@ export interface Trouble {
    * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Locks are not reentrant,
    *   so work must not acquire the lock under which it runs.
    * - `partitions_differ`: another worker of a partition group has a different list, as during a deployment.
+   * - `work_outlives_lock`: a lock was lost a second ago, and the work under it is still running.
    */
-  readonly kind: 'unreachable' | 'renewal_late' | 'recovered' | 'waits_for_itself' | 'partitions_differ'
+  readonly kind:
+    | 'unreachable'
+    | 'renewal_late'
+    | 'recovered'
+    | 'waits_for_itself'
+    | 'partitions_differ'
+    | 'work_outlives_lock'
   /** A one-sentence description, suitable for a log. */
   readonly message: string
-  /** The name of the lock that is being renewed late or waited for. */
+  /** The name of the lock that is being renewed late, is waited for, or was lost. */
   readonly lock?: string
   /** The ID of the session that is being renewed late. */
   readonly session?: string
@@ -480,7 +487,10 @@ export interface LeadOptions<Value = unknown> extends Omit<
   readonly value?: Value | undefined
   /** Ends the campaign when it aborts. The work is asked to stop, and leadership is released once it has. */
   readonly signal?: AbortSignal | undefined
-  /** Called when the work throws. Default: a process warning. */
+  /**
+   * Called when the work throws, and when the cluster denies or rejects the campaign, which continues. If this callback
+   * throws, `lead` rejects. Default: a process warning.
+   */
   readonly onError?: ((error: unknown) => void) | undefined
 }
 
@@ -506,10 +516,12 @@ export interface ElectOptions<Value = unknown> extends HoldingOptions, Pick<Acqu
   readonly onElected?: ((lock: Lock) => void) | undefined
   /**
    * Called when leadership is lost or revoked, but not after `resign`. The candidate then campaigns again
-   * automatically. Revoked leadership is handed over once the promises returned by this callback and `onElected` have
-   * settled.
+   * automatically. Revoked leadership is kept until it is released or reaches its deadline, unless this callback
+   * returns a promise or that of `onElected` is still pending. It is then released once both have settled.
    */
   readonly onLost?: ((reason: HoldfastError) => void) | undefined
+  /** Called when the cluster denies or rejects the campaign, which continues. Default: a process warning. */
+  readonly onError?: ((error: unknown) => void) | undefined
   /** Resigns from the election when it aborts. */
   readonly signal?: AbortSignal | undefined
 }

@@ -52,7 +52,7 @@ t.test('a field that an older node rejects is omitted from the retry, also after
       return request.fields[field] === undefined ? granted(request) : problem(400, 'invalid_request', { field })
     })
     await world.run(operations.acquire({ lock: 'x', waitMs: 60_000, minHoldMs: 5000 }))
-    await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
+    await world.run(operations.resources.endAll({ timeoutMs: 1000 }))
     const ids = acquires().map(({ fields }) => fields['requestId'])
     t.equal(ids.length, 3)
     // Only `minHoldMs` changes the meaning of the request, so only it needs a new ID.
@@ -140,7 +140,7 @@ t.test('an acquire that is aborted before its response arrives is withdrawn', as
     const call = operations.acquire({ lock: 'x', session, waitMs: 10_000, signal: giveUp.signal })
     await t.rejects(world.run(call), { code: 'aborted' })
     t.equal(world.nowMs, 500)
-    t.same(await world.run(operations.finishWithdrawals({ timeoutMs: 1000 })), [])
+    t.same(await world.run(operations.resources.endAll({ timeoutMs: 1000 })), [])
     const id = String(acquires()[0]?.fields['requestId'])
     const query = session === undefined ? '' : `?session=${session}`
     t.same(
@@ -155,12 +155,12 @@ t.test('an acquire is withdrawn if it timed out, or was rejected after an earlie
   const late = start(() => 'silence', { timeoutMs: 2000 })
   await t.rejects(late.world.run(late.operations.acquire({ lock: 'x', waitMs: 1000 })), { code: 'outcome_unknown' })
   t.ok(late.world.nowMs <= 3000)
-  await late.world.run(late.operations.finishWithdrawals({ timeoutMs: 1000 }))
+  await late.world.run(late.operations.resources.endAll({ timeoutMs: 1000 }))
   t.equal(late.withdrawals().length, 1)
 
   const refused = start((_, count) => (count === 0 ? { fails: 'lost' } : problem(423, 'lock_held', { holders: [] })))
   await t.rejects(refused.world.run(refused.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'lock_held' })
-  await refused.world.run(refused.operations.finishWithdrawals({ timeoutMs: 1000 }))
+  await refused.world.run(refused.operations.resources.endAll({ timeoutMs: 1000 }))
   t.equal(refused.withdrawals().length, 1)
 })
 
@@ -198,7 +198,7 @@ t.test('however an acquire ends, it leaves no timer and no listener on the signa
     }
     const call = operations.acquire({ lock: 'x', waitMs: 500, timeoutMs: 2000, signal })
     await world.run(call.catch(() => null))
-    await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
+    await world.run(operations.resources.endAll({ timeoutMs: 1000 }))
     t.equal(listeners, 0)
     t.equal(world.pendingTimers, 0)
   }
@@ -212,7 +212,7 @@ t.test('an abort between two polls withdraws the wait, too', async (t) => {
   })
   const call = operations.acquire({ lock: 'x', session: 's-1', waitMs: 90_000, signal: giveUp.signal })
   await t.rejects(world.run(call), { code: 'aborted' })
-  await world.run(operations.finishWithdrawals({ timeoutMs: 1000 }))
+  await world.run(operations.resources.endAll({ timeoutMs: 1000 }))
   t.equal(withdrawals().length, 1)
 })
 
@@ -227,16 +227,14 @@ t.test('settled() reports requests that could not be withdrawn, except those tha
   }
   const first = lost()
   await t.rejects(first.world.run(first.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'outcome_unknown' })
-  t.same(await first.world.run(first.operations.finishWithdrawals({ timeoutMs: 300 })), [
-    { what: 'request', name: 'x' },
-  ])
+  t.same(await first.world.run(first.operations.resources.endAll({ timeoutMs: 300 })), [{ what: 'request', name: 'x' }])
   t.ok(first.world.nowMs <= 1400, `${first.world.nowMs}`)
   t.equal(first.world.pendingTimers, 0, 'no more attempts')
 
   const second = lost()
   await t.rejects(second.world.run(second.operations.acquire({ lock: 'x', waitMs: 0 })), { code: 'outcome_unknown' })
   await second.world.pass(31_000)
-  t.same(await second.world.run(second.operations.finishWithdrawals({ timeoutMs: 300 })), [])
+  t.same(await second.world.run(second.operations.resources.endAll({ timeoutMs: 300 })), [])
 })
 
 t.test('if opening a session is aborted, the client resends the request and closes the session', async (t) => {
@@ -252,7 +250,7 @@ t.test('if opening a session is aborted, the client resends the request and clos
   await t.rejects(world.run(operations.openSession({ ttlMs: 5000, name: 'n', signal: giveUp.signal })), {
     code: 'aborted',
   })
-  t.same(await world.run(operations.finishWithdrawals({ timeoutMs: 1000 })), [])
+  t.same(await world.run(operations.resources.endAll({ timeoutMs: 1000 })), [])
   t.same(world.sent[0]?.body, { supportsRevoke: true, ...Object(world.sent[1]?.body) }, 'with the same request id')
   t.same(world.sent.at(-1)?.path, '/v1/sessions/s-7')
 })
@@ -323,7 +321,7 @@ t.test('a wait without a session uses long polls, or a single request on a clust
     await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
     await world.run(operations.acquire({ lock: 'x', waitMs: 150_000 }))
     const polls = acquires().map(({ fields }) => fields['pollMs'])
-    const each = isOld ? [50_000, undefined, undefined] : [50_000, 50_000, undefined, 50_000, 50_000, undefined]
+    const each = isOld ? [50_000, undefined, 50_000, undefined] : [50_000, 50_000, undefined, 50_000, 50_000, undefined]
     t.same(polls, each, 'the last call may take the rest of the wait')
     if (isOld) t.equal(acquires()[1]?.atMs, 1, 'at once')
     t.ok(acquires().every(({ timeoutMs }) => isOld || timeoutMs < 60_000))
@@ -375,3 +373,23 @@ t.test('invalid options are rejected before anything is sent', async (t) => {
     'https://[::1]:7',
   ])
 })
+
+t.test(
+  'a field that the cluster rejected is sent again within seconds, but never within the same request',
+  async (t) => {
+    let isOld = true
+    const { world, operations, acquires } = start((request) => {
+      if (isOld && request.fields['minHoldMs'] !== undefined)
+        return problem(400, 'invalid_request', { field: 'minHoldMs' })
+      isOld = false
+      return acquires().length === 2 ? { ...stillWaiting(request), afterMs: 5000 } : granted(request)
+    })
+    const request = { lock: 'x', session: 's-1', waitMs: 150_000, minHoldMs: 9000 }
+    await world.run(operations.acquire(request))
+    await world.run(operations.acquire(request))
+    t.same(
+      acquires().map(({ fields }) => fields['minHoldMs']),
+      [9000, undefined, undefined, 9000],
+    )
+  },
+)

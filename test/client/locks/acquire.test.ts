@@ -13,7 +13,7 @@ t.test('the backoff between attempts stays within minMs and maxMs', async (t) =>
       triedAtMs.push(environment.nowMs)
       throw new HoldfastError('lock_held', 'by another')
     }
-    t.equal(await environment.run(tryWithBackoff({ environment }, { scope: new Scope(), retry }, attempt)), null)
+    t.equal(await environment.run(tryWithBackoff({ environment, scope: new Scope() }, { retry }, attempt)), null)
     return triedAtMs.slice(1).map((atMs, n) => atMs - (triedAtMs[n] ?? 0))
   }
   t.same(await pausesOf({ attempts: 8 }), [100, 200, 400, 800, 1600, 3200, 5000])

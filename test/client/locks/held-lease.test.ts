@@ -8,8 +8,18 @@ const lasting = (ms: number) => () => ({
   letExpire: () => {},
 })
 
+class TestLease extends HeldLease {
+  protected readonly subject = { what: 'lock x' }
+  protected onEnd() {}
+
+  constructor() {
+    super()
+    this.renewBy(lasting(3000))
+  }
+}
+
 t.test("a revoked lock gets its own deadline even if its session's revocation was reported first", async (t) => {
-  const lease = new HeldLease({ what: 'lock x', facts: {}, hold: lasting(3000), onLost: () => {} })
+  const lease = new TestLease()
   lease.revoke('the whole session')
   lease.revoke('this lock', lasting(1000))
   t.equal(lease.remainingMs(), 1000)

@@ -1,0 +1,49 @@
+// Acquires a lock however long the wait. A wait longer than one request allows gets a dedicated session, which preserves
+// the queue position across connections. If that session ends during the wait, the request queues again with a new one;
+// nothing was held yet, so nothing is lost.
+import { retry } from '../shared/backoff.ts'
+import { categoryOf } from '../shared/errors.ts'
+import { callMaxMs } from '../shared/options.ts'
+import { acquireWithoutSession, WaitBudget, waitDefaultMs } from './acquire.ts'
+import type { InternalAcquireOptions } from './acquire.ts'
+import type { ClientContext } from './context.ts'
+import type { HeldLock } from './lock.ts'
+import type { Nested } from './scope.ts'
+import { HeldSession } from './session.ts'
+
+const backoff = { firstMs: 10, maxMs: 1000 }
+
+export function acquireLock(context: ClientContext, name: string, options: InternalAcquireOptions): Promise<HeldLock> {
+  const { waitMs = waitDefaultMs } = options
+  return (waitMs > callMaxMs ? acquireInDedicatedSession : acquireWithoutSession)(context, name, options)
+}
+
+/** `onOpened` receives each session as soon as it exists. */
+export function acquireInDedicatedSession(
+  context: ClientContext,
+  name: string,
+  options: Nested<InternalAcquireOptions>,
+  onOpened?: (session: HeldSession) => void,
+): Promise<HeldLock> {
+  const { ttlMs, timeoutMs = context.options.timeoutMs } = options
+  const wait = new WaitBudget(context, options)
+  return context.scope.run(options.signal, (signal) => {
+    const shouldRetry = (error: unknown): boolean => categoryOf(error) === 'ended' && wait.leftMs > 0
+    return retry(context.environment, { backoff, signal, shouldRetry }, async () => {
+      // Keep retrying through an outage for as long as the caller is willing to wait. Losing the session before the
+      // grant is no reason to end the process.
+      const settings = {
+        onLost: 'abort',
+        isDedicated: true,
+        ttlMs,
+        timeoutMs: wait.leftMs + timeoutMs,
+        signal,
+      } as const
+      const session = await HeldSession.open(context, settings, onOpened)
+      return session.take(name, { ...options, waitMs: wait.leftMs, signal }).catch((error: unknown) => {
+        session.closeInBackground()
+        throw error
+      })
+    })
+  })
+}
