@@ -6,8 +6,7 @@ import { createsRequest } from '../lockfsm/rules/commands.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
-import { callResourceOf } from './auth/quotas.ts'
-import type { CallResource } from './auth/quotas.ts'
+import { Admission, mayWait, poolsOf } from './admission.ts'
 import type { Responder, Result } from './core/responder.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
@@ -19,11 +18,10 @@ export class CommandCall implements CallRequest {
   readonly #operation: CommandOperation
   readonly #call: Call
   readonly #responder: Responder
-  readonly #resource: CallResource
+  readonly #admission: Admission
   readonly #since = performance.now()
   #queuedAt: number | null = null
   #isAnswered = false
-  #isCounted = false
 
   constructor(operation: CommandOperation, call: Call, command: UnstampedCommand, responder: Responder) {
     this.command = command
@@ -31,7 +29,7 @@ export class CommandCall implements CallRequest {
     this.#operation = operation
     this.#call = call
     this.#responder = responder
-    this.#resource = callResourceOf(command)
+    this.#admission = new Admission(call.backend.quotas, call.auth)
   }
 
   begin(): void {
@@ -39,10 +37,9 @@ export class CommandCall implements CallRequest {
     const { replica } = backend.node
     if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
     if (!this.#responder.isOpen) return
-    const overQuota = this.#checkQuotas()
+    const overQuota = this.#admission.enter(poolsOf(this.command))
     if (overQuota !== null) return this.#reject(overQuota)
-    this.#count(1)
-    if (this.#mayWait && this.#responder.isMultiplexed && replica.lock.version >= since.multiplexedWaits)
+    if (mayWait(this.command) && this.#responder.isMultiplexed && replica.lock.version >= since.multiplexedWaits)
       Object.assign(this.command, { isMultiplexed: true })
     const cancel = replica.call(this)
     // An overloaded node responds before `call` returns.
@@ -58,7 +55,7 @@ export class CommandCall implements CallRequest {
 
   queued(): void {
     this.#queuedAt = performance.now()
-    this.#call.backend.quotas.pools.calls.add(this.#call.auth.identity, -1)
+    this.#admission.leave('calls')
     this.#responder.queued()
   }
 
@@ -66,7 +63,7 @@ export class CommandCall implements CallRequest {
   respond(result: CommandResult): boolean {
     const { auth, backend } = this.#call
     this.#isAnswered = true
-    if (this.#isCounted) this.#count(-1)
+    this.#admission.leaveAll()
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
     auth.recordResult(this.command, result)
     if (!this.#responder.isOpen) return false
@@ -81,33 +78,6 @@ export class CommandCall implements CallRequest {
     return this.#call.backend.metrics.meter(this.#operation.metric)
   }
 
-  #checkQuotas(): ProblemDetails | null {
-    const { auth, backend } = this.#call
-    const { quotas } = backend
-    if (this.#resource === 'calls') quotas.warnOfTableQuotas(auth.identity)
-    return (
-      (auth.isOperatorAction && auth.hasAuditQuota ? quotas.check(auth, 'audit_lines') : null) ??
-      quotas.check(auth, this.#resource) ??
-      (this.#mayWait ? quotas.check(auth, 'waiting_calls') : null)
-    )
-  }
-
-  get #mayWait(): boolean {
-    return this.command.kind === 'acquire' && this.command.waitMs > 0 && this.command.pollMs > 0
-  }
-
-  /**
-   * A call counts as in progress until it is queued. It counts as waiting from the start, or a burst of calls could pass
-   * the check together and take the reserve.
-   */
-  #count(sign: 1 | -1): void {
-    const { auth, backend } = this.#call
-    const { pools } = backend.quotas
-    if (this.#queuedAt === null) pools[this.#resource].add(auth.identity, sign)
-    if (this.#mayWait) pools.waiting_calls.add(auth.identity, sign)
-    this.#isCounted = sign === 1
-  }
-
   #reject(problem: ProblemDetails): void {
     this.#meter.count(problem.code)
     if (this.#responder.isOpen) this.#responder.respond({ problem }, null)
@@ -117,7 +87,7 @@ export class CommandCall implements CallRequest {
     const { auth, backend } = this.#call
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
     // The node gives an abandoned acquire or session opening no result. Other commands continue.
-    if (createsRequest(this.command) && this.#isCounted) this.#count(-1)
+    if (createsRequest(this.command)) this.#admission.leaveAll()
     cancel()
   }
 

@@ -46,6 +46,8 @@ export interface DraftRules {
   maySeeValue(name: LockName, identity: string | null): boolean
   /** If given, only the keys that held these locks in an earlier run can be deleted. */
   readonly deletable: readonly KeyCondition[] | null
+  /** Whether a revoked key shows no value and cannot be extended. */
+  readonly hidesRevoked: boolean
 }
 
 const nameRule = 'must be 1 to 512 bytes of UTF-8 without control characters or byte order marks, and not "." or ".."'
@@ -75,7 +77,8 @@ export class KeyDraft implements Keys {
     const { lock, state, key, identity, change } = entry
     const written = change === null || change.kind === 'delete' ? null : change.value
     if (written !== null) return { value: written, token: undefined }
-    if (key === undefined || !this.#rules.maySeeValue(lock, identity)) return { value: undefined, token: undefined }
+    if (key === undefined || this.#isHidden(entry) || !this.#rules.maySeeValue(lock, identity))
+      return { value: undefined, token: undefined }
     return { value: key.value, token: key.isOverwritten ? undefined : tokenOf(state) }
   }
 
@@ -105,7 +108,7 @@ export class KeyDraft implements Keys {
     const { change } = entry
     if (ttlMs <= 0) return this.delete(name)
     const ttl = this.#checkTtl(ttlMs)
-    if (!exists(entry)) return false
+    if (!exists(entry) || this.#isHidden(entry)) return false
     entry.change =
       change?.kind === 'create'
         ? { kind: 'create', value: change.value, ttlMs: ttl }
@@ -131,6 +134,10 @@ export class KeyDraft implements Keys {
     return steps
   }
 
+  #isHidden({ isRevoked }: Entry): boolean {
+    return isRevoked && this.#rules.hidesRevoked
+  }
+
   #touch(name: string): Entry {
     const known = this.#entries.get(name)
     if (known !== undefined) return known
@@ -140,8 +147,8 @@ export class KeyDraft implements Keys {
     const lock = asLockName(name)
     const denial = this.#rules.denialToTouch(lock)
     if (denial !== null) this.#fail(new Rejection(denial))
-    const { state, key, identity } = readKey(this.#table, lock)
-    const entry: Entry = { lock, state, key, identity, change: null }
+    const { state, key, identity, isRevoked } = readKey(this.#table, lock)
+    const entry: Entry = { lock, state, key, identity, isRevoked, change: null }
     this.#entries.set(name, entry)
     return entry
   }

@@ -5,6 +5,7 @@
 //   conflict it runs again.
 // - If it writes nothing or fails, it runs again after a read round.
 // - If it reads a TTL, it runs again after an entry that was stamped after the call arrived.
+// - If it extends a revoked key, it runs again as if another client held that key.
 import { limits } from '../api/limits.ts'
 import type { ProblemDetails } from '../api/problem.ts'
 import { assert } from '../base/assert.ts'
@@ -16,11 +17,11 @@ import { isConditionMet } from '../lockfsm/views/keys.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
 import type { Meter, ResultCode } from '../telemetry/metrics.ts'
+import { Admission, poolsOf } from './admission.ts'
 import type { AuthContext, Caller } from './auth/authorizer.ts'
 import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, readDenial } from './auth/key-permissions.ts'
 import type { KeyDenial } from './auth/key-permissions.ts'
-import { callResourceOf } from './auth/quotas.ts'
-import type { CallResource } from './auth/quotas.ts'
+import type { CallPool } from './auth/quotas.ts'
 import { noLeader } from './core/node-status.ts'
 import { Rejection } from './core/rejections.ts'
 import { checkChanges, KeyDraft } from './key-draft.ts'
@@ -108,10 +109,12 @@ export class KeyTransaction<T> implements Writer {
   /** The table has an entry that was stamped after the call arrived, which implies `#isFresh`. */
   #hasFreshTime = false
   #conflicts = 0
+  /** The lock table has rejected the extension of a revoked key. */
+  #hasMetRevocation = false
   /** With `deletesByName`: the keys that the first run on a fresh table saw. */
   #deletable: readonly KeyCondition[] | null = null
-  /** Set while the call submits a command or is queued to do so. `charged` lists the pools in which it counts. */
-  #admission: { readonly auth: AuthContext; readonly queues: Queues; readonly charged: CallResource[] } | null = null
+  /** Set while the call submits a command or is queued to do so. */
+  #writer: { readonly admission: Admission; readonly queues: Queues } | null = null
   #isSubmitted = false
   #isOver = false
 
@@ -170,6 +173,7 @@ export class KeyTransaction<T> implements Writer {
         },
         maySeeValue: (lock, owner) => maySeeValue(auth, lock, owner),
         deletable: this.#deletable,
+        hidesRevoked: this.#hasMetRevocation,
       })
       const result = this.#runBody(
         draft,
@@ -234,7 +238,7 @@ export class KeyTransaction<T> implements Writer {
    * identity writes one of its keys.
    */
   #takeTurn(write: Write | null): boolean {
-    const queues = this.#admission?.queues ?? this.#admit(write)
+    const queues = this.#writer?.queues ?? this.#admit(write)
     if (queues === null) return false
     if (queues.join(this, write?.locks ?? noKeys)) return true
     if (queues.waiting > waitingMax)
@@ -246,34 +250,25 @@ export class KeyTransaction<T> implements Writer {
   #admit(write: Write | null): Queues | null {
     const auth = write?.auth ?? keyAuth(this.#context.backend.authorizer, this.#request.caller, 'read', noKeys)
     const queues = this.#context.queues.of(auth.identity)
-    this.#admission = { auth, queues, charged: [] }
+    this.#writer = { admission: new Admission(this.#context.backend.quotas, auth), queues }
     // The quota of calls spares one renewal or release of each key at a time, which is all that a holder needs.
     const isExempt = write !== null && !consumesSpace(write.command) && !queues.isBusy(write.locks)
-    return isExempt || this.#charge('calls') ? queues : null
+    return isExempt || this.#enter(['calls']) ? queues : null
   }
 
-  /** Counts the call in a pool until it leaves its queues, or rejects it and returns false. */
-  #charge(resource: CallResource): boolean {
-    assert(this.#admission !== null, 'a call is admitted before it is charged')
-    const { auth, charged } = this.#admission
-    if (charged.includes(resource)) return true
-    const { quotas } = this.#context.backend
-    const overQuota = quotas.check(auth, resource)
-    if (overQuota !== null) {
-      this.#reject(overQuota)
-      return false
-    }
-    charged.push(resource)
-    quotas.pools[resource].add(auth.identity, 1)
-    return true
+  /** Counts the call in these pools until it leaves its queues, or rejects it and returns false. */
+  #enter(pools: readonly CallPool[]): boolean {
+    assert(this.#writer !== null, 'a call has its queues before it submits a command')
+    const overQuota = this.#writer.admission.enter(pools)
+    if (overQuota !== null) this.#reject(overQuota)
+    return overQuota === null
   }
 
   #leaveQueues(): void {
-    if (this.#admission === null) return
-    const { auth, queues, charged } = this.#admission
-    this.#admission = null
-    for (const resource of charged) this.#context.backend.quotas.pools[resource].add(auth.identity, -1)
-    queues.leave(this)
+    const writer = this.#writer
+    this.#writer = null
+    writer?.admission.leaveAll()
+    writer?.queues.leave(this)
   }
 
   #commit(replica: ServedReplica, run: Run<T>, { command, locks, auth }: Write): void {
@@ -285,12 +280,17 @@ export class KeyTransaction<T> implements Writer {
       const outcome = result.result
       if (outcome.kind !== 'refused') return this.#finish(run.result, run.denial)
       if (outcome.code === 'conflict' && ++this.#conflicts < conflictsMax) return this.wake()
+      // Libraries know what to do if an extension finds another holder, whereas some crash on an error.
+      if (outcome.code === 'token_stale' && !this.#hasMetRevocation) {
+        this.#hasMetRevocation = true
+        return this.wake()
+      }
       this.#reject(problemOf(outcome, { auth, backend, ...keysInput(locks) }))
     })
   }
 
   #submit(replica: ServedReplica, command: UnstampedCommand, settled: (result: CommandResult) => void): void {
-    if (!this.#charge(callResourceOf(command))) return
+    if (!this.#enter(poolsOf(command))) return
     this.#isSubmitted = true
     const timeLeftMs = command.kind === 'changeLocks' && command.keys.length > 0 ? this.#request.timeLeftMs : undefined
     const isLate = (): boolean => replica.leader !== null && timeLeftMs !== undefined && timeLeftMs() <= 0
@@ -308,7 +308,7 @@ export class KeyTransaction<T> implements Writer {
   /** During an outage, each waiting call would otherwise begin its own timeout when the call before it has failed. */
   #rejectWaiters(): void {
     const { node } = this.#context.backend
-    for (const waiter of this.#admission?.queues.waitersBehind(this) ?? [])
+    for (const waiter of this.#writer?.queues.waitersBehind(this) ?? [])
       waiter.#reject(nothingDone(node, 'no_leader', null))
   }
 

@@ -1,6 +1,7 @@
-// The single entry point for calls, whichever transport delivered them. `run` validates the input, authorizes the
-// caller, checks the cluster version, and submits the command or reads the view. Auditing and metrics happen on the way.
-// A transport only parses input, calls `authorizer.identify` and `run`, and serializes the result.
+// The entry point for calls, whichever transport delivered them. `run` validates the input, authorizes the caller, checks
+// the cluster version, and submits the command or reads the view. `transact` does the same for Redis keys, which are
+// known only while a script runs. Both admit their commands through admission.ts, and audit and count on the way.
+// A transport only parses input, calls `authorizer.identify` and one of these, and serializes the result.
 import { Readable } from 'node:stream'
 import type { Access } from '../access/access.ts'
 import type { ProblemDetails } from '../api/problem.ts'

@@ -273,11 +273,15 @@ t.test('H81 a client that polls for a key does not overtake native waiters', asy
   t.equal(await follower.transact(acquire('a', 'next')), true)
 })
 
-t.test('extending a revoked key fails the whole transaction, but reading and deleting it work', async (t) => {
+t.test('an extension finds a revoked key held by another client, but reading and deleting it work', async (t) => {
   const { leader } = await startKeyCluster(t)
   await leader.transact(acquire('a', 'mine', 5000))
   t.match(await leader.native(operations.revokeLock, 'a', { reason: 'stuck' }), { revoked: 1 })
-  const result = await leader.transact((keys) => acquire('b', 'mine')(keys) && keys.expire('a', 6000))
+  const extend = leader.transact((keys) => keys.get('a')?.value === 'mine' && (keys.expire('a', 6000), true))
+  t.equal(await extend, false)
+  t.equal(await leader.transact((keys) => keys.expire('a', 6000)), false)
+  t.equal(await leader.transact(valueOf('a')), 'mine')
+  const result = await leader.transact((keys) => acquire('b', 'mine')(keys) && keys.set('a', 'mine', 6000))
   t.match(result, { code: 'token_stale', endedBy: 'revoked', reason: 'stuck' })
   t.equal(await leader.transact(valueOf('b')), null)
   t.equal(await leader.transact(release('a', 'mine')), true)

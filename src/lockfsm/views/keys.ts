@@ -16,11 +16,13 @@ export interface KeyView {
   readonly key: KeyValue | undefined
   /** The identity that owns the key. */
   readonly identity: string | null
+  readonly isRevoked: boolean
 }
 
 export function readKey(state: LockState, name: LockName): KeyView {
   const options = liveKey(state, name)?.options
-  return { state: keyStateOf(state, name), key: options?.key, identity: options?.identity ?? null }
+  const isRevoked = options !== undefined && options.revocation !== null
+  return { isRevoked, state: keyStateOf(state, name), key: options?.key, identity: options?.identity ?? null }
 }
 
 /**

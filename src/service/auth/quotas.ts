@@ -11,8 +11,6 @@ import { since } from '../../lockfsm/state/version.ts'
 import { sharesOf } from '../../lockfsm/views/shares.ts'
 import type { TableResource } from '../../lockfsm/views/shares.ts'
 import { callsOpenMax, callsQueuedMax, callsUpkeepMax } from '../../node/calls/calls.ts'
-import { consumesSpace } from '../../lockfsm/rules/commands.ts'
-import type { UnstampedCommand } from '../../node/commands/submission.ts'
 import { listenersMax } from '../../node/events/feed.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { clusterVersion } from '../core/node-status.ts'
@@ -21,13 +19,8 @@ import type { PoolUser } from '../core/pool.ts'
 import type { ReadResource, Reads } from '../core/reads.ts'
 import type { Authorizer } from './authorizer.ts'
 
-export type NodeResource = 'connections' | 'listeners' | CallResource | 'waiting_calls' | ReadResource | 'audit_lines'
-export type CallResource = 'calls' | 'upkeep_calls'
-
-/** The pool that a call with this command uses while it is in progress. */
-export function callResourceOf(command: UnstampedCommand): CallResource {
-  return consumesSpace(command) ? 'calls' : 'upkeep_calls'
-}
+export type NodeResource = 'connections' | 'listeners' | CallPool | ReadResource | 'audit_lines'
+export type CallPool = 'calls' | 'upkeep_calls' | 'waiting_calls'
 
 export interface ResourceUsage {
   readonly identity: string
