@@ -193,14 +193,18 @@ export class LockCommands implements PortCommands {
       return done([new ErrorReply("ERR internal error: see the node's log")])
     }
     const { code } = error.problem
+    const { node } = this.#deps.service
     // Clients pass an error to the application, but send an unanswered command again, so a restart goes unnoticed.
-    if (code === 'no_leader' && this.#deps.service.node.isLeaving) return done([], 'close')
+    if (code === 'no_leader' && node.isLeaving) return done([], 'close')
     if (code === 'no_leader' && this.#isTooLate) {
       this.#deps.dropped()
       return done([], 'close')
     }
     // A client asks Sentinel for another node, or authenticates again, only when it has to reconnect.
     done([errorOf(error.problem)], code === 'no_leader' || code === 'unauthenticated' ? 'close' : undefined)
+    // A shortage lasts, and Sentinel names another node unless this one has found no successor.
+    const isShort = node.space.shortage !== null && (code === 'disk_low' || code === 'overloaded')
+    if (isShort && node.replica?.leader !== node.setup.self) this.#session.disconnect()
   }
 
   /** The node could serve the command by now, but only if the client shows that it still wants it, by sending it again. */
@@ -217,8 +221,7 @@ export class LockCommands implements PortCommands {
 
   /** A revoked key needs scripts to release its locks, but must not affect those of its identity. */
   get #scriptUser(): ScriptUser {
-    const authentication = this.#deps.service.authorizer.authenticate(this.#session.caller)
-    return authentication.kind === 'proven' ? authentication.identity.name : null
+    return this.#session.identity
   }
 
   #script([subcommand = '', ...args]: readonly string[]): Reply {

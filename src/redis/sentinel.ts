@@ -7,21 +7,21 @@ import type { MemberStatus, RedisAddresses } from '../codec/status-frame.ts'
 import type { ServedNode } from '../node/node-interface.ts'
 import { unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Plan } from './connection.ts'
-import { ErrorReply, map, nullArray, toBytes } from './protocol/reply.ts'
+import { redisLimits } from './protocol/limits.ts'
+import { ErrorReply, map, nullArray, quote, toBytes } from './protocol/reply.ts'
 import type { Reply } from './protocol/reply.ts'
 import type { Words } from './protocol/request-reader.ts'
 import { replyWith } from './session.ts'
-import type { PortCommands } from './session.ts'
+import type { PortCommands, Session } from './session.ts'
 import type { Subscribers } from './subscriptions.ts'
 
-/** Any name is accepted, but some clients search a list for theirs. The second is the name in Redis's own examples. */
-const masterNames = ['holdfast', 'mymaster']
+/** Some clients search a list for their master's name. The second is the name in Redis's own examples. */
+const standardNames = ['holdfast', 'mymaster']
 const checkEveryMs = 100
 /** A member's addresses rarely change without a restart. */
 const refreshEveryMs = 2000
 
-export class Sentinel implements PortCommands {
-  readonly mode = 'sentinel'
+export class Sentinel {
   readonly #node: ServedNode
   readonly #subscribers: Subscribers
   readonly #timer = setInterval(() => this.#check(), checkEveryMs).unref()
@@ -29,6 +29,8 @@ export class Sentinel implements PortCommands {
   readonly #peers = new Map<NodeId, RedisAddresses>()
   /** The leader and the connected members at the last refresh, and its time. */
   #refreshed = { view: '', at: -Infinity }
+  /** The master names that the clients of each identity have asked for. Clients ignore announcements of other names. */
+  readonly #names = new Map<string | null, Set<string>>()
   #announced: Address | null = null
 
   constructor(node: ServedNode, subscribers: Subscribers) {
@@ -36,43 +38,69 @@ export class Sentinel implements PortCommands {
     this.#subscribers = subscribers
   }
 
-  plan([command, subcommand, name]: Words): Plan | undefined {
-    if (command.toLowerCase() === 'role') return replyWith(['sentinel', masterNames])
-    if (command.toLowerCase() !== 'sentinel') return undefined
-    if (subcommand === undefined) throw wrongArity('sentinel')
-    return replyWith(this.#query(subcommand, name))
+  commandsFor(session: Session): PortCommands {
+    return { mode: 'sentinel', plan: (words) => this.#plan(words, session.identity) }
   }
 
   stop(): void {
     clearInterval(this.#timer)
   }
 
+  #plan([command, subcommand, name]: Words, identity: string | null): Plan | undefined {
+    if (command.toLowerCase() === 'role') return replyWith(['sentinel', [...this.#namesOf(identity)]])
+    if (command.toLowerCase() !== 'sentinel') return undefined
+    if (subcommand === undefined) throw wrongArity('sentinel')
+    return replyWith(this.#query(subcommand, name, identity))
+  }
+
   /** Without a leader there is no master, so that the client asks another sentinel. */
-  #query(subcommand: string, name: string | undefined): Reply {
+  #query(subcommand: string, name: string | undefined, identity: string | null): Reply {
     const master = this.#master()
-    const sentinels = this.#otherSentinels()
-    const describe = (as: string, address: Address): Reply =>
-      instance(as, address, { flags: 'master', 'num-slaves': '0', 'num-other-sentinels': String(sentinels.length) })
-    const named = (): string => {
+    const [sentinels, replicas] = [this.#otherSentinels(), master === null ? [] : this.#replicasOf(master)]
+    const counts = { 'num-slaves': String(replicas.length), 'num-other-sentinels': String(sentinels.length) }
+    const describe = (as: string, address: Address): Reply => instance(as, address, { flags: 'master', ...counts })
+    const acceptName = (): string => {
       if (name === undefined) throw wrongArity(`sentinel|${subcommand.toLowerCase()}`)
-      return name
+      return this.#remember(name, identity)
     }
     switch (subcommand.toLowerCase()) {
       case 'get-master-addr-by-name':
-        named()
+        acceptName()
         return master === null ? nullArray : [toBytes(master.host), String(master.port)]
       case 'masters':
-        return master === null ? [] : masterNames.map((each) => describe(each, master))
-      case 'master':
-        return master === null ? new ErrorReply('TRYAGAIN this node knows no leader') : describe(named(), master)
+        return master === null ? [] : [...this.#namesOf(identity)].map((each) => describe(each, master))
+      case 'master': {
+        const accepted = acceptName()
+        return master === null ? new ErrorReply('TRYAGAIN this node knows no leader') : describe(accepted, master)
+      }
       case 'sentinels':
         return sentinels
       case 'replicas':
       case 'slaves':
-        return []
+        return replicas
       default:
         throw unknownSubcommand('SENTINEL', subcommand)
     }
+  }
+
+  #namesOf(identity: string | null): Set<string> {
+    const names = this.#names.get(identity) ?? new Set(standardNames)
+    this.#names.set(identity, names)
+    return names
+  }
+
+  /** Rejects a name that could not be announced. The parts of an announcement are separated by spaces. */
+  #remember(name: string, identity: string | null): string {
+    const names = this.#namesOf(identity)
+    if (names.has(name)) return name
+    const { masterNames, masterNameBytes } = redisLimits
+    if (!/^[!-~\x80-\xff]+$/.test(name) || name.length > masterNameBytes || names.size >= masterNames)
+      throw new ErrorReply(
+        `ERR No such master with that name: ${quote(name)}. Use "holdfast", or one of at most ${masterNames} names of 1 to ${masterNameBytes} bytes without spaces`,
+      )
+    // A word is a slice of the input, which it would retain.
+    names.add(structuredClone(name))
+    return name
   }
 
   /** This node stands in for a leader that serves no Redis clients, or whose address is not known yet. */
@@ -80,6 +108,21 @@ export class Sentinel implements PortCommands {
     const leader = this.#node.replica?.leader ?? null
     if (leader === null) return null
     return this.#peers.get(leader)?.redis ?? this.#node.setup.redisAddresses?.redis ?? null
+  }
+
+  /**
+   * StackExchange.Redis must know the next master as a replica. It otherwise forgets the old one only in part, and every
+   * call of RedLock.net then fails.
+   */
+  #replicasOf(master: Address): readonly Reply[] {
+    const { setup, peers } = this.#node
+    const link = { 'master-link-status': 'ok', 'master-host': toBytes(master.host), 'master-port': String(master.port) }
+    return [[setup.self, setup.redisAddresses] as const, ...this.#peers].flatMap(([member, addresses]) => {
+      const address = addresses?.redis ?? null
+      if (address === null || formatAddress(address) === formatAddress(master)) return []
+      const flags = member === setup.self || peers.isConnected(member) ? 'slave' : 's_down,slave,disconnected'
+      return [instance(toBytes(formatAddress(address)), address, { flags, ...link })]
+    })
   }
 
   #otherSentinels(): readonly Reply[] {
@@ -111,10 +154,9 @@ export class Sentinel implements PortCommands {
     if (master === null) return
     this.#announced = master
     if (old === null || formatAddress(old) === formatAddress(master)) return
-    for (const name of masterNames) {
-      const message = toBytes(`${name} ${old.host} ${old.port} ${master.host} ${master.port}`)
-      for (const subscriber of this.#subscribers) subscriber.announce(message)
-    }
+    const change = toBytes(`${old.host} ${old.port} ${master.host} ${master.port}`)
+    for (const subscriber of this.#subscribers)
+      for (const name of this.#namesOf(subscriber.identity)) subscriber.announce(`${name} ${change}`)
   }
 }
 

@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream'
 import type { Address } from '../base/address.ts'
 import type { Timer } from '../node/host/host.ts'
 import type { Caller } from '../service/auth/authorizer.ts'
-import { loginDenial } from '../service/auth/key-permissions.ts'
+import { keyAuth, loginDenial } from '../service/auth/key-permissions.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { processClock } from './clock.ts'
@@ -83,7 +83,7 @@ export class RedisServer {
   serveSentinel(address: Address): Promise<number> {
     const sentinel = new Sentinel(this.#service.node, this.#subscribers)
     this.#sentinel = sentinel
-    return this.#listen(address, { createCommands: () => sentinel, watch: null })
+    return this.#listen(address, { createCommands: (session) => sentinel.commandsFor(session), watch: null })
   }
 
   /** Closes each connection after the replies to the commands that have started. */
@@ -144,8 +144,10 @@ export class RedisServer {
     const admit = (caller: Caller): Caller | ErrorReply => {
       const denial = loginDenial(authorizer, caller)
       if (denial !== null) return errorOf(denial, denial.code === 'unauthenticated' ? 'WRONGPASS' : undefined)
-      if (tcp !== null && connections.assign(tcp, caller) !== null)
-        lifetime ??= this.#clock.setTimer(redisLimits.overQuotaMs, () => connection.push([], 'close'))
+      const overQuota = tcp === null ? null : connections.assign(tcp, caller)
+      if (overQuota === null) return caller
+      keyAuth(authorizer, caller, 'login', []).recordDenial(overQuota)
+      lifetime ??= this.#clock.setTimer(redisLimits.overQuotaMs, () => connection.push([], 'close'))
       return caller
     }
     const createHandler = (connection: Connection): Session =>
@@ -157,7 +159,7 @@ export class RedisServer {
         createCommands,
         authorizer,
         authenticate: (password, done) =>
-          authorizer.identify(`Bearer ${password}`, address, (caller) => done(admit(caller))),
+          authorizer.identify(`Bearer ${password.trim()}`, address, (caller) => done(admit(caller))),
       })
     const connection = new Connection(socket, { clock: this.#clock, slice: this.#slice, window, createHandler })
     this.#connections.add(connection)

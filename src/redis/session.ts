@@ -9,7 +9,7 @@ import { closedProblem } from '../service/auth/enforcement.ts'
 import { loginDenial } from '../service/auth/key-permissions.ts'
 import { commands, find, syntaxError, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'
-import { errorOf } from './commands/problems.ts'
+import { errorOf, passwordAdvice } from './commands/problems.ts'
 import type { Connection, Done, Handler, Plan } from './connection.ts'
 import { ErrorReply, map, ok, quote, Status } from './protocol/reply.ts'
 import type { ProtocolVersion, Reply } from './protocol/reply.ts'
@@ -76,7 +76,10 @@ export class Session implements Handler {
   constructor(deps: SessionDeps) {
     this.#deps = deps
     this.caller = { credential: noCredential, address: deps.address }
-    this.#subscriptions = new Subscriptions(deps.subscribers, { push: (messages) => this.#deliver(messages) })
+    this.#subscriptions = new Subscriptions(deps.subscribers, {
+      identity: () => this.identity,
+      push: (messages) => this.#deliver(messages),
+    })
     this.#port = deps.createCommands(this)
   }
 
@@ -88,6 +91,17 @@ export class Session implements Handler {
   /** How long a write of this client may still take to enter the log. Undefined on the Sentinel port. */
   get timeLeftMs(): (() => number) | undefined {
     return this.#deps.connection.window?.leftMs
+  }
+
+  /** Null unless the client has proven an identity with a key or token that is still valid. */
+  get identity(): string | null {
+    const authentication = this.#deps.authorizer.authenticate(this.caller)
+    return authentication.kind === 'proven' ? authentication.identity.name : null
+  }
+
+  /** Closes the connection after the replies to the commands that have started. */
+  disconnect(): void {
+    this.#deps.connection.push([], 'close')
   }
 
   plan(words: Words): Plan {
@@ -144,9 +158,13 @@ export class Session implements Handler {
     return this.protocol === 2 && this.#subscriptions.count > 0
   }
 
+  /** With `--access report`, the denial is only recorded. */
   #requireAuthentication(): void {
-    if (this.caller.credential.kind === 'none' && this.#deps.authorizer.isEnforced)
-      throw new ErrorReply('NOAUTH Authentication required. Use a Holdfast access key or token as the password')
+    const { authorizer } = this.#deps
+    // `#dismissal` has checked a password that is enforced.
+    if (authorizer.isEnforced && this.caller.credential.kind !== 'none') return
+    if (loginDenial(authorizer, this.caller) !== null)
+      throw new ErrorReply(`NOAUTH Authentication required. ${passwordAdvice}`)
   }
 
   #authenticate(password: string, done: Done, then: () => Reply): void {

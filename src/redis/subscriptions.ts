@@ -1,11 +1,15 @@
 // SUBSCRIBE and its relatives. A client may subscribe to any channel, because libraries do so when they connect, but the
 // only messages are Sentinel's announcements of a new leader.
-import type { Connection } from './connection.ts'
 import { Aggregate, ErrorReply } from './protocol/reply.ts'
 import type { Reply } from './protocol/reply.ts'
 
 /** The clients of a node that have a subscription. */
 export type Subscribers = Set<Subscriptions>
+
+export interface Subscriber {
+  identity(): string | null
+  push(messages: readonly Reply[]): void
+}
 
 type Kind = 'subscribe' | 'psubscribe'
 
@@ -16,12 +20,16 @@ const nameBytesMax = 256
 /** The subscriptions of one client. */
 export class Subscriptions {
   readonly #subscribers: Subscribers
-  readonly #connection: Pick<Connection, 'push'>
+  readonly #client: Subscriber
   readonly #names: Readonly<Record<Kind, Set<string>>> = { subscribe: new Set(), psubscribe: new Set() }
 
-  constructor(subscribers: Subscribers, connection: Pick<Connection, 'push'>) {
+  constructor(subscribers: Subscribers, client: Subscriber) {
     this.#subscribers = subscribers
-    this.#connection = connection
+    this.#client = client
+  }
+
+  get identity(): string | null {
+    return this.#client.identity()
   }
 
   get count(): number {
@@ -51,9 +59,9 @@ export class Subscriptions {
   }
 
   announce(message: string): void {
-    if (this.#names.subscribe.has(channel)) this.#connection.push([push('message', channel, message)])
+    if (this.#names.subscribe.has(channel)) this.#client.push([push('message', channel, message)])
     for (const pattern of ['*', channel])
-      if (this.#names.psubscribe.has(pattern)) this.#connection.push([push('pmessage', pattern, channel, message)])
+      if (this.#names.psubscribe.has(pattern)) this.#client.push([push('pmessage', pattern, channel, message)])
   }
 
   close(): void {

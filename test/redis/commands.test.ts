@@ -63,6 +63,17 @@ t.test('Redis clients and native clients exclude each other, and share one seque
   t.equal(await client.send('HOLDFAST.TOKEN', 'key', 'other'), '$-1')
 })
 
+t.test('HOLDFAST.TOKEN is an error, and never nil, for a holder whose key has no token', async (t) => {
+  const { send } = await open()
+  const script = 'redis.call("set", KEYS[1], "v") return redis.call("holdfast.token", KEYS[1], "v")'
+  t.match(await send('EVAL', script, 1, 'fenced'), /^-ERR .*has no fencing token/)
+  for (const words of [['MULTI'], ['SETNX', 'fenced', 'v'], ['HOLDFAST.TOKEN', 'fenced', 'v']]) await send(...words)
+  t.match(await send('EXEC'), /^-ERR .*has no fencing token/)
+  t.equal(await send('SETNX', 'fenced', 'v'), ':1', 'neither has taken the lock')
+  await send('SET', 'fenced', 'changed', 'XX')
+  t.match(await send('HOLDFAST.TOKEN', 'fenced', 'changed'), /^-ERR .*has no fencing token/)
+})
+
 t.test('the conditional commands of newer Redis versions compare the value', async (t) => {
   const client = await open()
   t.equal(await client.send('SET', 'eq', 'a', 'IFEQ', 'a'), '$-1')
@@ -296,10 +307,11 @@ t.test('D13: the password is an access key, whose permissions cover every key th
   const client = await redis.open()
   for (const words of [['PING'], ['HELLO', 3], ['EVAL', 'return 1', 0], ['SCRIPT', 'FLUSH'], ['SUBSCRIBE', 'a']])
     t.match(await client.send(...words), /^-NOAUTH/)
-  for (const password of ['wrong', '', 'a\nb']) t.match(await client.send('AUTH', password), /^-WRONGPASS/)
+  for (const password of ['wrong', '', 'a\nb'])
+    t.match(await client.send('AUTH', password), /^-WRONGPASS(?!.*Authorization)/)
   t.match(JSON.parse(audited[0] ?? ''), { act: 'redisLogin', outcome: 'unauthenticated', address: '127.0.0.1' })
 
-  t.equal(await client.send('AUTH', 'default', keyring.keyOf('billing')), '+OK')
+  t.equal(await client.send('AUTH', 'default', `${keyring.keyOf('billing')}\r\n`), '+OK', 'as read from a key file')
   t.equal(await client.send('SETNX', 'billing:1', 'v'), ':1')
   t.match(await client.send('SETNX', 'shipping:1', 'v'), /^-NOPERM .*billing may not read "shipping:1"/)
   t.match(await client.send('EVAL', 'return redis.pcall("get", "shipping:1")', 1, 'billing:1'), /^-NOPERM/)

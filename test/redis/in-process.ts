@@ -20,12 +20,21 @@ export async function startRedis(t: Test, options: Partial<ServiceOptions> = {})
   // The clock stands still, or a stall of the test's process would close its connections.
   const server = new RedisServer(service, null, { ...processClock, now: () => 0 })
   const port = await server.serveLocks({ host, port: 0 })
+  const sentinelPort = await server.serveSentinel({ host, port: 0 })
   t.teardown(async () => {
     await member[Symbol.asyncDispose]()
     await server.close()
     service.close()
   })
-  return { app: member.app, node: member.node, service, server, port, open: () => openRaw(t, port) }
+  return {
+    app: member.app,
+    node: member.node,
+    service,
+    server,
+    port,
+    open: () => openRaw(t, port),
+    openSentinel: () => openRaw(t, sentinelPort),
+  }
 }
 
 export type RawClient = ReturnType<typeof rawClient>

@@ -18,18 +18,29 @@ for (const node of cluster.nodes) start(node)
 const native = new LockClient({ endpoints: cluster.nodes.map(({ url }) => url), onTrouble: () => {} })
 t.teardown(() => native.close())
 
-const withSentinel = ['ioredis', 'node-redis', 'redis-semaphore', 'redis-py', 'django-redis', 'node-redlock']
+const withSentinel = [
+  'ioredis',
+  'node-redis',
+  'redis-semaphore',
+  'redis-py',
+  'django-redis',
+  'node-redlock',
+  'redis-rb',
+  'go-redis',
+]
 const readLine = {
   sh: 'read -r _',
   js: 'await new Promise((resolve) => process.stdin.on("end", resolve).resume())',
   python: 'input()',
   php: 'fgets(STDIN);',
+  ruby: '$stdin.gets',
+  go: 'fmt.Scanln()',
 }
 
 /** Starts a program that stays in its critical section until `finish`. */
 function startHolder(t: Test, heading: string, name = 'invoices', edit = (text: string) => text) {
   const [{ language, text }] = programsBelow(heading)
-  const paused = text.replace(/^( *).*holding the lock.*$/m, `$&\n$1${readLine[language]}`)
+  const paused = text.replace(/^([ \t]*).*holding the lock.*$/m, `$&\n$1${readLine[language]}`)
   const { child, lines, ended } = run(t, { language, text: edit(paused.replaceAll('invoices', name)) })
   const holds = () => lines.some((line) => line.startsWith('holding the lock'))
   return {
@@ -76,9 +87,9 @@ async function settled(t: Test): Promise<ClusterNode> {
 /** Reads the announcements that lead from one master to another, through any leaders that were elected in between. */
 async function followSwitches(subscriber: RawClient, from: ClusterNode, to: ClusterNode): Promise<void> {
   for (let master = redisPort(from); master !== redisPort(to);) {
-    const messages = [await subscriber.next(), await subscriber.next()]
+    const messages = [await subscriber.next(), await subscriber.next(), await subscriber.next()]
     const next = Number(messages[0]?.split(' ').at(-1))
-    const changes = ['holdfast', 'mymaster'].map((name) => `${name} 127.0.0.1 ${master} 127.0.0.1 ${next}`)
+    const changes = ['holdfast', 'mymaster', 'any'].map((name) => `${name} 127.0.0.1 ${master} 127.0.0.1 ${next}`)
     assert.deepEqual(
       messages,
       changes.map((change) => `*3 $7 message $14 +switch-master $${change.length} ${change}`),
@@ -131,6 +142,72 @@ t.test('D4: Redlock with three addresses needs a database for each', async (t) =
   await second.finish()
 })
 
+const extendUntilLost = `
+import time
+from redis.exceptions import LockNotOwnedError
+def extend(lock):
+    try:
+        while lock.reacquire(): time.sleep(0.1)
+    except LockNotOwnedError: print("lost the lock")`
+const reportLoss = {
+  'redis-semaphore': (text: string) => text.replace('lockTimeout:', 'refreshInterval: 100, lockTimeout:'),
+  // Redlock reports a loss when its own view of the lease ends, which this brings forward to three seconds.
+  'node-redlock': (text: string) => text.replace('retryCount: 0', 'retryCount: 0, driftFactor: 0.9'),
+  'redis-py': (text: string) =>
+    text
+      .replace('with redis', `${extendUntilLost}\nwith redis`)
+      .replace('30):', '30) as lock:')
+      .replace('input()', 'extend(lock); input()'),
+}
+
+for (const [library, edit] of Object.entries(reportLoss))
+  t.test(
+    `a holder that uses ${library} learns of a revocation before the next grant, and does not crash`,
+    async (t) => {
+      await settled(t)
+      const lock = `mutex:revoked-${library}`
+      const holder = startHolder(t, library, `revoked-${library}`, edit)
+      await holder.acquired()
+      const token = await tokenOf(lock)
+      await native.revoke(lock)
+      await until(
+        'the holder knows',
+        async () => holder.lines.includes('lost the lock') || (await tokenOf(lock)) !== token,
+      )
+      t.same(holder.lines, ['holding the lock', 'lost the lock'])
+      t.equal(await tokenOf(lock), token)
+      await holder.finish()
+    },
+  )
+
+t.test('Laravel runs a scheduled task on one server, and not while its last run continues', async (t) => {
+  await settled(t)
+  const first = startHolder(t, 'Laravel scheduler')
+  await first.acquired()
+  const countKeys = async () => {
+    const names = []
+    for await (const { lock } of native.listLocks('framework/schedule-')) names.push(lock)
+    return names.length
+  }
+  t.equal(await countKeys(), 2, 'withoutOverlapping and onOneServer each have a key')
+  t.match(await startHolder(t, 'Laravel scheduler').ended, { code: 0, output: /^$/ })
+  await first.finish()
+  t.equal(await countKeys(), 1, 'onOneServer keeps its key')
+})
+
+t.test('each sentinel lists the followers as replicas', async (t) => {
+  const leader = await settled(t)
+  const expected = cluster.nodes.filter((node) => node !== leader).map(redisPort)
+  for (const node of cluster.nodes) {
+    const { send } = await openRaw(t, sentinelPort(node))
+    const ports = await until('it knows both', async () => {
+      const listed = [...(await send('SENTINEL', 'replicas', 'any')).matchAll(/\$4 port \$\d (\d+)/g)]
+      return listed.length === 2 && listed.map(([, port]) => Number(port))
+    })
+    t.same(new Set(ports), new Set(expected))
+  }
+})
+
 for (const [signal, fault] of [
   ['SIGKILL', 'is killed'],
   ['SIGSTOP', 'stops responding'],
@@ -139,7 +216,7 @@ for (const [signal, fault] of [
     await settled(t)
     const holders = withSentinel.map((library) => startHolder(t, library, library))
     await Promise.all(holders.map(({ acquired }) => acquired()))
-    // The load of six starting programs can cause an election.
+    // The load of the starting programs can cause an election.
     const leader = await settled(t)
     const followers = cluster.nodes.filter((node) => node !== leader)
     const subscribers = await Promise.all(followers.map((node) => openRaw(t, sentinelPort(node))))

@@ -15,6 +15,14 @@ const interpreters = {
   js: [process.execPath, '--input-type=module', '-e'],
   python: ['/usr/bin/python3', '-u', '-c'],
   php: ['php', '-d', 'error_reporting=E_ALL&~E_DEPRECATED', '-r'],
+  ruby: ['ruby', '-e', '$stdout.sync = true', '-e'],
+  // Go compiles only files. Debian installs its libraries for GOPATH mode.
+  go: [
+    'bash',
+    '-ec',
+    `cd "$(mktemp -d)"; echo "$0" > main.go; GO111MODULE=off GOPATH=/usr/share/gocode CGO_ENABLED=0 go build -o main
+     exec 3< main; rm -r "$PWD"; exec /proc/self/fd/3`,
+  ],
 } as const
 
 export interface Program {
@@ -26,7 +34,7 @@ export interface Program {
 export function programsBelow(heading: string): readonly [Program, ...Program[]] {
   const sections = readFileSync(join(root, redisGuide), 'utf8').split(/^#{2,} /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  const [first, ...others] = [...section.matchAll(/^```(sh|js|python|php)\n(?:<\?php\n)?(.*?)^```$/gms)].map(
+  const [first, ...others] = [...section.matchAll(/^```(sh|js|python|php|ruby|go)\n(?:<\?php\n)?(.*?)^```$/gms)].map(
     ([, language, text]) => ({ language, text }) as Program,
   )
   if (first === undefined) throw new Error(`${redisGuide} has no program below "${heading}"`)

@@ -122,3 +122,36 @@ t.test("a revoked key cannot flush its identity's scripts, and a removed key can
   t.match(await client.next(), /^-NOAUTH .*not in the access file/)
   t.equal(await client.next(), 'closed')
 })
+
+for (const mode of ['report', 'require'] as const)
+  t.test(`with --access ${mode}, a command without a password is counted and audited on both ports`, async (t) => {
+    const { access } = new Keyring({ ann: { hold: ['ann:*'] } }, Date.now)
+    Object.assign(access, { mode })
+    const audited: object[] = []
+    const { open, openSentinel, service } = await startRedis(t, {
+      access,
+      audit: (line) => audited.push(JSON.parse(line)),
+    })
+    for (const client of [await open(), await openSentinel()])
+      t.match(await client.send('PING'), mode === 'report' ? '+PONG' : /^-NOAUTH/)
+    t.equal(service.authorizer.audit.denials, 2)
+    const line = { act: 'redisLogin', outcome: 'unauthenticated', address: '127.0.0.1' }
+    t.match(audited, [line, line])
+  })
+
+t.test(
+  'a sentinel rejects master names that it could not announce, and keeps those of each identity apart',
+  async (t) => {
+    const keyring = new Keyring({ ann: { hold: ['ann:*'] }, bob: { hold: ['bob:*'] } }, Date.now)
+    const { openSentinel } = await startRedis(t, { access: keyring.access })
+    const [ann, bob] = [await openSentinel(), await openSentinel()]
+    await ann.send('AUTH', keyring.keyOf('ann'))
+    await bob.send('AUTH', keyring.keyOf('bob'))
+    const ask = ({ send }: RawClient, name: string) => send('SENTINEL', 'get-master-addr-by-name', name)
+    for (const name of ['', 'two words', 'x'.repeat(257)]) t.match(await ask(ann, name), /^-ERR No such master/)
+    for (let count = 2; count < 64; count++) await ask(ann, `name-${count}`)
+    t.match(await ask(ann, 'one-more'), /^-ERR No such master/)
+    t.match([await ask(ann, 'name-63'), await ask(bob, 'one-more')], [/^\*/, /^\*/])
+    t.equal(await bob.send('ROLE'), '*2 $8 sentinel *3 $8 holdfast $8 mymaster $8 one-more')
+  },
+)

@@ -81,9 +81,14 @@ function valueOf(keys: Keys, name: string): string | null {
   return key === undefined ? null : (key.value ?? nativeValue)
 }
 
+/** Nil means that the caller does not hold the key, so a holder without a token gets an error instead. */
 function tokenOf(keys: Keys, name: string, value: string): number | null {
   const key = keys.get(name)
-  return key?.value === value ? (key.token ?? null) : null
+  if (key?.value !== value) return null
+  if (key.token !== undefined) return key.token
+  throw new ErrorReply(
+    `ERR key ${quote(name)} has no fencing token for this value. Call HOLDFAST.TOKEN after the script or transaction that creates the key, and do not change the value`,
+  )
 }
 
 function remaining(keys: Keys, name: string, unitMs: number): number {

@@ -1,4 +1,5 @@
 // Translates the service's rejections into the error codes that Redis clients know.
+import { noCredential } from '../../access/access.ts'
 import type { ErrorCode } from '../../api/errors.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { ErrorReply, toBytes } from '../protocol/reply.ts'
@@ -12,6 +13,9 @@ const redisCodes: Readonly<Partial<Record<ErrorCode, string>>> = {
   disk_low: 'TRYAGAIN',
 }
 
+export const passwordAdvice = 'Use a Holdfast access key or token as the password'
+
 export function errorOf({ code, detail }: ProblemDetails, redisCode = redisCodes[code] ?? 'ERR'): ErrorReply {
-  return new ErrorReply(`${redisCode} ${toBytes(detail)} (${code})`)
+  const text = detail.replace(noCredential.why, `this cluster needs a key. ${passwordAdvice}`)
+  return new ErrorReply(`${redisCode} ${toBytes(text)} (${code})`)
 }

@@ -23,6 +23,9 @@ export const redisLimits = {
   /** The lifetime of a connection beyond its identity's quota: enough for a handshake and a renewal or a release. */
   overQuotaMs: 2000,
   databases: 16,
+  /** The master names that one sentinel announces to the clients of one identity. */
+  masterNames: 64,
+  masterNameBytes: 256,
   scriptBytes: 16 * 1024,
   /** The words `and` and `or`. Lua compiles a chain of them in quadratic time, and cannot be interrupted meanwhile. */
   scriptOperators: 1000,

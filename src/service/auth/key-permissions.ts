@@ -72,9 +72,10 @@ export function readDenial(authorizer: Authorizer, caller: Caller, lock: LockNam
 
 /** Checks the password of a Redis connection, and records a denial. A revoked key passes, so that it can release. */
 export function loginDenial(authorizer: Authorizer, caller: Caller): ProblemDetails | null {
+  if (authorizer.access === null) return null
   const auth = keyAuth(authorizer, caller, 'login', [])
   const { authentication } = auth
-  if (authorizer.access === null || authentication.identity !== undefined) return null
+  if (authentication.identity !== undefined) return null
   const problem = unauthenticated(authentication)
   auth.recordDenial(problem)
   return authorizer.isEnforced ? problem : null

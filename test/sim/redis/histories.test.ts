@@ -178,6 +178,21 @@ t.test('a pipeline may take longer than the window while its replies keep coming
   t.same(await replies, ['+OK', ':1', '+OK', ':1', '+OK'])
 })
 
+t.test('a follower that is low on disk sends its clients away, so that they ask Sentinel again', async (t) => {
+  const { follower, call, open } = await start(t)
+  const wire = await open(follower)
+  Object.defineProperty(follower.member.node?.space, 'shortage', { value: 'disk' })
+  t.match([await call(wire, acquire), await call(wire, ['PING'])], [/^-TRYAGAIN .*disk_low/, 'closed'])
+})
+
+t.test('a leader that hands over its leadership closes its idle connections', async (t) => {
+  const { time, leader, open } = await start(t)
+  const wire = await open(leader)
+  leader.member.node?.replica?.transfer({ to: null, done: () => {} })
+  await time.advance(500)
+  t.notOk(wire.isOpen)
+})
+
 /** The node still answers heartbeats, but stores no entry. Returns a function that lets it continue. */
 function stallDisk({ member }: RedisNode): () => void {
   const disk = member.node?.replica?.core.disk
