@@ -173,8 +173,10 @@ function dueRuns(
     open.push(period.run)
   const skipped = runsBetween(plan, checkedUntil, period.planned - 1)
   if (!isInheriting) return { open, past: skipped }
-  const expected = runsBetween(plan, expectedAfter(plan, history) ?? Infinity, Math.min(plan.startedAt, now))
-  const runs = [...unfinishedRuns(history, now), ...expected.runs, ...skipped.runs]
+  // A run from a clock that was ahead says nothing about the runs that became due between then and its time.
+  const timely = { ...history, runs: history.runs.filter((run) => run.state !== 'done' || !isEarly(run)) }
+  const expected = runsBetween(plan, expectedAfter(plan, timely) ?? Infinity, Math.min(plan.startedAt, now))
+  const runs = [...unfinishedRuns(timely, now), ...expected.runs, ...skipped.runs]
   return { open, past: { runs, isAbridged: expected.isAbridged || skipped.isAbridged } }
 }
 
@@ -199,7 +201,8 @@ function wantedRuns(
 function classify(names: readonly string[], history: History): Record<'running' | 'late' | 'early', readonly string[]> {
   const records = new Map(history.runs.map((run) => [run.name, run]))
   // Other schedulers have executed many runs since, so they have also accounted for the runs before those.
-  const knownFrom = history.isPartial ? Math.min(...history.runs.map(timeOf).filter(Number.isFinite)) : -Infinity
+  const times = history.runs.filter(({ name }) => isScheduledName(name)).map(timeOf)
+  const knownFrom = history.isPartial && times.length > 0 ? Math.min(...times) : -Infinity
   const result = { running: [] as string[], late: [] as string[], early: [] as string[] }
   for (const name of names.toSorted((a, b) => Date.parse(a) - Date.parse(b))) {
     const run = records.get(name)

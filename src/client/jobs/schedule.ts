@@ -60,7 +60,7 @@ export class RunningSchedule implements Schedule {
   #history: History | null = null
   #attempt: Attempt | null = null
   #attemptEnded = Promise.resolve()
-  /** The consecutive failures at one run, and the timer before which it is not requested again. */
+  /** The consecutive failures at one run, and the time before which it is not requested again. */
   #retry: { readonly run: string; readonly failures: number; readonly notBefore: number } | null = null
   /** Ends the loop's sleep, because an attempt has started or ended. */
   #wakeUp = new Stopper()

@@ -129,6 +129,8 @@ class Model {
       const fast = this.start(2 * periodMs)
       this.decide(fast)
       this.endWork(true, fast)
+      // The wrong announcement lasts only until another scheduler next reads the job.
+      this.decide(scheduler)
     } else {
       if (kind === 'deploy') this.decide(scheduler, { isStopping: true })
       this.endWork(false, scheduler)
