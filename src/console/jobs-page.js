@@ -1,6 +1,6 @@
 // The jobs page: lists locks acquired with `once`, each with its latest run and its schedule.
 import { html } from './preact.js'
-import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.js'
 import { number, timestamp } from './format.js'
 import { hasFailed, overdueBadge, runColumns } from './job-page.js'
 import { pageParams, Pager, Search, Switch } from './lists.js'
@@ -80,12 +80,11 @@ export function jobTable(jobs, sort) {
     ofLastRun({ title: 'Last run', cell: ({ name }) => html`<${Name} text=${name} />` }),
     {
       title: state.title,
-      cell: (job) => (job.schedule?.overdue ? overdueBadge() : state.cell(job)),
+      cell: (job) => (job.schedule?.overdue ? overdueBadge() : (state.cell(job) ?? badge('plain', 'no runs'))),
       sort: { id: 'state', by: ({ last, schedule }) => (schedule?.overdue ? 'overdue' : last?.state) },
     },
     ofLastRun(runColumns.owner),
     ofLastRun(runColumns.started),
-    ofLastRun(runColumns.duration),
     ...(jobs.some(({ schedule }) => schedule) ? [nextRun] : []),
     ofLastRun(runColumns.cause),
   ])

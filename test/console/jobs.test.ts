@@ -1,0 +1,40 @@
+// Tests how the console shows scheduled jobs, and that its buttons start runs.
+import t from 'tap'
+import { TestCluster } from '../../src/testing/index.ts'
+import { call } from '../support/processes/http-client.ts'
+import { findings } from './accessibility.ts'
+import { column, launch, open, visit } from './browser.ts'
+import { post, take } from './sample-data.ts'
+
+t.setTimeout(600_000)
+
+t.test(
+  'an operator sees an overdue job and the cause of a failure, retries the run and starts an extra one',
+  async (t) => {
+    const browser = await launch()
+    t.teardown(() => browser.close())
+    const cluster = await TestCluster.start({ nodes: 1 })
+    t.teardown(() => cluster.stop())
+    const [url = ''] = cluster.endpoints
+    const once = '2020-01-01T02:00:00Z'
+    const token = await take(url, 'backup', { once, maxAttempts: 1 })
+    await post(url, 'backup', 'release', { token, outcome: 'failed', cause: '<b>disk</b> full' })
+    for (const [job, dueAt] of Object.entries({ backup: '2020-01-02T02:00:00Z', fresh: '2999-01-01T00:00:00Z' }))
+      await call(`${url}/v1/jobs/${job}/schedule`, { body: { dueAt } })
+
+    const page = await open(t, browser, url)
+    t.same(await column(page, 'Jobs', 3), ['overdue'])
+    await visit(page, { place: 'jobs', heading: 'Jobs' })
+    t.same(await column(page, 'Jobs', 7), ['<b>disk</b> full', ''])
+
+    await visit(page, { place: 'job?name=backup', heading: 'backup' })
+    t.same(await findings(page), [])
+    await page.getByRole('button', { name: 'Retry', exact: true }).click()
+    await page.getByRole('button', { name: 'Retry this run' }).click()
+    await page.getByRole('definition').getByText(once).waitFor()
+    await page.getByRole('button', { name: 'Run now' }).click()
+    await page.getByRole('button', { name: 'Run this job now' }).click()
+    await page.getByRole('definition').getByText('+00:00').waitFor()
+    t.same(await column(page, 'Runs', 2), ['failed'])
+  },
+)
