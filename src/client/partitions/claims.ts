@@ -4,6 +4,7 @@
 // returned. An outdated plan can only delay a partition or move it needlessly.
 import { partitionPrefixOf } from '../../base/partition-groups.ts'
 import type { HeldSession } from '../locks/session.ts'
+import { channels, trace } from '../shared/channels.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import type { ClientLock } from '../shared/types.ts'
 import type { Group, GroupState } from './group.ts'
@@ -80,7 +81,7 @@ export class Claims {
     const partition = group.partitions.get(name) ?? name
     const claim: Claim = { name, partition, stopping, signal: stopping.signal, lock: null }
     this.#claims.set(name, claim)
-    const ended = this.#hold(partitionPrefixOf(group.name) + name, claim).then(() => {
+    const ended = this.#hold(group.name, claim).then(() => {
       this.#claims.delete(name)
       this.#pending.delete(ended)
       if (this.#assigned.has(name)) this.#claim(group, name)
@@ -89,21 +90,28 @@ export class Claims {
   }
 
   /** Waits for a partition's lock and works under it. */
-  async #hold(lockName: string, claim: Claim): Promise<void> {
+  async #hold(group: string, claim: Claim): Promise<void> {
     const { session, workload, report } = this.#deps
-    const { signal } = claim
+    const { signal, partition } = claim
     const work = async (lock: ClientLock): Promise<void> => {
       claim.lock = lock
-      await workload.run(claim, lock)
+      await trace(
+        channels.partition,
+        () => ({ group, partition, token: lock.token }),
+        () => workload.run(claim, lock),
+      )
       // Leave the group before releasing partitions, or the other workers would first rebalance with this one included.
       await this.#leaving
     }
     try {
-      await session.withLock(lockName, ({ lock }) => work(lock), { signal, waitMs: Infinity })
+      await session.withLock(partitionPrefixOf(group) + claim.name, ({ lock }) => work(lock), {
+        signal,
+        waitMs: Infinity,
+      })
     } catch (error) {
       // The loss of the session is reported once for the worker, not for each partition.
       if (session.signal.aborted || (signal.aborted && !workload.isRunning(claim.name))) return
-      report(error, claim.partition)
+      report(error, partition)
       if (claim.lock === null) await workload.backOff(claim.name, signal)
     }
   }
