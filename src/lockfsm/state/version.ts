@@ -15,6 +15,7 @@
 //                     a waiter on a multiplexed connection counts less toward the memory limit
 //   6        0.4.0    a write to Redis keys is valid only in one term and up to a time
 //                     jobs: schedules, and the runs that operators request
+//                     the cleanup of a large session ends the grants that have waiters first
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -47,4 +48,5 @@ export const since = {
   multiplexedWaits: asClusterVersion(5),
   keyValidity: asClusterVersion(6),
   schedules: asClusterVersion(6),
+  awaitedGrantsFirst: asClusterVersion(6),
 } as const

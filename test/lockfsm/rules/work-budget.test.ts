@@ -1,7 +1,7 @@
 // Tests each kind of work that can exceed an entry's budget, with a budget of ten records per phase.
 import t from 'tap'
 import type { Test } from 'tap'
-import { asToken } from '../../../src/base/ids.ts'
+import { asClusterVersion, asToken } from '../../../src/base/ids.ts'
 import {
   checkToken,
   counts,
@@ -90,7 +90,14 @@ for (const [endedBy, end] of Object.entries(endings)) {
       t.same(listLocks(state, { prefix: '', after: null, limit: 10 }), { locks: [], next: null })
       t.same(viewLock(state, lockNamed('shared')), { lock: 'shared', holders: [], queueLength: 0, queue: [] })
       t.same(checkToken(state, { lock: x, token }), { valid: false, endedBy, holders: [] })
-      t.same(viewJob(state, lockNamed('job')), { job: 'job', waiting: 0, runs: [], reopened: [], next: null })
+      t.same(viewJob(state, lockNamed('job')), {
+        job: 'job',
+        waiting: 0,
+        runs: [],
+        reopened: [],
+        schedule: null,
+        next: null,
+      })
       t.equal(command.kind === 'acquire' && outcomeAfterSnapshot(state, last.commandId, command), null)
 
       t.match(table.renew(session), { renewals: [{ refusal: 'session_ended' }] })
@@ -99,6 +106,32 @@ for (const [endedBy, end] of Object.entries(endings)) {
         t.match(table.acquire(options).result, { kind: 'granted' }, options.lock)
       drain(t, table)
       t.same([table.state.sessions.size, table.state.held], [0, 3])
+    },
+  )
+}
+
+for (const [endedBy, end] of Object.entries(endings)) {
+  t.test(
+    `L1 a large session hands over the locks that have waiters first, from version 6 on: ${endedBy}`,
+    async (t) => {
+      for (const version of [5, 6]) {
+        const table = bounded()
+        table.state.version = asClusterVersion(version)
+        const session = table.open(1000)
+        acquireAll(table, 100, (place) => ({ lock: `l${place}`, session }))
+        table.hold({ lock: 'shared', mode: 'shared', session })
+        const other = { session: table.open(day), ...waiting }
+        const calls = [{ lock: 'l99' }, { lock: 'shared' }, { lock: 'l97', others: ['l98'] }].map((locks) =>
+          table.acquire({ ...locks, ...other }),
+        )
+        const granted = () => calls.filter((call) => table.lastResult(call)?.kind === 'granted').length
+        end(table, session)
+        table.entry(null, [])
+        t.equal(granted(), version === 6 ? 3 : 0, `version ${version}`)
+        calls.push(table.acquire({ lock: 'l96', ...other }))
+        drain(t, table)
+        t.same([granted(), table.state.held], [4, 5])
+      }
     },
   )
 }
