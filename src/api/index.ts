@@ -3,10 +3,12 @@
 //
 // Generated clients send every `default`, so a field has one only if that value is valid beside all other fields.
 export * from './cluster.ts'
+export * from './deadlocks.ts'
 export * from './events.ts'
 export * from './fields.ts'
 export * from './holders.ts'
 export * from './jobs.ts'
 export * from './locks.ts'
+export * from './partitions.ts'
 export * from './problem.ts'
 export * from './sessions.ts'

@@ -4,6 +4,9 @@
 // - `orders/partitions/<partition>`, held by the worker that runs the partition;
 // - `orders/workers/<session>`, held by each member, with a `MemberRecord` as its metadata.
 
+/** Every worker receives the events of all partitions, and recomputes the whole assignment when they change. */
+export const partitionsMax = 10_000
+
 export function partitionPrefixOf(group: string): string {
   return `${group}/partitions/`
 }
@@ -20,6 +23,12 @@ export function memberLockOf(group: string, session: string): string {
  */
 export const memberStatuses = ['joining', 'probation', 'active', 'standby'] as const
 export type MemberStatus = (typeof memberStatuses)[number]
+
+/** The states in which nodes show workers and partitions. src/api/partitions.ts explains them. */
+export const workerStates = [...memberStatuses, 'unresponsive'] as const
+export type WorkerState = (typeof workerStates)[number]
+export const partitionStates = ['running', 'stopping', 'failing', 'unresponsive', 'hung', 'unassigned'] as const
+export type PartitionState = (typeof partitionStates)[number]
 
 /** What a member publishes about itself. Release 0.3.0 publishes and reads only the first three fields. */
 export type MemberRecord = {
@@ -50,7 +59,7 @@ export type MemberRecord = {
 export function parseMemberRecord(metadata: Readonly<Record<string, unknown>> | null | undefined): MemberRecord {
   const { partitions, digest, maxPartitions, status, round, closedRound, names, failing, hung } = metadata ?? {}
   return {
-    partitions: countOf(partitions),
+    partitions: Math.min(countOf(partitions), partitionsMax),
     digest: typeof digest === 'string' ? digest : '',
     maxPartitions: countOf(maxPartitions) || undefined,
     status: memberStatuses.find((known) => known === status),

@@ -12,7 +12,7 @@ export interface Route {
   readonly path: string
   readonly operation: Operation
   /** Its section in the OpenAPI document. A route without a tag is not listed there. */
-  readonly tag?: 'sessions' | 'locks' | 'requests' | 'jobs' | 'cluster' | 'operation'
+  readonly tag?: 'sessions' | 'locks' | 'requests' | 'jobs' | 'partitions' | 'cluster' | 'operation'
   readonly bodyBytesMax?: number
   /** The request id may also be sent in the header `Idempotency-Key`. */
   readonly idempotencyKey?: true
@@ -62,6 +62,7 @@ export const routes: readonly Route[] = [
     ['POST /v1/locks/:lock/check', operations.checkToken],
     ['GET /v1/locks/:lock', operations.readLock],
     ['GET /v1/locks', operations.listLocks],
+    ['GET /v1/deadlocks', operations.listDeadlocks],
     ['POST /v1/locks/acquire', operations.acquireLocks, { idempotencyKey: true }],
     ['POST /v1/locks/release', operations.releaseLocks],
     ['POST /v1/locks/:lock/proclaim', operations.proclaim],
@@ -82,6 +83,10 @@ export const routes: readonly Route[] = [
     ['POST /v1/jobs/:lock/run-now', operations.runNow],
     ['POST /v1/jobs/:lock/schedule', operations.announceSchedule],
     ['POST /v1/locks/:lock/confirm', operations.confirmRun],
+  ]),
+  ...tagged('partitions', [
+    ['GET /v1/partitions', operations.listGroups],
+    ['GET /v1/partitions/:group', operations.readGroup],
   ]),
   ...tagged('cluster', [
     ['GET /v1/cluster', operations.readCluster],

@@ -1,7 +1,7 @@
 // A worker's list of partitions, and its copy of the group's state. src/base/partition-groups.ts describes the locks
 // that make up a group.
 import { createHash } from 'node:crypto'
-import { memberLockOf, parseMemberRecord, partitionPrefixOf } from '../../base/partition-groups.ts'
+import { memberLockOf, parseMemberRecord, partitionPrefixOf, partitionsMax } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
 import { invalid, mustBe } from '../shared/errors.ts'
 import type { Holder } from '../shared/errors.ts'
@@ -9,8 +9,6 @@ import type { HolderEvent, WaiterEvent, WatchEvent } from '../shared/event-types
 import { checkLockName } from '../shared/options.ts'
 import type { PartitionList } from '../shared/partition-types.ts'
 
-/** Every worker receives the events of all partitions, and recomputes the whole assignment when they change. */
-const partitionsMax = 10_000
 /** Leaves room in a lock name for a session ID. */
 const nameBytesMax = 256
 

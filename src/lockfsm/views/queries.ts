@@ -353,8 +353,11 @@ export function isBeforePage(prefix: string, after: LockName | null): (lock: Ord
  */
 const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => boolean>> = {
   contended: (state, lock) => lock.queue.length > 0 || multiLockWaitsFor(state, lock).length > 0,
-  elections: ({ time }, { holder }) =>
-    holder?.metadata?.startsWith('{"value":') === true && !hasRequestEnded(holder, time),
+  elections: isElection,
+}
+
+export function isElection({ time }: LockState, { holder }: Lock): boolean {
+  return holder?.metadata?.startsWith('{"value":') === true && !hasRequestEnded(holder, time)
 }
 
 /** The most locks that one page of a filtered listing scans. */

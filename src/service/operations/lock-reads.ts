@@ -7,6 +7,7 @@ import { addressedLock, queriedPrefix } from '../auth/permissions.ts'
 import { ok } from '../core/responder.ts'
 import { cursorOf, pageOf, requestAddress } from './inputs.ts'
 import type { PageRequest } from './inputs.ts'
+import { findDeadlocks } from '../../lockfsm/views/deadlocks.ts'
 import { listFolders } from '../../lockfsm/views/folders.ts'
 import { operation } from './operation.ts'
 import { endedByFields, readablePage, showBlockers, showHolders, showMultiLockWaiter, showWaiter } from './views.ts'
@@ -65,6 +66,17 @@ export const listLocks = operation({
       return ok({ ...groups, locks: shown, cursor: cursorOf('locks', next) })
     }
   },
+})
+
+export const listDeadlocks = operation({
+  name: 'listDeadlocks',
+  requires: { permission: 'read', on: 'someLock' },
+  metric: 'list_deadlocks',
+  summary: 'List suspected deadlocks: cycles of owners that wait for each other',
+  query: api.ReadQuery,
+  responses: { ok: api.DeadlocksView },
+  isLong: true,
+  view: (call) => (state) => ok(findDeadlocks(state, (lock) => call.auth.permissions.on('read', lock))),
 })
 
 export const readRequest = operation({

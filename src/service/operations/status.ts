@@ -11,6 +11,7 @@ import type { ListedMember } from '../../node/membership/roster.ts'
 import type { Statuses } from '../../node/operators/member-statuses.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
 import { jobMetricsText } from '../../telemetry/job-metrics.ts'
+import { partitionMetricsText } from '../../telemetry/partition-metrics.ts'
 import { anonymize, usageMetricsText } from '../../telemetry/usage-metrics.ts'
 import type { AuthContext } from '../auth/authorizer.ts'
 import { closedProblem } from '../auth/enforcement.ts'
@@ -107,7 +108,8 @@ export const metrics = operation({
   run: async ({ auth, backend: { metrics, quotas, node, wallClock } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
     const jobs = jobMetricsText(node.replica?.lock ?? null, wallClock(), (job) => auth.permissions.on('read', job))
-    const texts = await Promise.all([metrics.text(), usageMetricsText(usage), jobs])
+    const groups = partitionMetricsText(node.replica?.lock ?? null, (lock) => auth.permissions.on('read', lock))
+    const texts = await Promise.all([metrics.text(), usageMetricsText(usage), jobs, groups])
     done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },
 })

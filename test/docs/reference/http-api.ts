@@ -59,6 +59,7 @@ const titles: Readonly<Record<string, string>> = {
   requests: 'Requests',
   sessions: 'Sessions',
   jobs: 'Jobs',
+  partitions: 'Partitions',
   cluster: 'Cluster',
   operation: 'Node',
 }

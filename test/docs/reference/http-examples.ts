@@ -47,6 +47,7 @@ export async function recordExamples(): Promise<Recording> {
   await recordTakingAway(api)
   await recordSessions(api, cluster)
   await recordJobs(api)
+  await recordPartitions(api)
   await waitInQueue(api)
   const metrics = (await api.send('GET /metrics')).text
   await recordNode(api)
@@ -115,6 +116,20 @@ async function recordJobs(api: Recorder): Promise<void> {
   await api.record('GET /v1/jobs')
   await api.record('GET /v1/jobs/backup')
   await api.record('DELETE /v1/jobs/backup?run=2030-01-01')
+}
+
+async function recordPartitions(api: Recorder): Promise<void> {
+  const opening = { body: { requestId: '5b0e7c1d-92af-4d63' }, status: 201 }
+  const { session } = JSON.parse((await api.send('POST /v1/sessions', opening)).text)
+  const metadata = { partitions: 2, maxPartitions: 1, isNumbered: true, status: 'active' }
+  await api.send(`POST /v1/locks/orders%2Fworkers%2F${session}/acquire`, {
+    body: { session, owner: 'host-a', metadata },
+  })
+  await api.send('POST /v1/locks/orders%2Fpartitions%2F0/acquire', { body: { session, owner: 'host-a' } })
+  await api.record('GET /v1/partitions')
+  await api.record('GET /v1/partitions/orders')
+  await api.record('GET /v1/deadlocks')
+  await api.send(`DELETE /v1/sessions/${session}`, { status: 204 })
 }
 
 /** Gives the metric of the time in a queue a sample. */

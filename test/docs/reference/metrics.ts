@@ -20,6 +20,9 @@ export async function scrapeProcess(t: Test): Promise<string> {
   // The metrics of jobs have samples only once a run has ended.
   const { text: grant } = await call(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
   await call(`${node.url}/v1/locks/report/release`, { body: { token: JSON.parse(grant).token } })
+  // Likewise, those of partitions need a group with a worker.
+  const { session } = JSON.parse((await call(`${node.url}/v1/sessions`, { body: {} })).text)
+  await call(`${node.url}/v1/locks/orders%2Fworkers%2F${session}/acquire`, { body: { session } })
   const { text } = await call(`${node.url}/metrics`, { method: 'GET' })
   await node.kill()
   return text

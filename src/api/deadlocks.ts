@@ -1,0 +1,26 @@
+// Schemas for suspected deadlocks.
+import { deadlockLimits } from '../lockfsm/views/deadlocks.ts'
+import { AppliedIndex, Identity, SessionId, Token } from './fields.ts'
+import { WaitedMs } from './holders.ts'
+import { orNull, Type } from './schema.ts'
+
+const { waitedMinMs, stepsMax, holdersPerLockMax, cyclesMax } = deadlockLimits
+const party = { owner: orNull(Type.String()), session: orNull(SessionId), identity: Identity }
+
+const Wait = Type.Object({
+  waiter: Type.Object(party),
+  lock: Type.String(),
+  waitedMs: WaitedMs,
+  holder: Type.Object({ ...party, token: Token }),
+})
+
+export const DeadlocksView = Type.Object({
+  deadlocks: Type.Array(
+    Type.Object({ waits: Type.Array(Wait, { description: "each holder's owner is the next waiter's, in a cycle" }) }),
+    { description: `cycles of owners that have each waited for at least ${waitedMinMs} ms; no two share an owner` },
+  ),
+  isPartial: Type.Boolean({
+    description: `true if the search stopped at ${cyclesMax} cycles, ${holdersPerLockMax} holders of one lock, or ${stepsMax} waiters and holders`,
+  }),
+  appliedIndex: AppliedIndex,
+})

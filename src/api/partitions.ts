@@ -1,0 +1,75 @@
+// Schemas for partition groups.
+import { partitionStates, workerStates } from '../base/partition-groups.ts'
+import { groupSearchMax } from '../lockfsm/views/partitions.ts'
+import { AppliedIndex, Cursor, Identity, LockName, SessionId, Token } from './fields.ts'
+import { closed, count, oneOf, orNull, Type } from './schema.ts'
+
+export const GroupParams = Type.Object({ group: Type.String({ ...LockName, description: 'the group name' }) }, closed)
+
+const summary = {
+  group: Type.String({ description: 'the group name' }),
+  workerCount: count('number of workers, including crashed ones whose sessions have not expired'),
+  partitionCount: count('number of partitions'),
+  notRunning: count('number of partitions in any state but `running`'),
+}
+
+const Worker = Type.Object(
+  {
+    session: SessionId,
+    owner: orNull(Type.String()),
+    identity: Identity,
+    state: oneOf(workerStates, {
+      description:
+        '`joining`: it gets no partitions yet; `probation`: it may be the restart of a crashed worker; `standby`: its ' +
+        'work hangs or keeps failing; `unresponsive`: it has missed a roll call, or has not renewed for half its TTL',
+    }),
+    joinedMs: count('time since the worker joined'),
+    held: count('number of partitions that the worker holds'),
+    listed: count("number of partitions in the worker's list"),
+    maxPartitions: Type.Optional(count('the most partitions that the worker takes; absent if it has no limit')),
+    failing: Type.Array(Type.String(), { description: 'partitions whose work keeps failing on this worker' }),
+    hung: Type.Array(Type.String(), { description: 'partitions whose work still runs although their locks were lost' }),
+  },
+  { title: 'PartitionWorker' },
+)
+
+const Partition = Type.Object(
+  {
+    partition: Type.String(),
+    state: oneOf(partitionStates, {
+      description:
+        '`stopping`: it was revoked, is due to move, or its holder has left the group; `failing`: its work keeps ' +
+        'failing; `unresponsive`: its worker is; `hung`: its work hangs, and no other worker has room; ' +
+        '`unassigned`: no worker holds it',
+    }),
+    holder: orNull(
+      Type.Object({
+        session: orNull(SessionId),
+        owner: orNull(Type.String()),
+        identity: Identity,
+        token: Token,
+        heldMs: count('time since the grant'),
+      }),
+    ),
+  },
+  { title: 'Partition' },
+)
+
+export const GroupView = Type.Object({
+  ...summary,
+  listsDiffer: Type.Boolean({ description: 'whether the workers have different lists, as during a deployment' }),
+  workers: Type.Array(Worker, { description: 'in the order in which they joined; empty for an unknown group' }),
+  partitions: Type.Array(Partition, {
+    description: 'a partition without a holder is counted but not listed if the list of names is too long to publish',
+  }),
+  appliedIndex: AppliedIndex,
+})
+
+export const GroupsView = Type.Object({
+  groups: Type.Array(Type.Object(summary)),
+  isPartial: Type.Boolean({
+    description: `true if only the oldest ${groupSearchMax} sessions were searched for groups`,
+  }),
+  cursor: Cursor,
+  appliedIndex: AppliedIndex,
+})

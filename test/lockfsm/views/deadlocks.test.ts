@@ -1,0 +1,97 @@
+// Tests the search for cycles of owners that wait for each other.
+import t from 'tap'
+import assert from 'node:assert/strict'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
+import { deadlockLimits, findDeadlocks } from '../../../src/lockfsm/views/deadlocks.ts'
+import { fc } from '../../support/fast-check.ts'
+import { Table } from '../table.ts'
+import type { AcquireOptions } from '../table.ts'
+
+const minute = 60_000
+
+function world() {
+  const table = new Table()
+  table.state.version = newestClusterVersion
+  const ask = (owner: string | null, lock: string, options: AcquireOptions = {}) =>
+    table.acquire({ ...(owner !== null && { owner }), lock, ttlMs: minute, waitMs: minute, pollMs: minute, ...options })
+  const search = (isReadable = (_: string) => true) => findDeadlocks(table.state, isReadable)
+  /** Each cycle as `waiter>lock` steps, after the waits have become old enough. */
+  const cycles = (isReadable?: (lock: string) => boolean) => {
+    table.at(deadlockLimits.waitedMinMs)
+    return search(isReadable).deadlocks.map(({ waits }) =>
+      waits.map(({ waiter, lock }) => `${waiter.owner ?? waiter.session}>${lock}`).join(' '),
+    )
+  }
+  return { table, ask, search, cycles }
+}
+
+t.test('two owners without sessions that wait for each other are reported after five seconds', async (t) => {
+  const { ask, search, cycles } = world()
+  for (const [owner, lock] of ['ax', 'by', 'ay', 'bx', 'cx']) ask(owner ?? '', lock ?? '')
+  t.same(search(), { deadlocks: [], isPartial: false })
+  t.same(cycles(), ['a>y b>x'])
+  t.match(search().deadlocks[0]?.waits[0], { waitedMs: 5000, holder: { owner: 'b', token: 2 } })
+  t.same(
+    cycles((lock) => lock !== 'y'),
+    [],
+    'a cycle through a lock that the caller may not read stays hidden',
+  )
+})
+
+t.test('a cycle can lead through shared holders, multi-lock requests and sessions without an owner', async (t) => {
+  const { table, ask, cycles } = world()
+  const session = table.open(minute)
+  ask('reader', 'x', { mode: 'shared' })
+  ask('a', 'x', { mode: 'shared' })
+  ask(null, 'y', { session })
+  ask('a', 'free', { others: ['y'] })
+  ask(null, 'x', { session })
+  t.same(cycles(), [`a>y ${session}>x`])
+})
+
+t.test('owners that wait for themselves, anonymous requests and standbys are no deadlock', async (t) => {
+  const crossing: Record<string, (made: ReturnType<typeof world>, owner: string, lock: string) => unknown> = {
+    'one owner': ({ ask }, _, lock) => ask('a', lock),
+    anonymous: ({ ask }, _, lock) => ask(null, lock),
+    elections: ({ ask }, owner, lock) => ask(owner, lock, { metadata: '{"value":null}' }),
+    jobs: ({ ask }, owner, lock) => ask(owner, lock, { once: 'monday' }),
+    partitions: ({ table, ask }, owner, lock) => {
+      const session = table.open(minute)
+      ask(owner, `g/workers/${session}`, { session })
+      ask(owner, `g/partitions/${lock}`, { session })
+    },
+  }
+  for (const [kind, ask] of Object.entries(crossing)) {
+    const made = world()
+    for (const [owner = '', lock = ''] of ['ax', 'by', 'ay', 'bx']) ask(made, owner, lock)
+    t.same([made.cycles(), made.table.state.waiting], [[], 2], kind)
+  }
+})
+
+t.test('the search says when it has stopped at its limit', async (t) => {
+  const { ask, search, cycles } = world()
+  for (let pair = 0; pair <= deadlockLimits.cyclesMax; pair++)
+    for (const [owner, lock] of ['ax', 'by', 'ay', 'bx']) ask(`${owner}${pair}`, `${lock}${pair}`)
+  t.same([cycles().length, search().isPartial], [deadlockLimits.cyclesMax, true])
+})
+
+t.test('every reported cycle exists, and none remains among the other owners', async () => {
+  const edges = fc.array(fc.tuple(fc.nat(6), fc.nat(6)), { maxLength: 12 })
+  const property = fc.property(edges, (all) => {
+    const { ask, search, cycles } = world()
+    for (let owner = 0; owner <= 6; owner++) ask(`${owner}`, `${owner}`)
+    for (const [from, to] of all) ask(`${from}`, `${to}`)
+    cycles()
+    const found = search().deadlocks.map(({ waits }) => waits)
+    for (const waits of found)
+      for (const [index, { holder }] of waits.entries())
+        assert.equal(holder.owner, waits[(index + 1) % waits.length]?.waiter.owner)
+    const reported = new Set(found.flat().map(({ waiter }) => Number(waiter.owner)))
+    assert.equal(reported.size, found.flat().length, 'no owner is in two cycles')
+    // A graph has no cycle if repeatedly removing the edges to owners that wait for nothing leaves it empty.
+    let rest = all.filter(([from, to]) => from !== to && !reported.has(from) && !reported.has(to))
+    for (const _ of all) rest = rest.filter(([, to], __, left) => left.some(([from]) => from === to))
+    assert.deepEqual(rest, [])
+  })
+  fc.assert(property, { numRuns: 200 })
+})
