@@ -28,11 +28,14 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
   Inspection: {
     ls: async () => (await import('./commands/inspect.ts')).addLs,
     show: async () => (await import('./commands/inspect.ts')).addShow,
+    history: async () => (await import('./commands/inspect.ts')).addHistory,
+    partitions: async () => (await import('./commands/partitions.ts')).addPartitions,
     sessions: async () => (await import('./commands/inspect.ts')).addSessions,
     watch: async () => (await import('./commands/watch.ts')).addWatch,
     top: async () => (await import('./commands/top.ts')).addTop,
   },
   'Stuck locks': {
+    deadlocks: async () => (await import('./commands/deadlocks.ts')).addDeadlocks,
     revoke: async () => (await import('./commands/revoke.ts')).addRevoke,
     break: async () => (await import('./commands/revoke.ts')).addBreak,
     'close-sessions': async () => (await import('./commands/close-sessions.ts')).addCloseSessions,

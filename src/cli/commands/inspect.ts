@@ -1,23 +1,53 @@
-// `ls`, `show` and `sessions`: list and inspect the current locks and sessions.
+// `ls`, `show`, `history` and `sessions`: list and inspect locks and sessions.
+import { Option } from 'commander'
 import type { Command } from 'commander'
 import { openConnection, readPages } from '../common/connection.ts'
-import { limitOption, withConnection, withExamples } from '../common/flags.ts'
+import { ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
+import { withLockName } from '../common/failures.ts'
+import { count, limitOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { durationText } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
 import { cellMax, tableLines } from '../output/table.ts'
-import { lockHeader, lockLines, lockRow, sessionHeader, sessionLines, sessionRow } from '../output/lock-tables.ts'
+import {
+  deadlockLines,
+  lockHeader,
+  lockLines,
+  lockRow,
+  ownerText,
+  waiterCount,
+  sessionHeader,
+  sessionLines,
+  sessionRow,
+} from '../output/lock-tables.ts'
 
 interface ListFlags extends ConnectionFlags {
   readonly limit: number
 }
 
+interface LsFlags extends ListFlags {
+  readonly owner?: string
+}
+
+/** The options of a read that only adds a hint, and so must not delay the command for long. */
+const hint = { timeoutMs: 2000 }
+
 export function addLs(program: Command): void {
-  const command = withExamples(program.command('ls'), 'holdfast ls', 'holdfast ls jobs/ --json')
+  const command = withExamples(
+    program.command('ls'),
+    'holdfast ls',
+    'holdfast ls jobs/ --json',
+    'holdfast ls --owner web-1',
+  )
     .summary('list locks that have holders or waiters')
     .description('List the locks that have holders or waiters, sorted by name.')
     .argument('[prefix]', 'list only locks with this prefix', '')
+    .option(
+      '--owner <text>',
+      'list only locks that have this text in the owner or identity of one of their first ten holders',
+    )
     .addOption(limitOption())
-  withConnection(command).action(async (prefix: string, flags: ListFlags) => {
+  withConnection(command).action(async (prefix: string, flags: LsFlags) => {
     process.exitCode = await ls(prefix, flags)
   })
 }
@@ -29,10 +59,48 @@ export function addShow(program: Command): void {
       'Show the holders of a lock and when they last renewed it, and the first 100 waiters and what blocks them. A lock without holders is shown as free.',
     )
     .argument('<name>', 'lock name')
-  withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
+  withConnection(command).action(show)
+}
+
+async function show(name: string, flags: ConnectionFlags): Promise<void> {
+  await using store = openConnection(flags)
+  const lock = await store.operations.lock(name)
+  const output = new Output(flags)
+  output.result(lock, () => lockLines(lock))
+  if (output.isJson) return
+  if (waiterCount(lock) > 0) {
+    const { deadlocks = [] } = (await ifAvailable(readDeadlocks(store, hint))) ?? {}
+    for (const deadlock of deadlocks.filter(({ waits }) => waits.some((wait) => wait.lock === name)))
+      output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])
+  } else if (lock.holders.length === 0 && ((await ifAvailable(readGroup(store, name, hint)))?.workerCount ?? 0) > 0)
+    output.remark(
+      `this is the name of a partition group. ${withLockName('Run `holdfast partitions NAME` to show it', name)}`,
+    )
+}
+
+export function addHistory(program: Command): void {
+  const command = withExamples(program.command('history'), 'holdfast history nightly-report')
+    .summary('list the recent events of a lock')
+    .description(
+      'List the recent events of a lock, newest first. A node keeps them in memory, so a busy or restarted node may have none.',
+    )
+    .argument('<name>', 'lock name')
+    .addOption(
+      new Option('--limit <count>', 'maximum number of events').default(100).argParser(count({ min: 1, max: 1000 })),
+    )
+  withConnection(command).action(async (name: string, flags: ListFlags) => {
     await using store = openConnection(flags)
-    const lock = await store.operations.lock(name)
-    new Output(flags).result(lock, () => lockLines(lock))
+    const { events } = await readHistory(store, name, flags.limit)
+    const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason }) => [
+      `${durationText(agoMs)} ago`,
+      type,
+      waiter === undefined ? null : ownerText(waiter),
+      holder?.token ?? null,
+      reason ?? (endedBy === type ? null : endedBy.replaceAll('_', ' ')),
+    ])
+    new Output(flags).result({ lock: name, events }, () =>
+      tableLines(['WHEN', 'EVENT', 'OWNER', 'TOKEN', 'REASON'], rows, { cellMax }),
+    )
   })
 }
 
@@ -47,12 +115,19 @@ export function addSessions(program: Command): void {
   })
 }
 
-async function ls(prefix: string, flags: ListFlags): Promise<number> {
+async function ls(prefix: string, flags: LsFlags): Promise<number> {
   await using store = openConnection(flags)
-  const { items, isCut } = await readPages(flags.limit, async (page) => {
-    const { locks, cursor } = await store.operations.locks({ ...page, ...(prefix === '' ? {} : { prefix }) })
-    return { items: locks, cursor }
+  const { owner, limit } = flags
+  // With a filter, a small limit must not make the pages small, because most of their locks may not match.
+  const filter = { ...(prefix !== '' && { prefix }), ...(owner !== undefined && { limit: 1000 }) }
+  const found = await readPages(limit, async (page) => {
+    const { locks, cursor } = await store.operations.locks({ ...page, ...filter })
+    const items = locks.filter(
+      ({ holders }) => owner === undefined || holders.some((one) => ownerText(one, '').includes(owner)),
+    )
+    return { items, cursor }
   })
+  const [items, isCut] = [found.items.slice(0, limit), found.isCut || found.items.length > limit]
   const output = new Output(flags)
   output.result({ locks: items, isCut }, () => tableLines(lockHeader, items.map(lockRow), { cellMax }))
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)

@@ -14,6 +14,7 @@ import { printable } from '../output/table.ts'
 interface BreakFlags extends ConnectionFlags {
   readonly reason?: string
   readonly token?: number
+  readonly mustBeHeld: boolean
 }
 
 export function addRevoke(program: Command): void {
@@ -26,6 +27,7 @@ export function addRevoke(program: Command): void {
     await using store = openConnection(flags)
     const { reason, token } = flags
     const revoked = await store.operations.revoke(lock, { reason, token }).catch(adviseOperator('revoked', lock, flags))
+    if (revoked.revoked === 0) reportNotHeld(lock, flags)
     new Output(flags).result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
   })
 }
@@ -40,6 +42,7 @@ export function addBreak(program: Command): void {
     await using store = openConnection(flags)
     const { reason, token } = flags
     const broken = await store.operations.break(lock, { reason, token }).catch(adviseOperator('broken', lock, flags))
+    if (broken.ended === 0) reportNotHeld(lock, flags)
     new Output(flags).result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
   })
 }
@@ -53,7 +56,15 @@ function withHolderFlags(command: Command): Command {
       'affect only the holder with this fencing token (see `holdfast show`), never a later holder',
       count({ min: 1 }),
     )
+    .option('--must-be-held', 'exit with 117 instead of 0 if the lock is not held', false)
   return withConnection(command)
+}
+
+/** A free lock is the desired result, and released scripts rely on exit code 0. But the name may have been mistyped. */
+function reportNotHeld(lock: string, flags: BreakFlags): void {
+  const message = `${printable(lock)} is not held, so nothing was done. Run \`holdfast ls\` to check the name`
+  if (flags.mustBeHeld) throw new Failure('refused', message)
+  new Output(flags).remark(message)
 }
 
 /** Returns an error handler with advice for operators. The default advice for these errors addresses lock holders. */

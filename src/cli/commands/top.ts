@@ -8,6 +8,7 @@ import type { Command } from 'commander'
 import { isHoldfastError, processEnvironment } from '../../client/internal.ts'
 import { openConnection, readPages } from '../common/connection.ts'
 import type { Connection } from '../common/connection.ts'
+import { ifAvailable, readDeadlocks } from '../common/diagnostics.ts'
 import { count, intervalOption, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { queryNodes } from '../common/nodes.ts'
@@ -33,7 +34,7 @@ export function addTop(program: Command): void {
   const command = withExamples(program.command('top'), 'holdfast top', 'holdfast top --once')
     .summary('show a live view of nodes, held locks and queues')
     .description(
-      `Show a live view of the nodes, the longest-held locks and the longest queues. Only the first ${locksMax} locks by name are read. Press q to quit.`,
+      `Show a live view of the nodes, suspected deadlocks, the longest-held locks and the longest queues. Only the first ${locksMax} locks by name are read. Press q to quit.`,
     )
     .addOption(intervalOption('refresh interval'))
     .addOption(
@@ -71,13 +72,17 @@ async function top(flags: TopFlags): Promise<number> {
 async function takeSnapshot(store: Connection, { endpoints }: ConnectionFlags, signal: AbortSignal): Promise<Snapshot> {
   const environment = processEnvironment({ endpoints })
   const query = (urls: readonly string[]) => queryNodes(environment, { endpoints: urls, timeoutMs: responseMaxMs })
-  const [configured, { items, isCut }] = await Promise.all([query(endpoints), readLocks(store, signal)])
+  const [configured, { items, isCut }, found] = await Promise.all([
+    query(endpoints),
+    readLocks(store, signal),
+    ifAvailable(readDeadlocks(store, { signal, timeoutMs: responseMaxMs })),
+  ])
   // All configured nodes may have been replaced since the command started.
   const learned = store.operations.endpoints.filter((url) => !endpoints.includes(url))
   const nodes =
     learned.length > 0 && configured.every(({ kind }) => kind === 'silent') ? await query(learned) : configured
   environment.close()
-  return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut }
+  return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut, deadlocks: found?.deadlocks }
 }
 
 /**

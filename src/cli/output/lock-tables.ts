@@ -9,12 +9,18 @@ import type {
   MultiLockWaiter,
   Waiter,
 } from '../../client/internal.ts'
+import { callMaxMs, waitMaxMs } from '../../client/shared/options.ts'
 import { durationText } from './durations.ts'
 import { cellMax, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
 
 export type LockSummary = LockPage['locks'][number]
 export type SessionSummary = SessionPage['sessions'][number]
+
+type Party = Pick<Holder, 'owner' | 'identity' | 'session'>
+export interface Deadlock {
+  readonly waits: readonly { waiter: Party; lock: string; waitedMs: number; holder: Party & { token: number } }[]
+}
 
 const waitReasons = new Map([
   ['holder', 'holder'],
@@ -51,7 +57,9 @@ function waitsForText(waiter: Waiter | MultiLockWaiter): string | null {
 
 function timeoutText({ waitEndsInMs, attended }: Waiter): string | null {
   if (waitEndsInMs === undefined) return null
-  return `in ${durationText(waitEndsInMs)}${attended === false ? ' (not connected)' : ''}`
+  // A request waits for at most a day. A client that waits longer, or without a limit, extends it with every call.
+  const isExtended = waitEndsInMs > waitMaxMs - callMaxMs
+  return `${isExtended ? 'not within a day' : `in ${durationText(waitEndsInMs)}`}${attended === false ? ' (not connected)' : ''}`
 }
 
 /** Names a holder or waiter. The authenticated identity comes first, because a client can choose any owner name. */
@@ -136,6 +144,21 @@ function waiterLines(now: LockStatus): readonly string[] {
   const header = ['POSITION', 'WAITER', 'MODE', 'SEQUENCE', 'WAITED', 'TIMES OUT', 'BLOCKED BY']
   const more = waiterCount(now) - waiters.length
   return ['', ...tableLines(header, rows, { cellMax }), ...(more > 0 ? [`and ${more} more`] : [])]
+}
+
+/** Renders one cycle of owners that wait for each other. */
+export function deadlockLines({ waits }: Deadlock, format: { cellMax: number }): readonly string[] {
+  const rows = waits.map(({ waiter, lock, holder, waitedMs }) => [
+    ownerText(waiter),
+    lock,
+    ownerText(holder),
+    holder.token,
+    durationText(waitedMs),
+  ])
+  return [
+    `SUSPECTED DEADLOCK: ${waits.length} owners wait for each other`,
+    ...tableLines(['WAITER', 'WAITS FOR', 'HELD BY', 'TOKEN', 'WAITED'], rows, format),
+  ]
 }
 
 export const sessionHeader = ['SESSION', 'NAME', 'TTL', 'EXPIRES', 'REQUESTS']

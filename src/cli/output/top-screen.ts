@@ -5,8 +5,8 @@ import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
 import type { NodeStatus } from './node-status.ts'
 import { truncate, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-import { holderState, holderText, lockHeader, lockRow, waiterCount } from './lock-tables.ts'
-import type { LockSummary } from './lock-tables.ts'
+import { deadlockLines, holderState, holderText, lockHeader, lockRow, waiterCount } from './lock-tables.ts'
+import type { Deadlock, LockSummary } from './lock-tables.ts'
 
 export interface Snapshot {
   readonly at: Date
@@ -17,6 +17,8 @@ export interface Snapshot {
   readonly locks: readonly LockSummary[] | null
   /** Whether there are more locks than were read. */
   readonly isCut: boolean
+  /** Absent if the cluster did not report them. */
+  readonly deadlocks?: readonly Deadlock[] | undefined
 }
 
 export interface Size {
@@ -41,6 +43,9 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
     lines.push(plain(''), plain('Cannot list locks and queues: the cluster is unavailable.'))
     return fit(lines, size)
   }
+  const [deadlock, ...others] = now.deadlocks ?? []
+  if (deadlock !== undefined) lines.push(plain(''), ...titled(deadlockLines(deadlock, { cellMax })))
+  if (others.length > 0) lines.push(plain(`and ${others.length} more; run \`holdfast deadlocks\` to list them`))
   // The lock and queue tables each get half of the remaining rows, plus any rows that the other table does not need.
   const held = now.locks.filter(({ holders }) => holders.length > 0).sort(byAge)
   const queues = now.locks.filter((lock) => waiterCount(lock) > 0).sort(byLength)

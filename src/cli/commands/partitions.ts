@@ -1,0 +1,100 @@
+// `holdfast partitions [GROUP]`: lists partition groups, or shows the workers and partitions of one.
+import type { Command } from 'commander'
+import { openConnection, readPages } from '../common/connection.ts'
+import { readGroup, readGroups } from '../common/diagnostics.ts'
+import type { GroupStatus } from '../common/diagnostics.ts'
+import { Failure } from '../common/failures.ts'
+import { limitOption, withConnection, withExamples } from '../common/flags.ts'
+import type { ConnectionFlags } from '../common/flags.ts'
+import { durationText } from '../output/durations.ts'
+import { ownerText } from '../output/lock-tables.ts'
+import { Output } from '../output/output.ts'
+import { cellMax, printable, tableLines } from '../output/table.ts'
+
+interface PartitionFlags extends ConnectionFlags {
+  readonly limit: number
+}
+
+export function addPartitions(program: Command): void {
+  const command = withExamples(program.command('partitions'), 'holdfast partitions', 'holdfast partitions orders')
+    .summary('list partition groups, or show the workers of one')
+    .description(
+      'List the partition groups that have workers, or show the workers and partitions of one group. Partitions that are not running come first.',
+    )
+    .argument('[group]', 'group name')
+    .addOption(limitOption())
+  withConnection(command).action((group: string | undefined, flags: PartitionFlags) =>
+    group === undefined ? listGroups(flags) : showGroup(group, flags),
+  )
+}
+
+async function listGroups(flags: PartitionFlags): Promise<void> {
+  await using store = openConnection(flags)
+  let isPartial = false
+  const { items: groups, isCut } = await readPages(flags.limit, async (request) => {
+    const page = await readGroups(store, request)
+    isPartial ||= page.isPartial
+    return { items: page.groups, cursor: page.cursor }
+  })
+  const rows = groups.map((each) => [each.group, each.workerCount, each.partitionCount, each.notRunning])
+  const output = new Output(flags)
+  output.result({ groups, isCut, isPartial }, () =>
+    tableLines(['GROUP', 'WORKERS', 'PARTITIONS', 'NOT RUNNING'], rows, { cellMax }),
+  )
+  if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
+  if (isPartial) output.remark('the cluster has too many sessions to find every group; name a group to show it')
+}
+
+async function showGroup(name: string, flags: PartitionFlags): Promise<void> {
+  await using store = openConnection(flags)
+  const group = await readGroup(store, name)
+  if (group.workerCount + group.partitionCount === 0)
+    throw new Failure(
+      'refused',
+      `group ${printable(name)} has no workers. Run \`holdfast partitions\` to list the groups`,
+    )
+  const output = new Output(flags)
+  output.result(group, () => groupLines(group, flags.limit))
+  if (!output.isJson && group.partitions.length > flags.limit)
+    output.remark(`showing only ${flags.limit} partitions; increase --limit to see more`)
+}
+
+const collator = new Intl.Collator('en', { numeric: true })
+
+function groupLines(group: GroupStatus, limit: number): readonly string[] {
+  const { partitionCount, notRunning, workers, partitions } = group
+  const running = `${partitionCount - notRunning} of ${partitionCount} partitions are running`
+  const unnamed = partitionCount - partitions.length
+  const workerRows = workers.map((worker) => [
+    ownerText(worker),
+    worker.session,
+    worker.state,
+    durationText(worker.joinedMs),
+    worker.held,
+    worker.maxPartitions ?? null,
+    problemsOf(worker),
+  ])
+  const isRunning = ({ state }: { state: string }): number => Number(state === 'running')
+  const partitionRows = partitions
+    .toSorted((a, b) => isRunning(a) - isRunning(b) || collator.compare(a.partition, b.partition))
+    .slice(0, limit)
+    .map(({ partition, state, holder }) =>
+      holder === null
+        ? [partition, state, null, null, null]
+        : [partition, state, ownerText(holder), holder.token, durationText(holder.heldMs)],
+    )
+  return [
+    `${printable(group.group)}: ${running}`,
+    ...(group.listsDiffer ? ['The workers have different lists of partitions.'] : []),
+    '',
+    ...tableLines(['WORKER', 'SESSION', 'STATE', 'AGE', 'PARTITIONS', 'MAX', 'PROBLEMS'], workerRows, { cellMax }),
+    '',
+    ...tableLines(['PARTITION', 'STATE', 'WORKER', 'TOKEN', 'HELD'], partitionRows, { cellMax }),
+    ...(unnamed > 0 ? [`and ${unnamed} unassigned, whose names only the workers know`] : []),
+  ]
+}
+
+function problemsOf({ hung, failing }: GroupStatus['workers'][number]): string | null {
+  const problems = Object.entries({ hung, failing }).filter(([, names]) => names.length > 0)
+  return problems.length === 0 ? null : problems.map(([kind, names]) => `${kind}: ${names.join(', ')}`).join('; ')
+}

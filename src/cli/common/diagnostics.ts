@@ -1,0 +1,109 @@
+// The reads that only operators need: partition groups, suspected deadlocks, and the recent events of a lock.
+import type { Static } from 'typebox'
+import type * as api from '../../api/index.ts'
+import {
+  acceptingApiType,
+  checkLockName,
+  isCount,
+  isHoldfastError,
+  isString,
+  listOf,
+  orAbsent,
+  orNull,
+  shapeOf,
+} from '../../client/internal.ts'
+import type { Checked, Operations } from '../../client/internal.ts'
+import type { Connection, PageRequest } from './connection.ts'
+import { Failure } from './failures.ts'
+
+const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
+const party = { owner: orNull(isString), session: orNull(isString), identity: orAbsent(isString) }
+const isParty = shapeOf(party)
+const summary = { group: isString, workerCount: isCount, partitionCount: isCount, notRunning: isCount }
+
+const isGroupsView = acceptingApiType<Static<typeof api.GroupsView>>()(
+  shapeOf({ groups: listOf(shapeOf(summary)), isPartial: isBoolean, cursor: orNull(isString) }),
+)
+
+const isWorker = shapeOf({
+  ...party,
+  state: isString,
+  joinedMs: isCount,
+  held: isCount,
+  listed: isCount,
+  maxPartitions: orAbsent(isCount),
+  failing: listOf(isString),
+  hung: listOf(isString),
+})
+const isPartition = shapeOf({
+  partition: isString,
+  state: isString,
+  holder: orNull(shapeOf({ ...party, token: isCount, heldMs: isCount })),
+})
+const isGroupView = acceptingApiType<Static<typeof api.GroupView>>()(
+  shapeOf({ ...summary, listsDiffer: isBoolean, workers: listOf(isWorker), partitions: listOf(isPartition) }),
+)
+
+const isWait = shapeOf({
+  waiter: isParty,
+  lock: isString,
+  waitedMs: isCount,
+  holder: shapeOf({ ...party, token: isCount }),
+})
+const isDeadlocksView = acceptingApiType<Static<typeof api.DeadlocksView>>()(
+  shapeOf({ deadlocks: listOf(shapeOf({ waits: listOf(isWait) })), isPartial: isBoolean }),
+)
+
+const isPastEvent = shapeOf({
+  agoMs: isCount,
+  type: isString,
+  holder: orAbsent(shapeOf({ ...party, token: isCount })),
+  waiter: orAbsent(isParty),
+  endedBy: orAbsent(isString),
+  reason: orAbsent(isString),
+})
+const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(shapeOf({ events: listOf(isPastEvent) }))
+
+export type GroupStatus = Checked<typeof isGroupView>
+type ReadOptions = Parameters<Operations['get']>[1]
+
+export function readGroups(store: Connection, { limit, cursor }: PageRequest) {
+  return read(store, `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`, isGroupsView)
+}
+
+export function readGroup(store: Connection, name: string, options?: ReadOptions) {
+  checkLockName(name)
+  return read(store, `/v1/partitions/${encodeURIComponent(name)}`, isGroupView, options)
+}
+
+export function readDeadlocks(store: Connection, options?: ReadOptions) {
+  return read(store, '/v1/deadlocks', isDeadlocksView, options)
+}
+
+export function readHistory(store: Connection, lock: string, limit: number) {
+  checkLockName(lock)
+  return read(store, `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`, isHistoryView)
+}
+
+/** For a read that only adds a hint to the output. Resolves to null if it fails, as it does on an older cluster. */
+export function ifAvailable<Result>(reading: Promise<Result>): Promise<Result | null> {
+  return reading.catch((error: unknown) => {
+    if (!isHoldfastError(error) && !(error instanceof Failure)) throw error
+    return null
+  })
+}
+
+async function read<Result>(
+  { operations }: Connection,
+  path: string,
+  isResult: (value: unknown) => value is Result,
+  options?: ReadOptions,
+): Promise<Result> {
+  const response = await operations.get(path, options).catch((cause: unknown) => {
+    if (!isHoldfastError(cause) || cause.code !== 'not_found') throw cause
+    throw new Failure('refused', 'the node runs a release that does not support this command. Upgrade it', { cause })
+  })
+  if (!isResult(response))
+    throw new Failure('unreachable', 'the response did not come from a Holdfast node. Check --endpoints')
+  return response
+}

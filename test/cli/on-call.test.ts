@@ -1,0 +1,64 @@
+// Tests the commands with which an operator finds idle partitions, deadlocks and the locks of one owner. The cluster runs
+// on virtual time, so its state stands still while a command runs.
+import t from 'tap'
+import type { Test } from 'tap'
+import { once } from 'node:events'
+import type { PartitionWork } from '../../src/client/index.ts'
+import { TestCluster } from '../../src/testing/index.ts'
+import { holdfast } from './command-line.ts'
+
+async function clusterFor(t: Test) {
+  const cluster = await TestCluster.start({ nodes: 1, time: 'virtual' })
+  t.teardown(() => cluster.stop())
+  const run = (...words: string[]) => holdfast(t, words, { HOLDFAST_ENDPOINTS: cluster.endpoints.join() })
+  return { cluster, run }
+}
+
+t.test('partitions shows each group, and first the partitions that are not running', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const client = cluster.client({ owner: 'web-1', ttlMs: 3000 })
+  const work: PartitionWork = ({ partition, signal }) =>
+    partition === 2 ? new Promise(() => {}) : once(signal, 'abort')
+  await cluster.untilBalanced([client.partitions('orders', 12, work, { onError: () => {} })])
+  await cluster.revokeLock('orders/partitions/2')
+  await cluster.advance(5000)
+
+  t.match((await run('partitions')).out, /^GROUP +WORKERS +PARTITIONS +NOT RUNNING\norders +1 +12 +1\n$/)
+  const { out } = await run('partitions', 'orders')
+  t.match(out, /^orders: 11 of 12 partitions are running\n[^]*^web-1 +s-1 +standby +5.0s +11 +- +hung: 2$/m)
+  t.same(
+    out
+      .match(/^\d+ +\w+/gm)
+      ?.slice(0, 4)
+      .map((row) => row.replace(/ +/, ' ')),
+    ['2 hung', '0 running', '1 running', '3 running'],
+  )
+  t.match(await run('partitions', 'ordres'), { code: 117, err: /group ordres has no workers/ })
+  t.match(await run('show', 'orders'), { code: 0, err: /name of a partition group.*holdfast partitions orders/ })
+  t.match((await run('history', 'orders/partitions/2')).out, /revoked +web-1 +\d+[^]*granted +web-1/)
+  cluster.crash(client)
+})
+
+t.test('deadlocks, show and top point out two owners that wait for each other', async (t) => {
+  const { cluster, run } = await clusterFor(t)
+  const [a, b] = [cluster.client({ owner: 'web-1' }), cluster.client({ owner: 'web-2' })]
+  await Promise.all([a.acquire('accounts/17'), b.acquire('accounts/42')])
+  t.equal((await run('deadlocks')).out, 'no deadlock is suspected\n')
+  a.acquire('accounts/42', { waitMs: 60_000 }).catch(() => {})
+  b.acquire('accounts/17', { waitMs: Infinity }).catch(() => {})
+  await cluster.advance(6000)
+
+  const cycle = /SUSPECTED DEADLOCK: 2 owners.*\n.*\nweb-1 +accounts\/42 +web-2 .*\nweb-2 +accounts\/17 +web-1 /
+  t.match((await run('deadlocks')).out, cycle)
+  t.match((await run('top', '--once')).out, cycle)
+  const { out } = await run('show', 'accounts/17')
+  t.match(out, cycle)
+  t.match(out, /^1 +web-2 .* not within a day /m, 'a wait without a limit shows no timeout')
+  t.match((await run('ls', '--owner', 'web-2', '--limit', '1')).out, /^LOCK.*\naccounts\/42 +web-2 .*\n$/)
+})
+
+t.test('revoking a lock that is not held warns, and fails only on request', async (t) => {
+  const { run } = await clusterFor(t)
+  t.match(await run('revoke', 'deplyo'), { code: 0, out: 'deplyo was not held\n', err: /check the name/ })
+  t.match(await run('break', 'deplyo', '--must-be-held'), { code: 117, err: /deplyo is not held/ })
+})
