@@ -1,13 +1,16 @@
-// The cluster overview page. Problems come first: warnings, expiring certificates, failed jobs and contended locks.
+// The cluster overview page. Problems come first: warnings, expiring certificates, deadlocks, idle partitions, failed jobs
+// and contended locks.
 import { html } from './preact.js'
 import { badge, bar, Card, definitionList, empty, loaded, Title } from './components.js'
 import { copyable } from './copy-button.js'
+import { Deadlocks } from './deadlocks.js'
 import { duration, number, pluralize, size } from './format.js'
 import { jobTable, troubleTime, useJobs } from './jobs-page.js'
 import { useLocks } from './lists.js'
 import { lockTable, waiterCount } from './locks-page.js'
 import { ExpiringCertificates, lagOf, Members } from './members.js'
 import { votersOf } from './outage-banner.js'
+import { IdlePartitions } from './partitions-page.js'
 import { Quotas } from './quotas.js'
 
 /** @import { Cluster } from './responses.d.ts' */
@@ -30,6 +33,8 @@ export function ClusterPage({ cluster: live }) {
         ${warnings(cluster).map((warning) => html`<p class="notice warn">${warning}</p>`)}
         <${ExpiringCertificates} ...${cluster} />
         <${Totals} ...${cluster} />
+        <${Deadlocks} />
+        <${IdlePartitions} />
         <${FailedJobs} />
         <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
           ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
@@ -98,11 +103,14 @@ function FailedJobs() {
 }
 
 function ContendedLocks() {
-  return loaded(useLocks({ only: 'contended' }, locksRankedMax), ({ locks, cursor }) => {
-    if (locks.length === 0) return empty(noWaiters)
+  return loaded(useLocks({ only: 'contended' }, locksRankedMax), ({ locks: all, cursor }) => {
+    // The candidates of an election wait by design.
+    const locks = all.filter(({ holders: [first] }) => Object.keys(first?.metadata ?? {})[0] !== 'value')
+    if (all.length === 0) return empty(noWaiters)
     const ranked = locks.toSorted((a, b) => waiterCount(b) - waiterCount(a) || (b.waitedMs ?? 0) - (a.waitedMs ?? 0))
-    const partial = cursor && `Only the first ${number(locks.length)} contended locks by name were ranked.`
-    return [lockTable(ranked.slice(0, rowsShown)), footnote(locks.length, partial)]
+    const partial = cursor && `Only the first ${number(all.length)} contended locks by name were ranked.`
+    const rows = locks.length === 0 ? empty('Only elections have waiters.') : lockTable(ranked.slice(0, rowsShown))
+    return [rows, footnote(locks.length, partial)]
   })
 }
 

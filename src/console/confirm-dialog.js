@@ -8,10 +8,10 @@ import { refresh } from './live.js'
 
 /**
  * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry,
- * unless it `startsWork`. Such an action takes nothing from a holder, so it needs no reason.
- * @param {{ label: string, startsWork?: boolean, children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
+ * unless it `startsWork`. Such an action takes nothing from a holder, so it needs no reason. `tone` is good for a safe action.
+ * @param {{ label: string, startsWork?: boolean, tone?: 'good' | 'bad', children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
  */
-export function ConfirmDialog({ label, startsWork = false, children, action, onClose }) {
+export function ConfirmDialog({ label, startsWork = false, tone = 'bad', children, action, onClose }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
   const reason = useRef(/** @type {HTMLInputElement | null} */ (null))
   const [failure, fail] = useState(/** @type {ApiError | null} */ (null))
@@ -34,7 +34,7 @@ export function ConfirmDialog({ label, startsWork = false, children, action, onC
       <p role="alert" class="failure">${failure && outcomeOf(failure, startsWork)}</p>
       <div class="choice">
         <button type="button" onClick=${close}>${isSettled ? 'Close' : 'Cancel'}</button>
-        <button class=${startsWork ? null : 'filled bad'} disabled=${isPending || isSettled}>${label}</button>
+        <button class=${startsWork ? null : `filled ${tone}`} disabled=${isPending || isSettled}>${label}</button>
       </div>
     </form>
   </dialog>`

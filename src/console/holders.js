@@ -27,7 +27,7 @@ export function holderNames({ holders, holderCount = holders.length }) {
   if (first === undefined || first.mode === 'resting') return html`<span class="quiet">none</span>`
   const others = holderCount > 1 ? html`<span class="quiet"> and ${pluralize(holderCount - 1, 'other')}</span>` : null
   return html`${ownerName(first)}${others}
-  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'not renewing', notRenewingHint) : null}`
+  ${holders.some(({ alive }) => alive === false) ? badge('bad', 'not renewing', notRenewingHint) : null}${first.neverExpires ? livenessBadge(first) : null}`
 }
 
 /** @param {LockSummary} lock */

@@ -2,7 +2,14 @@
 import { html, useLayoutEffect, useRef } from './preact.js'
 import { linkTo } from './router.js'
 
-const entries = { Cluster: '', Locks: 'locks', Elections: 'elections', Jobs: 'jobs', Sessions: 'sessions' }
+const entries = {
+  Cluster: '',
+  Locks: 'locks',
+  Elections: 'elections',
+  Jobs: 'jobs',
+  Partitions: 'partitions',
+  Sessions: 'sessions',
+}
 
 const statusHints = {
   live: 'The page updates as events arrive',

@@ -5,10 +5,12 @@ import { call } from './api.js'
 import { bar, Card, definitionList, empty, loaded, lockLink, Metadata, Name, sessionLink, Title } from './components.js'
 import { ConfirmDialog } from './confirm-dialog.js'
 import { copyable } from './copy-button.js'
+import { Deadlocks } from './deadlocks.js'
 import { duration, number, pluralize } from './format.js'
 import { History } from './history.js'
 import { endText, livenessBadge, modeText, ownerName } from './holders.js'
 import { useLive } from './live.js'
+import { waiterCount } from './locks-page.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
@@ -30,6 +32,7 @@ export function LockPage({ query, caller }) {
       live,
       (lock) => html`
         <${HolderCard} lock=${lock} onAction=${mayOperate(caller, name) ? choose : null} />
+        ${waiterCount(lock) === 0 ? null : html`<${Deadlocks} lock=${name} />`}
         <${Queue} ...${lock} />
         <${MultiLockWaiters} ...${lock} />
         <${History} path=${path} />
@@ -101,10 +104,22 @@ function SharedHolders({ lock: { holders, holderCount: count = holders.length },
  * @param {NonNullable<OnAction>} onAction
  */
 function buttons(holder, onAction, object = '') {
-  const revoke = html`<button onClick=${() => onAction({ how: 'revoke', holder })}>Revoke${object}</button>`
+  const revoke = html`<button
+    class="filled good"
+    title="Safe: holders never overlap"
+    onClick=${() => onAction({ how: 'revoke', holder })}
+  >
+    Revoke${object}
+  </button>`
   return html`<span class="actions">
     ${holder.revoked || holder.neverExpires || holder.mode === 'resting' ? null : revoke}
-    <button onClick=${() => onAction({ how: 'break', holder })}>Break${object}</button>
+    <button
+      class="unsafe"
+      title="Unsafe: the holder may still be working"
+      onClick=${() => onAction({ how: 'break', holder })}
+    >
+      Break${object}
+    </button>
   </span>`
 }
 
@@ -113,7 +128,7 @@ function Revoke({ path, lock, holder, onClose }) {
   const [next] = lock.queue
   const action = (/** @type {string} */ reason) =>
     call(`${path}/revoke`, { method: 'POST', body: { token: holder.token, reason } })
-  return html`<${ConfirmDialog} label="Revoke this lock" action=${action} onClose=${onClose}>
+  return html`<${ConfirmDialog} label="Revoke this lock" tone="good" action=${action} onClose=${onClose}>
     <p>
       <b>${ownerName(holder)}</b> ${holder.redisKey ? '' : 'is notified and '}can no longer renew
       <${Name} text=${lock.lock} />.
@@ -140,6 +155,9 @@ function Break({ path, lock, holder, onClose }) {
   <//>`
 }
 
+/** A request waits for at most a day. A client that waits longer, or without a limit, extends it every few minutes. */
+const extendedWaitMs = 86_400_000 - 240_000
+
 const waitReasons = {
   holder: 'the holder',
   permits: 'free permits',
@@ -163,7 +181,8 @@ export function Queue({ queue, queueLength }) {
         title: 'Times out',
         kind: 'minor',
         hint: 'When this request expires. The client may then send a new one.',
-        cell: ({ waitEndsInMs }) => `in ${duration(waitEndsInMs)}`,
+        cell: ({ waitEndsInMs }) =>
+          waitEndsInMs > extendedWaitMs ? 'not within a day' : `in ${duration(waitEndsInMs)}`,
       },
       { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
     ])}

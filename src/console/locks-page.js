@@ -35,7 +35,7 @@ export function LocksPage({ query }) {
       live,
       ({ locks, folders = [] }) => html`
         ${folders.length === 0 ? null : html`<${Folders} folders=${folders} />`}
-        ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, sort)}<//>`}
+        ${locks.length === 0 ? null : html`<${Card}>${lockTable(locks, sort || 'name')}<//>`}
         ${locks.length + folders.length === 0 ? html`<${Card}>${none}<//>` : null}
       `,
     )}

@@ -4,6 +4,7 @@ import { storedKey, storeKey } from './access-key.js'
 import { ClusterPage } from './cluster-page.js'
 import { ElectionsPage } from './elections-page.js'
 import { useEvents } from './events.js'
+import { GroupPage } from './group-page.js'
 import { JobPage } from './job-page.js'
 import { JobsPage } from './jobs-page.js'
 import { Layout, Navigation, Status } from './layout.js'
@@ -11,6 +12,7 @@ import { useLive } from './live.js'
 import { LockPage } from './lock-page.js'
 import { LocksPage } from './locks-page.js'
 import { OutageBanner } from './outage-banner.js'
+import { PartitionsPage } from './partitions-page.js'
 import { useRoute } from './router.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
@@ -20,6 +22,7 @@ import { Account, SignIn } from './sign-in.js'
 
 const byName = (/** @type {URLSearchParams} */ query) => ({ lock: query.get('name') })
 const byPrefix = (/** @type {URLSearchParams} */ query) => ({ prefix: query.get('prefix') })
+const byGroup = (/** @type {URLSearchParams} */ query) => ({ prefix: `${query.get('name')}/` })
 
 /** Each route names its component, its navigation entry, and the locks whose events refresh it. */
 const home = { page: '', view: ClusterPage, entry: 'Cluster', locks: byPrefix }
@@ -29,6 +32,8 @@ const pages = [
   { page: 'elections', view: ElectionsPage, entry: 'Elections', locks: byPrefix },
   { page: 'jobs', view: JobsPage, entry: 'Jobs', locks: byPrefix },
   { page: 'job', view: JobPage, entry: 'Jobs', locks: byName },
+  { page: 'partitions', view: PartitionsPage, entry: 'Partitions', locks: byPrefix },
+  { page: 'group', view: GroupPage, entry: 'Partitions', locks: byGroup },
   { page: 'sessions', view: SessionsPage, entry: 'Sessions', locks: byPrefix },
   { page: 'session', view: SessionPage, entry: 'Sessions', locks: byPrefix },
 ]

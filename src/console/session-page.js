@@ -84,12 +84,17 @@ function Revoke({ path, session: { holds, revoked } }) {
   const [isOpen, setOpen] = useState(false)
   const action = (/** @type {string} */ reason) =>
     call(withQuery(path, { reason, revoke: 'true' }), { method: 'DELETE' })
-  const dialog = html`<${ConfirmDialog} label="Revoke this session" action=${action} onClose=${() => setOpen(false)}>
+  const dialog = html`<${ConfirmDialog}
+    label="Revoke this session"
+    tone="good"
+    action=${action}
+    onClose=${() => setOpen(false)}
+  >
     <p>The client is notified and can no longer renew the session.</p>
     <p>The session holds ${pluralize(holds.length, 'lock')}.</p>
     <p>It keeps each lock until the client releases it or the session expires, so holders never overlap.</p>
   <//>`
-  return html`${revoked ? null : html`<button onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
+  return html`${revoked ? null : html`<button class="filled good" title="Safe: holders never overlap" onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
 }
 
 /** @param {{ path: string, session: Session }} props */
@@ -108,5 +113,7 @@ function End({ path, session: { holds, waits } }) {
     <p>Locks with a lock delay stay unavailable until the delay has passed.</p>
     <p>The reason is written to the audit log.</p>
   <//>`
-  return html`<button onClick=${() => setOpen(true)}>End this session</button>${isOpen ? dialog : null}`
+  return html`<button class="unsafe" title="Unsafe: the client may still be working" onClick=${() => setOpen(true)}>
+      End this session</button
+    >${isOpen ? dialog : null}`
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, sizes, visit } from './browser.ts'
-import { fill, openSession, pages, post, take } from './sample-data.ts'
+import { addDeadlock, fill, openSession, pages, post, take } from './sample-data.ts'
 
 t.setTimeout(600_000)
 
@@ -24,6 +24,8 @@ t.test('every page shows an empty state for an empty cluster', async (t) => {
     elections: 'No elections have a leader.',
     jobs: 'No jobs have run.',
     'job?name=never': 'This job has no recorded runs.',
+    partitions: 'No partition groups have workers.',
+    'group?name=none': 'This group has no workers.',
     sessions: 'No sessions are open.',
     'session?id=s-999': 'This session does not exist.',
   })) {
@@ -70,7 +72,7 @@ t.test('the lock page shows the holder, the waiters with their reasons, and rece
 
 t.test('the lists show ranked contended locks, failed jobs, leaders with their values, and runs', async (t) => {
   const page = await open(t, browser, url)
-  t.same(await column(page, 'Locks', 1), ['import/orders', 'cache/prices', 'leader/billing', 'migrations/2026-12'])
+  t.same(await column(page, 'Locks', 1), ['import/orders', 'cache/prices', 'migrations/2026-12'])
   t.same(await column(page, 'Jobs', 1), ['jobs/send-invoices'])
   await visit(page, pages.elections)
   t.same(await column(page, 'Elections', 2), ['billing-1', 'scheduler-a'])
@@ -91,7 +93,12 @@ t.test('the lock list groups names into folders, and sorts the page by a column'
   }
   t.match(await names(), ['api/partner-quota', 'cache/prices'], 'a lock that is alone in its folder is listed directly')
   const folders = page.getByRole('list', { name: 'Folders' }).getByRole('link')
-  t.match(await folders.allTextContents(), [/leader\/2 locks/, /partitions\/12 locks/, /search\/4 locks/])
+  t.match(await folders.allTextContents(), [
+    /leader\/2 locks/,
+    /orders\/7 locks/,
+    /partitions\/12 locks/,
+    /search\/4 locks/,
+  ])
   await sortBy('Waiters', 'descending')
   t.match(await names(), ['cache/prices', 'import/orders', 'migrations/2026-12'])
   await sortBy('Longest wait', 'descending')
@@ -111,6 +118,34 @@ t.test('the lock list groups names into folders, and sorts the page by a column'
   await folders.first().waitFor()
   await page.getByRole('link', { name: 'All', exact: true }).click()
   await t.resolves(page.getByRole('link', { name: 'search/shard-0' }).waitFor())
+})
+
+t.test('the overview leads to the partitions that are not running, and a folder sorts numbers naturally', async (t) => {
+  const page = await open(t, browser, url)
+  t.same(await column(page, 'Partition groups', 2), ['2 not running'])
+  await page.getByRole('link', { name: 'orders', exact: true }).click()
+  t.same(
+    [await column(page, 'Not running', 1), await column(page, 'Not running', 2)],
+    [
+      ['3', '5'],
+      ['hung', 'failing'],
+    ],
+  )
+  t.same(await column(page, 'Workers', 2), ['active', 'standby'])
+  t.same(await column(page, 'Running', 2), ['web-1', 'web-1', 'web-2', 'web-2'])
+  await visit(page, { place: 'locks?prefix=partitions/', heading: 'Locks' })
+  t.same((await column(page, 'Locks', 1)).slice(0, 3), ['partitions/0', 'partitions/1', 'partitions/2'])
+})
+
+t.test('a deadlock is pointed out on the overview and beside its locks, where Revoke differs from Break', async (t) => {
+  await addDeadlock(url)
+  const page = await open(t, browser, url)
+  await page.getByRole('table', { name: 'Suspected deadlock' }).getByRole('link', { name: 'accounts/17' }).click()
+  await page.getByRole('heading', { level: 1, name: 'accounts/17' }).waitFor()
+  t.same(await column(page, 'Suspected deadlock', 2), ['accounts/42', 'accounts/17'])
+  const looks = `[...document.querySelectorAll('.actions button')].map((button) => getComputedStyle(button).backgroundColor)`
+  t.equal(new Set(await page.evaluate<string[]>(looks)).size, 2)
+  t.same(await findings(page), [])
 })
 
 t.test('copy buttons work with the Clipboard API, and without it as on a page without TLS', async (t) => {

@@ -12,6 +12,8 @@ export const pages = {
   elections: { place: 'elections', heading: 'Elections' },
   jobs: { place: 'jobs', heading: 'Jobs' },
   job: { place: 'job?name=jobs%2Fnightly-report', heading: 'jobs/nightly-report' },
+  partitions: { place: 'partitions', heading: 'Partitions' },
+  group: { place: 'group?name=orders', heading: 'orders' },
   sessions: { place: 'sessions', heading: 'Sessions' },
   session: { place: 'session?id=s-1', heading: 'web-1' },
 }
@@ -78,4 +80,28 @@ export async function fill(url: string, pause: () => unknown = () => {}): Promis
     body: { session: sessions.get('importer-1'), owner: 'importer-1', locks: partitions },
   })
   for (let shard = 0; shard < 4; shard++) await by(`web-${1 + (shard % 3)}`, `search/shard-${shard}`)
+  await addGroup(url)
+}
+
+/** Adds the group `orders`, as its workers would have written it. Two of its six partitions are not running. */
+async function addGroup(url: string): Promise<void> {
+  const workers = [
+    { owner: 'web-1', held: [0, 1], record: { status: 'active', maxPartitions: 2 } },
+    { owner: 'web-2', held: [2, 4, 5], record: { status: 'standby', hung: ['3'], failing: ['5'] } },
+  ]
+  for (const { owner, held, record } of workers) {
+    const session = await openSession(url, owner)
+    const metadata = { partitions: 6, digest: 'a', isNumbered: true, ...record }
+    await take(url, `orders/workers/${session}`, { session, owner, metadata })
+    for (const partition of held) await take(url, `orders/partitions/${partition}`, { session, owner })
+  }
+}
+
+/** Makes two owners wait for each other. The cluster reports that after five seconds. */
+export async function addDeadlock(url: string): Promise<void> {
+  const [first, second] = [{ owner: 'billing-3' }, { owner: 'billing-4' }]
+  await take(url, 'accounts/17', first)
+  await take(url, 'accounts/42', second)
+  await take(url, 'accounts/42', { ...first, session: await openSession(url, first.owner) })
+  await take(url, 'accounts/17', { ...second, session: await openSession(url, second.owner) })
 }

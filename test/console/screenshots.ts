@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Page, Route } from 'playwright-core'
 import { TestCluster } from '../../src/testing/index.ts'
 import { launch, sizes, visit } from './browser.ts'
-import { fill, pages } from './sample-data.ts'
+import { addDeadlock, fill, pages } from './sample-data.ts'
 import { startKeyedNode } from './keyed-node.ts'
 
 const directory = 'build/screenshots'
@@ -28,6 +28,11 @@ for (const [name, place] of Object.entries(pages)) {
 await visit(page, pages.lock)
 await page.getByRole('button', { name: 'Break this lock' }).click()
 await shoot('question')
+
+await addDeadlock(leaderUrl())
+await visit(page, { place: 'lock?name=accounts/17', heading: 'accounts/17' })
+await page.getByRole('heading', { name: 'Suspected deadlock' }).waitFor()
+await shoot('deadlock')
 
 await visit(page, { place: 'locks?prefix=partitions/&sort=name', heading: 'Locks' })
 await shoot('folder')

@@ -1,0 +1,132 @@
+// The page of one partition group: the partitions that are not running and why, the workers, and the assignment.
+import { html } from './preact.js'
+import { badge, Card, empty, loaded, Name, sessionLink, Title } from './components.js'
+import { duration, number, pluralize } from './format.js'
+import { ownerName } from './holders.js'
+import { useLive } from './live.js'
+import { runningBadge } from './partitions-page.js'
+import { linkTo } from './router.js'
+import { table } from './table.js'
+
+/** @import { Tone } from './components.js' */
+/** @import { Group } from './responses.d.ts' */
+/** @typedef {Group['partitions'][number]} Partition */
+
+const rowsShown = 200
+const collator = new Intl.Collator('en', { numeric: true })
+
+/** @type {Record<Partition['state'], [Tone, string]>} */
+const partitionStates = {
+  running: ['good', ''],
+  stopping: ['warn', 'Its work was asked to stop. If it stays, revoke its lock.'],
+  failing: ['bad', "Its work keeps failing. Check the worker's log."],
+  unresponsive: ['bad', 'Its worker does not respond. It moves when the session expires.'],
+  hung: ['bad', 'Its work hangs, and no other worker has room. Restart the worker.'],
+  unassigned: ['bad', 'No worker holds it. If it stays, add a worker or raise maxPartitions.'],
+}
+
+/** @type {Record<Group['workers'][number]['state'], [Tone, string]>} */
+const workerStates = {
+  active: ['good', 'It takes an even share'],
+  joining: ['plain', 'It gets no partitions until the other workers have answered it'],
+  probation: ['plain', 'It may be the restart of a crashed worker, whose partitions it then inherits'],
+  standby: ['warn', 'Its work hangs or keeps failing, so it takes only what no other worker has room for'],
+  unresponsive: ['bad', 'It has crashed, is blocked, or receives no events'],
+}
+
+/** @param {{ query: URLSearchParams }} props */
+export function GroupPage({ query }) {
+  const name = query.get('name') ?? ''
+  const path = `v1/partitions/${encodeURIComponent(name)}`
+  /** @type {import('./live.js').Live<Group>} */
+  const live = useLive((read) => read(path), [path])
+  const isKnown = live.data !== null && live.data.partitionCount > 0
+  return html`
+    <${Title} text=${name} below="Partitions" copyLabel="group name"
+      >${isKnown && live.data ? runningBadge(live.data) : null}<//
+    >
+    ${loaded(live, (group) =>
+      isKnown
+        ? html`
+            ${group.listsDiffer ? html`<p class="notice warn">The workers have different lists of partitions.</p>` : null}
+            <${NotRunning} ...${group} />
+            <${Workers} ...${group} />
+            <${Running} ...${group} />
+          `
+        : html`<${Card}>${empty('This group has no workers.')}<//>`,
+    )}
+  `
+}
+
+/** @param {Group} group */
+function NotRunning({ group, partitions, partitionCount, notRunning }) {
+  if (notRunning === 0) return null
+  const rows = firstRows(partitions.filter(({ state }) => state !== 'running'))
+  const unnamed = partitionCount - partitions.length
+  return html`<${Card} title="Not running" note=${`${number(notRunning)} of ${number(partitionCount)}`}>
+    ${
+      rows.length === 0
+        ? null
+        : table({ label: 'Not running', rows, keyOf: ({ partition }) => partition, count: notRunning - unnamed }, [
+            { title: 'Partition', cell: (row) => partitionLink(group, row) },
+            { title: 'State', kind: 'unlabeled', cell: ({ state }) => badge(partitionStates[state][0], state) },
+            { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },
+            { title: 'Explanation', kind: 'unlabeled quiet', cell: ({ state }) => partitionStates[state][1] },
+          ])
+    }
+    ${unnamed === 0 ? null : html`<p class="more">${pluralize(unnamed, 'unassigned partition')} that only the workers can name</p>`}
+  <//>`
+}
+
+/** @param {Group} group */
+function Workers({ workers }) {
+  const rows = workers.slice(0, rowsShown)
+  const names = (/** @type {readonly string[]} */ list) =>
+    list.length === 0 ? null : html`<${Name} text=${list.join(', ')} />`
+  return html`<${Card} title=${pluralize(workers.length, 'worker')}>
+    ${table({ label: 'Workers', rows, keyOf: ({ session }) => session, count: workers.length }, [
+      { title: 'Worker', cell: (worker) => html`<b>${ownerName(worker)}</b>` },
+      {
+        title: 'State',
+        kind: 'unlabeled',
+        cell: ({ state }) => badge(workerStates[state][0], state, workerStates[state][1]),
+      },
+      { title: 'Hung', cell: ({ hung }) => names(hung) },
+      { title: 'Failing', cell: ({ failing }) => names(failing) },
+      { title: 'Session', kind: 'minor', cell: ({ session }) => sessionLink(session) },
+      { title: 'Member for', kind: 'number minor', cell: ({ joinedMs }) => duration(joinedMs) },
+      {
+        title: 'Partitions',
+        kind: 'number',
+        cell: ({ held, maxPartitions }) => number(held) + (maxPartitions ? ` (max ${number(maxPartitions)})` : ''),
+      },
+    ])}
+  <//>`
+}
+
+/** @param {Group} group */
+function Running({ group, partitions, partitionCount }) {
+  const running = partitions.filter(({ state }) => state === 'running')
+  if (running.length === 0) return null
+  const content = { label: 'Running', rows: firstRows(running), count: running.length }
+  return html`<${Card} title="Running" note=${`${number(running.length)} of ${number(partitionCount)}`}>
+    ${table({ ...content, keyOf: ({ partition }) => partition }, [
+      { title: 'Partition', cell: (row) => partitionLink(group, row) },
+      { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },
+      { title: 'Held for', kind: 'number', cell: ({ holder }) => holder && duration(holder.heldMs) },
+    ])}
+  <//>`
+}
+
+/** @param {readonly Partition[]} partitions */
+function firstRows(partitions) {
+  return partitions.toSorted((a, b) => collator.compare(a.partition, b.partition)).slice(0, rowsShown)
+}
+
+/**
+ * @param {string} group
+ * @param {Partition} row
+ */
+function partitionLink(group, { partition }) {
+  return html`<a href=${linkTo('lock', { name: `${group}/partitions/${partition}` })}><${Name} text=${partition} /></a>`
+}

@@ -1,0 +1,53 @@
+// The partitions page: lists the groups of `client.partitions`, and how many of their partitions are not running.
+import { html } from './preact.js'
+import { badge, Card, empty, loaded, lockLink, Title } from './components.js'
+import { number } from './format.js'
+import { pageParams, Pager, Search } from './lists.js'
+import { useLive } from './live.js'
+import { table } from './table.js'
+
+/** @import { Groups } from './responses.d.ts' */
+
+/** @param {{ query: URLSearchParams }} props */
+export function PartitionsPage({ query }) {
+  const { prefix, cursor } = pageParams(query)
+  /** @type {import('./live.js').Live<Groups>} */
+  const live = useLive((read) => read('v1/partitions', { prefix, cursor }), [prefix, cursor])
+  const none = empty(`No ${prefix ? 'matching ' : ''}partition groups have workers.`)
+  return html`
+    <${Title} text="Partitions"><${Search} prefix=${prefix} /><//>
+    <${Card}>
+      ${loaded(live, ({ groups, isPartial }) => [
+        groups.length === 0 ? none : groupTable(groups),
+        isPartial ? html`<p class="more">The cluster has too many sessions to find every group.</p>` : null,
+      ])}
+    <//>
+    <${Pager} cursor=${cursor} next=${live.data?.cursor} />
+  `
+}
+
+/** The card of the overview. It is hidden while all partitions are running. */
+export function IdlePartitions() {
+  /** @type {import('./live.js').Live<Groups>} */
+  const { data } = useLive((read) => read('v1/partitions', { limit: 1000 }), [], { hasEvents: false })
+  const affected = data?.groups.filter(({ notRunning }) => notRunning > 0) ?? []
+  if (affected.length === 0) return null
+  return html`<${Card} title="Partitions that are not running" note=${html`<a href="#/partitions">View all</a>`}>
+    ${groupTable(affected.toSorted((a, b) => b.notRunning - a.notRunning).slice(0, 5), affected.length)}
+  <//>`
+}
+
+/** @param {Pick<Groups['groups'][number], 'notRunning'>} group */
+export function runningBadge({ notRunning }) {
+  return notRunning === 0 ? badge('good', 'all running') : badge('bad', `${number(notRunning)} not running`)
+}
+
+/** @param {Groups['groups']} groups */
+function groupTable(groups, count = 0) {
+  return table({ label: 'Partition groups', rows: groups, keyOf: ({ group }) => group, count }, [
+    { title: 'Group', cell: ({ group }) => lockLink(group, 'group') },
+    { title: 'State', kind: 'unlabeled', cell: runningBadge },
+    { title: 'Partitions', kind: 'number', cell: ({ partitionCount }) => number(partitionCount) },
+    { title: 'Workers', kind: 'number', cell: ({ workerCount }) => number(workerCount) },
+  ])
+}
