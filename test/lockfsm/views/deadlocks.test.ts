@@ -14,7 +14,7 @@ function world() {
   table.state.version = newestClusterVersion
   const ask = (owner: string | null, lock: string, options: AcquireOptions = {}) =>
     table.acquire({ ...(owner !== null && { owner }), lock, ttlMs: minute, waitMs: minute, pollMs: minute, ...options })
-  const search = (isReadable = (_: string) => true) => findDeadlocks(table.state, isReadable)
+  const search = (isReadable: (lock: string) => boolean = () => true) => findDeadlocks(table.state, isReadable)
   /** Each cycle as `waiter>lock` steps, after the waits have become old enough. */
   const cycles = (isReadable?: (lock: string) => boolean) => {
     table.at(deadlockLimits.waitedMinMs)
