@@ -256,7 +256,9 @@ t.test('the last success and the failure count of a job outlive the records that
     table.at(table.state.time + 100_000)
   }
   t.notOk(has(table, minute(0)))
-  t.same(jobHealth(table.state), [{ job: 'x', succeededAt: 5_000, failures: 30, isFailing: true }])
+  t.same(jobHealth(table.state), [
+    { job: 'x', owner: null, schedule: null, succeededAt: 5_000, failures: 30, isFailing: true },
+  ])
 })
 
 t.test('a loaded state rejects the remaining waiters of a settled run, in order, while the lock is busy', async (t) => {
