@@ -206,7 +206,7 @@ export const suites = [
     tier: 'long',
     about: 'real processes that are killed, paused, partitioned and wiped, for two minutes',
     program: 'test/chaos/main.js',
-    needs: namespaces,
+    needs: [...namespaces, debian('python3')],
     coverage: false,
   },
   {

@@ -1,11 +1,11 @@
-// Runs the client processes of a round, on both the near and the far side: plain HTTP clients, library clients, and a
-// series of `holdfast run` commands. Restarts killed processes and collects all client records.
+// Runs the client processes of a round, on both the near and the far side: plain HTTP clients, Node.js and Python
+// clients, and a series of `holdfast run` commands. Restarts killed processes and collects all client records.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { compiled } from '../support/compiled.ts'
+import { compiled, root } from '../support/compiled.ts'
 import { exitCodes } from '../../src/cli/common/exit-codes.ts'
 import type { Random } from '../sim/engine/random.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -14,6 +14,7 @@ import { instant } from './clients/instant.ts'
 import type { ClientPlan } from './clients/main.ts'
 
 const clientProgram = compiled('test/chaos/clients/main.js')
+const pythonProgram = join(root, 'test/chaos/clients/python_client.py')
 const jobProgram = compiled('test/chaos/clients/job.js')
 const holdfast = compiled('src/cli/main.js')
 
@@ -42,6 +43,7 @@ export class ClientProcesses implements AsyncDisposable {
       return [
         begin(workerOf('bare', { ...plan, name: `${side}-bare` })),
         begin(workerOf('library', { ...plan, name: `${side}-library` })),
+        begin(pythonWorkerOf({ ...plan, name: `${side}-python` })),
         begin(jobsOf({ ...plan, name: `${side}-run` })),
       ]
     })
@@ -62,7 +64,9 @@ export class ClientProcesses implements AsyncDisposable {
 /** Describes the processes that a client runs, one after the other. */
 interface Workload {
   readonly name: string
-  /** Returns the Node.js arguments for the next process. */
+  /** Node.js by default. */
+  readonly program?: string
+  /** Returns the arguments for the next process. */
   next(tell: (record: TimedRecord) => void): readonly string[]
   /** Exit codes that are allowed before the client is told to finish. */
   readonly mayEndWith: readonly number[]
@@ -80,6 +84,14 @@ function workerOf(kind: 'bare' | 'library', { name, endpoints, random }: Workloa
     return [clientProgram, JSON.stringify(plan)]
   }
   return { name, next, mayEndWith: [] }
+}
+
+function pythonWorkerOf({ name, endpoints, random }: WorkloadOptions): Workload {
+  const next = (): readonly string[] => {
+    const plan: Omit<ClientPlan, 'kind'> = { name, endpoints, locks, seed: String(random.next()) }
+    return [`PYTHONPATH=${join(root, 'clients/python/src')}`, 'python3', '-B', pythonProgram, JSON.stringify(plan)]
+  }
+  return { name, program: 'env', next, mayEndWith: [] }
 }
 
 function jobsOf({ name, endpoints, random }: WorkloadOptions): Workload {
@@ -143,7 +155,7 @@ export class Client {
 
   async #run(words: readonly string[]): Promise<number | null> {
     const log = openSync(this.#logPath, 'a')
-    const child = spawn(process.execPath, words, { stdio: ['pipe', 'pipe', log] })
+    const child = spawn(this.#workload.program ?? process.execPath, words, { stdio: ['pipe', 'pipe', log] })
     closeSync(log)
     this.#process = child
     child.stdin?.on('error', () => {})

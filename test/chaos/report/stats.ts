@@ -17,7 +17,7 @@ export interface RoundStats {
 }
 
 /** The minimum activity for a round to be conclusive. */
-const atLeast = { grants: { bare: 100, library: 20, run: 3 }, leaders: 3, lost: 1, faults: 1 } as const
+const atLeast = { grants: { bare: 100, library: 20, run: 3, python: 10 }, leaders: 3, lost: 1, faults: 1 } as const
 
 export function statsOf(
   records: readonly TimedRecord[],
