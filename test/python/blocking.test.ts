@@ -336,10 +336,10 @@ t.test('a leader whose work keeps failing logs each failure and backs off', asyn
 terms = []
 def work(lock):
     terms.append(holdfast.now())
-    if len(terms) < 5: raise KeyError("typo")
+    if len(terms) < 3: raise KeyError("typo")
 client.lead("flapping", work)
-print(terms[4] - terms[3] >= 0.4)`,
+print(terms[2] - terms[1] >= 1)`,
   )
   t.same(await program.rest(), ['True'])
-  t.equal(program.log().match(/KeyError: 'typo'/g)?.length, 4)
+  t.equal(program.log().match(/KeyError: 'typo'/g)?.length, 2)
 })

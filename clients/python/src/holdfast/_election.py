@@ -52,9 +52,9 @@ class Campaign:
             self._on_error(error)
         elif not was_lost:
             logger.error("the leader of %r failed, and has stepped down", request.name, exc_info=error)
-        self._failures = 1 if now() - self._began > _STABLE_AFTER else self._failures + 1
+        self._failures = 0 if was_lost else 1 if now() - self._began > _STABLE_AFTER else self._failures + 1
         self._began = now()
-        self.delay = backoff(self._failures, first=0.1, longest=5)
+        self.delay = backoff(self._failures, first=1, longest=32) if self._failures else 0
         return True
 
 
