@@ -138,8 +138,9 @@ export const suites = [
   {
     name: 'python',
     tier: 'long',
-    about: 'the Python client: its linters, its wheel, and real clusters and databases',
-    paths: ['python/'],
+    about:
+      'the Python client: its linters and wheel, real clusters and databases, and the cells it shares with Node.js',
+    paths: ['python/', 'conformance/external/'],
     needs: [oldestPython, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
     coverage: false,
   },

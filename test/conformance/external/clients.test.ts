@@ -1,0 +1,26 @@
+// Runs the Node.js client and both interfaces of the Python client through the cells that they share.
+import t from 'tap'
+import { join } from 'node:path'
+import { pythonEnvironment, pythons } from '../../python/python.ts'
+import { compiled, root } from '../../support/compiled.ts'
+import { runMatrix, startTestbed } from './driver.ts'
+import { recipes } from './protocol.ts'
+
+t.setTimeout(600_000)
+
+const variables = Object.entries(pythonEnvironment).map(([name, value]) => `${name}=${value}`)
+const python = ['env', ...variables, pythons.oldest, join(root, 'test/conformance/external/python_adapter.py')]
+const adapters = {
+  'Node.js': [process.execPath, compiled('test/conformance/external/node-adapter.js')],
+  'blocking Python': [...python, 'blocking'],
+  asyncio: [...python, 'asyncio'],
+}
+
+t.test('the clients behave alike', async (t) => {
+  const testbed = await startTestbed(t)
+  t.jobs = Object.keys(adapters).length
+  for (const [name, command] of Object.entries(adapters))
+    void t.test(name, async (t) => {
+      t.same(await runMatrix(t, testbed, { name, command }), recipes, 'no recipe is left out')
+    })
+})

@@ -1,0 +1,141 @@
+// The columns of the matrix: for each event, what the caller of a recipe is told, and what happens to the lock.
+import assert from 'node:assert/strict'
+import { tokenIn } from '../../support/processes/http-client.ts'
+import { ttlMs } from './cell.ts'
+import type { Cell } from './cell.ts'
+
+/** These events affect a whole client, so each of their cells gets an endpoint, and thus a client, of its own. */
+export const needsOwnClient = /^(denied|outage|closed)/
+
+export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
+  async denied(cell) {
+    cell.start({ key: cell.testbed.keys.denied })
+    // A campaign may either end, or report the denial and keep trying.
+    await cell.expect({ code: 'forbidden', ...(cell.recipe !== 'lead' && { report: 'settled' }) })
+    assert.deepEqual((await cell.inspect()).holders, [])
+  },
+
+  async 'outage shorter than the TTL'(cell) {
+    await cell.hold()
+    let dropped = 0
+    cell.proxy.fate = () => (++dropped, 'cut')
+    await cell.until('a renewal has failed', ({ holders }) => dropped > 0 && heldMs(holders) > 0.4 * ttlMs)
+    cell.proxy.fate = () => 'pass'
+    await cell.until('the first lease is over', ({ holders }) => heldMs(holders) > ttlMs + 1000)
+    await cell.assertHeld('the client has renewed the lock')
+    cell.channel.send({ command: 'check' })
+    await cell.expect({ report: 'checked', held: true })
+    cell.channel.send({ command: 'return' })
+    await cell.expect({ report: 'settled', code: null })
+    await cell.assertReleased()
+    await cell.assertRun({ isDone: true, failures: 0 })
+  },
+
+  async 'outage longer than the TTL'(cell) {
+    await cell.hold()
+    cell.proxy.fate = () => 'cut'
+    await cell.rival
+    cell.channel.send({ command: 'check' })
+    const reports = [await cell.channel.next(), await cell.channel.next()]
+    assert.deepEqual(
+      reports.toSorted((a, b) => a.report.localeCompare(b.report)),
+      [
+        { report: 'checked', held: false },
+        { report: 'stopped', code: 'lock_lost', endedBy: null },
+      ],
+    )
+    cell.proxy.fate = () => 'pass'
+    await returnAfterLoss(cell)
+  },
+
+  async 'work throws'(cell) {
+    await cell.hold()
+    cell.channel.send({ command: 'throw' })
+    await cell.expect({ report: cell.recipe === 'lead' ? 'error' : 'settled', code: 'work_failed' })
+    await cell.assertReleased()
+    await cell.assertRun({ isDone: false, failures: 1 })
+    if (cell.recipe === 'lead') await leadAgain(cell)
+  },
+
+  async 'work hangs'(cell) {
+    await cell.hold()
+    await cell.operate('revoke', { token: cell.token })
+    await cell.expect({ report: 'stopped', code: 'lock_lost' })
+    await cell.rival
+    const { body } = await cell.operate('check', { token: cell.token })
+    assert.equal(body['actualEndedBy'], 'revoked', 'the client does not release a lock while its work is running')
+    await returnAfterLoss(cell)
+  },
+
+  async revoked(cell) {
+    await cell.hold()
+    await cell.operate('revoke', { token: cell.token })
+    await cell.expect({ report: 'stopped', code: 'lock_lost', endedBy: 'revoked' })
+    await cell.assertHeld('the lock stays held while the work stops')
+    await returnAfterLoss(cell, () => cell.assertReleased())
+  },
+
+  async broken(cell) {
+    await cell.hold()
+    await cell.operate('break', { token: cell.token })
+    await cell.expect({ report: 'stopped', code: 'lock_lost', endedBy: 'broken' })
+    await returnAfterLoss(cell)
+  },
+
+  async 'maximum hold time'(cell) {
+    await cell.hold({ maxHoldMs: ttlMs })
+    await cell.expect({ report: 'stopped', code: 'lock_lost', endedBy: 'max_hold' })
+    await cell.rival
+    await returnAfterLoss(cell)
+  },
+
+  async closed(cell) {
+    await cell.hold()
+    cell.channel.send({ command: 'close' })
+    await cell.expect({ report: 'stopped', code: 'closed' })
+    // The client cannot know when the work under a manually acquired lock ends, so it releases that lock at once.
+    if (cell.recipe === 'acquire') await cell.rival
+    else await cell.assertHeld('the lock stays held while the work stops')
+    cell.channel.send({ command: 'return' })
+    await cell.expect({ report: 'settled', code: cell.recipe === 'once' ? 'closed' : null })
+    await cell.channel.closed()
+    await cell.assertReleased()
+    await cell.assertRun({ isDone: false, failures: 0 })
+  },
+
+  async 'closed while waiting'(cell) {
+    const token = tokenIn(await cell.operate('acquire', { ttlMs: 600_000 }))
+    cell.start()
+    await cell.until('the client is queued', ({ queueLength }) => queueLength === 1)
+    cell.channel.send({ command: 'close' })
+    await cell.expect({ report: 'settled', code: cell.recipe === 'lead' ? null : 'closed' })
+    await cell.channel.closed()
+    await cell.operate('release', { token })
+    assert.deepEqual((await cell.inspect()).holders, [], 'the request was withdrawn')
+  },
+}
+
+/** A lock without a holder counts as held forever, so that a wait ends and the next assertion fails. */
+function heldMs([holder]: readonly { readonly heldMs: number }[]): number {
+  return holder?.heldMs ?? Infinity
+}
+
+/** Lets work that was told to stop return normally. The caller must not mistake that for a success. */
+async function returnAfterLoss(cell: Cell, checkLock = async (): Promise<void> => {}): Promise<void> {
+  cell.channel.send({ command: 'return' })
+  // The caller of `acquire` already knows of the loss, so its release may succeed or fail.
+  if (cell.recipe === 'acquire') await cell.expect({ report: 'settled' })
+  else if (cell.recipe !== 'lead') await cell.expect({ report: 'settled', code: 'lock_lost' })
+  const token = await cell.rival
+  await checkLock()
+  assert.equal((await cell.inspect()).holders[0]?.token, token, 'the rival is not disturbed')
+  await cell.assertRun({ isDone: false, failures: 1 })
+  if (cell.recipe === 'lead') await leadAgain(cell)
+}
+
+async function leadAgain(cell: Cell): Promise<void> {
+  await cell.operate('release', { token: await cell.rival })
+  await cell.started()
+  cell.channel.send({ command: 'return' })
+  await cell.expect({ report: 'settled', code: null })
+}

@@ -1,0 +1,95 @@
+// The adapter for the Node.js client. README.md describes the protocol.
+import { createInterface } from 'node:readline'
+import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
+import type { Lock } from '../../../src/client/index.ts'
+import { recipes } from './protocol.ts'
+import type { Command, Line, Report, Start } from './protocol.ts'
+
+const workFailure = new Error('the work failed')
+const codeOf = (error: unknown): string =>
+  error === workFailure ? 'work_failed' : isHoldfastError(error) ? error.code : String(error)
+
+const clients = new Map<string, LockClient>()
+
+function clientFor({ endpoint, key }: Start): LockClient {
+  const client = clients.get(endpoint) ?? new LockClient({ endpoints: [endpoint], key, followLeader: false })
+  clients.set(endpoint, client)
+  return client
+}
+
+class Cell {
+  readonly #name: string
+  readonly #client: LockClient
+  #work: { lock: Lock; resolve(): void; reject(error: Error): void } | null = null
+
+  constructor(name: string, start: Start) {
+    this.#name = name
+    this.#client = clientFor(start)
+    this.#run(start).then(
+      () => this.#report({ report: 'settled', code: null }),
+      (error: unknown) => this.#report({ report: 'settled', code: codeOf(error) }),
+    )
+  }
+
+  obey(command: Exclude<Command['command'], 'start'>): void {
+    switch (command) {
+      case 'check':
+        return this.#report({ report: 'checked', held: (this.#work?.lock.remainingMs() ?? 0) > 0 })
+      case 'return':
+        return this.#work?.resolve()
+      case 'throw':
+        return this.#work?.reject(workFailure)
+      case 'close':
+        return void this.#client.close().then(() => this.#report({ report: 'closed' }))
+    }
+  }
+
+  async #run({ recipe, lock: name, ttlMs, maxHoldMs, mode, limit }: Start): Promise<unknown> {
+    const client = this.#client
+    const options = { ttlMs, maxHoldMs }
+    const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold(lock)
+    const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
+    switch (recipe) {
+      case 'acquire': {
+        const lock = await client.acquire(name, options)
+        try {
+          return await work({ lock })
+        } finally {
+          await lock.release()
+        }
+      }
+      case 'withLock':
+        return client.withLock(name, { mode, limit, ...options }, work)
+      case 'once':
+        return client.once(name, 'only', work, options)
+      case 'lead':
+        return client.lead(name, work, { onError, ...options })
+    }
+  }
+
+  #hold(lock: Lock): Promise<void> {
+    this.#report({ report: 'started', token: lock.token })
+    const onAbort = (): void => {
+      const { reason } = lock.signal
+      const endedBy = isHoldfastError(reason) && reason.code === 'lock_lost' ? (reason.details.endedBy ?? null) : null
+      this.#report({ report: 'stopped', code: codeOf(reason), endedBy })
+    }
+    lock.signal.addEventListener('abort', onAbort)
+    return new Promise<void>((resolve, reject) => (this.#work = { lock, resolve, reject })).finally(() =>
+      lock.signal.removeEventListener('abort', onAbort),
+    )
+  }
+
+  #report(report: Report): void {
+    console.log(JSON.stringify({ cell: this.#name, ...report }))
+  }
+}
+
+const cells = new Map<string, Cell>()
+console.log(JSON.stringify({ recipes }))
+for await (const text of createInterface({ input: process.stdin })) {
+  const line: Line<Command> = JSON.parse(text)
+  if (line.command === 'start') cells.set(line.cell, new Cell(line.cell, line))
+  else cells.get(line.cell)?.obey(line.command)
+}
+process.exit()

@@ -1,0 +1,163 @@
+"""The adapter for the Python client. Its argument is `blocking` or `asyncio`. README.md describes the protocol."""
+
+import asyncio
+import contextlib
+import json
+import os
+import queue
+import sys
+import threading
+
+import holdfast
+
+
+class WorkFailure(Exception):
+    code = "work_failed"
+
+
+def write(**message):
+    os.write(1, f"{json.dumps(message)}\n".encode())
+
+
+def in_thread(function, *args):
+    threading.Thread(target=function, args=args, daemon=True).start()
+
+
+class Cell:
+    """What both interfaces share. A subclass has `run` and `close`, and `spawn` to start either of them."""
+
+    clients = {}
+
+    def __init__(self, start):
+        self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
+        self.client = self.clients.setdefault(start["endpoint"], self.Client(start["endpoint"], key=start["key"]))
+        self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
+        self.mode = {"shared": start["mode"] == "shared", "limit": start.get("limit")}
+        self.lock = None
+        self.spawn(self.run)
+
+    def obey(self, command):
+        if command == "check":
+            self.report("checked", held=self.lock.remaining() > 0)
+        elif command == "close":
+            self.spawn(self.close)
+        else:
+            self.end_work(command)
+
+    def report(self, report, **fields):
+        write(cell=self.cell, report=report, **fields)
+
+    def report_start(self, lock):
+        self.lock = lock
+        self.report("started", token=lock.token)
+
+    def report_stop(self, lock):
+        try:
+            lock.check()
+        except holdfast.HoldfastError as reason:
+            self.report("stopped", code=reason.code, endedBy=getattr(reason, "ended_by", None))
+
+    def report_error(self, error):
+        self.report("error", code=getattr(error, "code", repr(error)))
+
+    @contextlib.contextmanager
+    def settling(self):
+        try:
+            yield
+            self.report("settled", code=None)
+        except Exception as error:
+            self.report("settled", code=getattr(error, "code", repr(error)))
+
+
+class BlockingCell(Cell):
+    Client = holdfast.Client
+    spawn = staticmethod(in_thread)
+
+    def run(self):
+        with self.settling():
+            if self.recipe == "acquire":
+                lock = self.client.acquire(self.name, **self.options)
+                try:
+                    self.work(lock)
+                finally:
+                    lock.release()
+            elif self.recipe == "withLock":
+                with self.client.lock(self.name, **self.mode, **self.options) as lock:
+                    self.work(lock)
+            elif self.recipe == "once":
+                self.client.once(self.name, "only", self.work, **self.options)
+            else:
+                self.client.lead(self.name, self.work, on_error=self.report_error, **self.options)
+
+    def work(self, lock):
+        inbox = queue.SimpleQueue()
+        self.end_work = inbox.put
+        self.report_start(lock)
+        in_thread(lambda: lock.lost.wait() and inbox.put("lost"))
+        if (command := inbox.get()) == "lost":
+            self.report_stop(lock)
+            command = inbox.get()
+        if command == "throw":
+            raise WorkFailure
+
+    def close(self):
+        self.client.close()
+        self.report("closed")
+
+
+class AsyncCell(Cell):
+    Client = holdfast.AsyncClient
+    loop = asyncio.new_event_loop()
+
+    def spawn(self, function):
+        # The event loop keeps only weak references to its tasks.
+        self.tasks = [*getattr(self, "tasks", []), asyncio.run_coroutine_threadsafe(function(), self.loop)]
+
+    async def run(self):
+        with self.settling():
+            if self.recipe == "acquire":
+                lock = await self.client.acquire(self.name, **self.options)
+                watcher = asyncio.create_task(self.watch(lock))
+                try:
+                    await self.work(lock)
+                finally:
+                    watcher.cancel()
+                    await lock.release()
+            elif self.recipe == "withLock":
+                async with self.client.lock(self.name, **self.mode, **self.options) as lock:
+                    await self.work(lock)
+            elif self.recipe == "once":
+                await self.client.once(self.name, "only", self.work, **self.options)
+            else:
+                await self.client.lead(self.name, self.work, on_error=self.report_error, **self.options)
+
+    async def watch(self, lock):
+        await lock.lost.wait()
+        self.report_stop(lock)
+
+    async def work(self, lock):
+        inbox = asyncio.Queue()
+        self.end_work = lambda command: self.loop.call_soon_threadsafe(inbox.put_nowait, command)
+        self.report_start(lock)
+        try:
+            command = await inbox.get()
+        except asyncio.CancelledError:
+            self.report_stop(lock)
+            command = await inbox.get()
+        if command == "throw":
+            raise WorkFailure
+
+    async def close(self):
+        await self.client.close()
+        self.report("closed")
+
+
+kind = {"blocking": BlockingCell, "asyncio": AsyncCell}[sys.argv[1]]
+in_thread(AsyncCell.loop.run_forever)
+cells = {}
+write(recipes=["acquire", "withLock", "once", "lead"])
+for line in map(json.loads, sys.stdin):
+    if line["command"] == "start":
+        cells[line["cell"]] = kind(line)
+    else:
+        cells[line["cell"]].obey(line["command"])
