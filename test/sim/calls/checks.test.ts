@@ -1,9 +1,13 @@
 // Tests the safety checks with handwritten violations and similar valid cases.
 import t from 'tap'
+import { VirtualTime } from '../../../src/testing/virtual-time.ts'
 import { findMismatch, HolderChecks } from './checks.ts'
+import { ClientProcess } from './client-process.ts'
+import { CallsEvents } from './rare-events.ts'
 
-const fresh = () => new HolderChecks({ hosts: [] }, [])
-const party = { name: 'x', hasExited: false }
+const fresh = () => new HolderChecks({ hosts: [] }, [], new CallsEvents())
+const process = new ClientProcess('x', new VirtualTime(), { rate: 1, hasBootClock: false })
+const program = { name: 'x', process, onLost: 'abort' } as const
 const lock = (token: number, leftMs = 1000) => ({
   name: 'a',
   token,
@@ -14,21 +18,21 @@ const lock = (token: number, leftMs = 1000) => ({
 t.test('S1 two clients that rely on the same lock are detected', async (t) => {
   const beliefs = fresh()
   const first = lock(1)
-  beliefs.begins({ lock: first, party })
-  t.throws(() => beliefs.begins({ lock: lock(2), party }), /^S1/)
+  beliefs.begins({ lock: first, program })
+  t.throws(() => beliefs.begins({ lock: lock(2), program }), /^S1/)
   const others = fresh()
-  others.begins({ lock: first, party })
+  others.begins({ lock: first, program })
   others.ends(first)
-  others.begins({ lock: lock(2, 0), party })
-  others.begins({ lock: lock(3), party })
+  others.begins({ lock: lock(2, 0), program })
+  others.begins({ lock: lock(3), program })
 })
 
 t.test('S2 a token that does not increase is detected', async (t) => {
   const beliefs = fresh()
   const first = lock(5)
-  beliefs.begins({ lock: first, party })
+  beliefs.begins({ lock: first, program })
   beliefs.ends(first)
-  t.throws(() => beliefs.begins({ lock: lock(4), party }), /^S2/)
+  t.throws(() => beliefs.begins({ lock: lock(4), program }), /^S2/)
 })
 
 t.test('a response to a different request is detected by its identifying fields', async (t) => {

@@ -1,5 +1,5 @@
 // Safety checks of the multiplexed-connection simulation. They compare the locks that clients believe they hold with
-// each other and with the nodes' lock tables (S1, S2), and each response with its request.
+// each other and with the nodes' lock tables (S1, S2, S5), and each response with its request.
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { isRevocation } from '../../../src/client/shared/errors.ts'
@@ -9,16 +9,20 @@ import { viewLock } from '../../../src/lockfsm/views/queries.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Cluster } from './cluster.ts'
-import type { VirtualProcess } from './simulated-process.ts'
+import type { ClientProgram } from './client-program.ts'
+import type { CallsEvents } from './rare-events.ts'
 
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>
-  readonly party: Pick<VirtualProcess, 'name' | 'hasExited'>
+  readonly program: Pick<ClientProgram, 'name' | 'process' | 'onLost'>
 }
 
 export class HolderChecks {
   readonly #cluster: Pick<Cluster, 'hosts'>
+  readonly #events: CallsEvents
   #held: Belief[] = []
+  /** The beliefs whose grants have ended in the log. */
+  readonly #ended = new WeakSet<Belief>()
   /** For each lock, the highest token that any client has received. */
   readonly #highestTokens = new Map<string, number>()
   /** For each lock, the latest token seen in any node's table, and that node's applied index at the time. */
@@ -29,7 +33,8 @@ export class HolderChecks {
   grants = 0
 
   /** `names` lists all locks of the simulation. */
-  constructor(cluster: Pick<Cluster, 'hosts'>, names: readonly string[]) {
+  constructor(cluster: Pick<Cluster, 'hosts'>, names: readonly string[], events: CallsEvents) {
+    this.#events = events
     this.#cluster = cluster
     this.#names = names
   }
@@ -60,38 +65,64 @@ export class HolderChecks {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
   }
 
-  holds(party: VirtualProcess): boolean {
-    return this.#held.some((belief) => belief.party === party && isReliedOn(belief))
+  holds(program: Belief['program']): boolean {
+    return this.#held.some((belief) => belief.program === program && !belief.lock.signal.aborted)
   }
 
-  check(): void {
-    this.#held = this.#held.filter((belief) => isReliedOn(belief))
-    const byLock = new Map<string, Belief>()
+  /**
+   * S5: by the time a grant has ended in the log, its holder has been notified, unless its thread is blocked. With
+   * `onLost: 'kill'` the process is dead, unless both threads are blocked. Call it whenever a node has applied entries.
+   */
+  checkNotified({ lock: table }: Pick<Replica, 'lock'>): void {
     for (const belief of this.#held) {
+      const { lock, program } = belief
+      const { process, onLost } = program
+      if (process.main.hasExited || table.nextToken <= lock.token) continue
+      if (viewLock(table, asLockName(lock.name)).holders.some(({ token }) => token === lock.token)) continue
+      if (!this.#ended.has(belief))
+        this.#events.count(process.main.isRunning ? 'locks lost' : 'locks lost by a blocked holder')
+      this.#ended.add(belief)
+      const killers = onLost === 'kill' ? process.threads : onLost === 'exit' ? [process.main] : []
+      assert(!killers.some((thread) => process.canReact(thread)), () => lostBy(belief, 'its process lives'))
+      if (!process.canReact(process.main)) continue
+      assert(lock.signal.aborted, () => lostBy(belief, 'it was not notified'))
+      assert(lock.remainingMs() === 0, () => lostBy(belief, 'it has time left'))
+    }
+  }
+
+  /** S5: a thread that was blocked sees its losses before it runs any other code. */
+  checkResumed(program: Belief['program']): void {
+    for (const belief of this.#held)
+      if (belief.program === program && this.#ended.has(belief))
+        assert(!isReliedOn(belief), () => lostBy(belief, 'it has time left when it resumes'))
+  }
+
+  /**
+   * Asking a lock for its remaining time makes the client notice a loss, which would hide a missing notification. So only
+   * beliefs that conflict are asked.
+   */
+  check(): void {
+    this.#held = this.#held.filter(({ program }) => !program.process.main.hasExited)
+    for (const [position, belief] of this.#held.entries()) {
       const { name, token } = belief.lock
-      const other = byLock.get(name)
-      assert(
-        other === undefined,
-        () =>
-          `S1: ${belief.party.name} and ${other?.party.name} count on ${name}, with ${token} and ${other?.lock.token}`,
-      )
-      byLock.set(name, belief)
+      for (const other of this.#held.slice(0, position))
+        assert(
+          other.lock.name !== name || !isReliedOn(other) || !isReliedOn(belief),
+          () =>
+            `S1: ${belief.program.name} and ${other.program.name} count on ${name}, with ${token} and ${other.lock.token}`,
+        )
     }
     for (const { member } of this.#cluster.hosts) {
       const replica = member.node?.replica ?? null
       if (replica === null || !replica.hasState) continue
-      for (const name of this.#names) this.#compare(name, byLock.get(name) ?? null, { member, replica })
+      for (const name of this.#names) this.#compare(name, { member, replica })
     }
   }
 
-  /** Compares what clients believe about one lock with the lock table of one node. */
-  #compare(name: string, belief: Belief | null, { member, replica }: { member: Member; replica: Replica }): void {
+  /** Checks one lock in the lock table of one node. */
+  #compare(name: string, { member, replica }: { member: Member; replica: Replica }): void {
     const { holders, queue } = viewLock(replica.lock, asLockName(name))
-    for (const { token, owner } of holders) {
-      const isLater = belief !== null && token > belief.lock.token
-      assert(!isLater, () => `S1: ${belief?.party.name} counts on ${name}, but ${member.id} shows ${owner} after it`)
-      this.#recordApplied(name, token, replica.appliedIndex)
-    }
+    for (const { token } of holders) this.#recordApplied(name, token, replica.appliedIndex)
     for (const { owner } of [...holders, ...queue]) {
       const isRefused = replica.appliedIndex >= (this.#rejected.get(owner ?? '') ?? Infinity)
       assert(!isRefused, () => `${owner} was told that nothing was done, but ${member.id} has its request for ${name}`)
@@ -106,12 +137,17 @@ export class HolderChecks {
   }
 }
 
-/**
- * Whether the client still relies on the lock. A paused process gets no loss notification, so the remaining time is
- * checked too. A revoked lock stays valid until its deadline.
- */
-function isReliedOn({ lock, party }: Belief): boolean {
-  return !party.hasExited && (!lock.signal.aborted || isRevocation(lock.signal.reason)) && lock.remainingMs() > 0
+/** Whether the client relies on the lock right now. A revoked lock stays valid until its deadline. */
+function isReliedOn({ lock, program }: Belief): boolean {
+  return (
+    program.process.main.isRunning &&
+    (!lock.signal.aborted || isRevocation(lock.signal.reason)) &&
+    lock.remainingMs() > 0
+  )
+}
+
+function lostBy({ lock, program }: Belief, what: string): string {
+  return `S5: ${program.name} counts on token ${lock.token} of ${lock.name}, which has ended, and ${what}`
 }
 
 /**

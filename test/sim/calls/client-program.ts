@@ -1,21 +1,26 @@
-// A simulated process that runs the real lock client on the simulation's clock and connections.
+// A program that runs the real lock client in a simulated process, on the simulation's connections.
 import { assert } from '../../../src/base/assert.ts'
 import { exchangeOverHttp, ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { Transports } from '../../../src/client/calls/transport.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import type { Environment } from '../../../src/client/locks/context.ts'
-import { sameThreadLeaseManager } from '../../../src/client/renewal/same-thread-renewal.ts'
+import { sendBy } from '../../../src/client/renewal/renewer.ts'
+import type { OnLost } from '../../../src/client/shared/types.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import { findMismatch } from './checks.ts'
+import type { ClientProcess } from './client-process.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior } from './connection.ts'
 import type { ClientNetwork } from './network.ts'
 
 export interface ClientProgramDeps {
-  readonly party: VirtualProcess
+  readonly process: ClientProcess
+  readonly onLost: OnLost
+  /** Called when the client ends its own process because it has lost a lock. */
+  readonly exit: () => void
   readonly random: Random
   readonly network: ClientNetwork
   readonly endpoints: readonly string[]
@@ -36,37 +41,34 @@ const quickMs = 500
 const lateMs = 2
 
 export class ClientProgram {
-  readonly party: VirtualProcess
+  readonly name: string
+  readonly process: ClientProcess
+  readonly onLost: OnLost
   readonly client: LockClient
   #requests = 0
   readonly #deps: ClientProgramDeps
-  readonly #open = new Map<ExchangeRequest, number>()
+  readonly #open = new Map<ExchangeRequest, { readonly thread: VirtualProcess; readonly since: number }>()
   #isClosed = false
 
   constructor(deps: ClientProgramDeps) {
-    this.party = deps.party
+    const { process, onLost, endpoints, random, exit: end } = deps
+    this.name = process.main.name
+    this.process = process
+    this.onLost = onLost
     this.#deps = deps
-    const { party, endpoints, random } = deps
     const chance = createSeededRandom(random.whole(0, 2 ** 31))
-    const calls = this.#exchanges()
-    // The real client renews on a separate thread, and therefore on a separate connection.
-    const renewals = this.#exchanges()
-    const common = {
-      clock: { now: () => ({ monotonicMs: party.now(), sinceBootMs: null }) },
-      setTimer: (delayMs: number, fire: () => void) => party.setTimer(delayMs, fire),
+    const calls = this.#exchanges(process.main)
+    const renewals = this.#exchanges(process.renewal)
+    const environment: Environment = {
+      clock: process.clock,
+      setTimer: (delayMs, fire) => process.main.setTimer(delayMs, fire),
       random: () => chance.random(),
       randomId: () => chance.randomId(),
-    }
-    const never = (): never => {
-      throw new Error('no lock of these programs ends its process')
-    }
-    const environment: Environment = {
-      ...common,
       exchange: calls.exchange,
       wallClock: () => 0,
       createLeaseManager: (options) => {
-        const renewing = { ...common, exchange: renewals.exchange }
-        const leases = sameThreadLeaseManager(options, { environment: renewing, exit: never, kill: never })
+        const send = sendBy(renewals.exchange)
+        const leases = process.createLeaseManager(options, { random: () => chance.random(), send, end })
         calls.exchanges.onHint = (hint) => leases.hint(hint)
         return leases
       },
@@ -77,7 +79,7 @@ export class ClientProgram {
       },
     }
     const options = {
-      ...{ endpoints, owner: party.name, ttlMs: random.whole(1000, 6000), timeoutMs: 5000 },
+      ...{ endpoints, owner: this.name, onLost, ttlMs: random.whole(1000, 6000), timeoutMs: 5000 },
       ...{ followLeader: random.chance(0.8), onTrouble: () => {} },
     }
     this.client = new LockClient(options, environment)
@@ -85,12 +87,12 @@ export class ClientProgram {
 
   /** Returns a unique owner or session name that identifies this program in the lock table. */
   nextOwner(): string {
-    return `${this.party.name}.${this.#deps.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
+    return `${this.name}.${this.#deps.isCalm() ? 'calm' : 'rough'}.${++this.#requests}`
   }
 
   /** Whether this program created `owner` after the faults ended. */
   createdAfterHealing(owner: string | null): boolean {
-    return owner?.startsWith(`${this.party.name}.calm.`) === true
+    return owner?.startsWith(`${this.name}.calm.`) === true
   }
 
   /**
@@ -108,28 +110,30 @@ export class ClientProgram {
 
   /** Terminates the process as SIGKILL does. */
   end(): void {
-    this.party.end()
-    this.#deps.network.ended(this.party)
+    for (const thread of this.process.threads) {
+      thread.end()
+      this.#deps.network.ended(thread)
+    }
     this.#open.clear()
   }
 
-  #exchanges(): { readonly exchange: Exchange; readonly exchanges: Transports } {
-    const { network, party, proxy, isUnmultiplexed } = this.#deps
-    const deps = network.depsFor(party, proxy)
+  #exchanges(thread: VirtualProcess): { readonly exchange: Exchange; readonly exchanges: Transports } {
+    const { network, proxy, isUnmultiplexed } = this.#deps
+    const deps = network.depsFor(thread, proxy)
     const { addresses } = deps
     const exchanges = new Transports(deps)
     const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
     const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
-    return { exchange: (request) => this.#watch(request, exchange), exchanges }
+    return { exchange: (request) => this.#watch(thread, request, exchange), exchanges }
   }
 
-  async #watch(request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
-    const { party, broken, trace, endpoints, isCalm } = this.#deps
+  async #watch(thread: VirtualProcess, request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
+    const { broken, trace, endpoints, isCalm } = this.#deps
     const hasReason = !isCalm() || request.timeoutMs < quickMs
-    const call = `${party.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
+    const call = `${thread.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
     trace.note(call)
     if (this.#isClosed) broken(new Error(`${call}, although the client is closed`))
-    this.#open.set(request, party.now())
+    this.#open.set(request, { thread, since: thread.now() })
     try {
       const answer = await exchange(request)
       trace.note(`${call}: ${answer.status} ${codeIn(answer)}`)
@@ -142,7 +146,7 @@ export class ClientProgram {
       // request.
       if (!(error instanceof ExchangeError) || /invalid response|bad_answer/.test(`${error.kind} ${error.message}`)) {
         broken(error)
-      } else if (!hasReason && !this.#isClosed && error.kind !== 'aborted') {
+      } else if (!hasReason && !this.#isClosed && !thread.hasExited && error.kind !== 'aborted') {
         broken(new Error(`${call} had no answer, although nothing fails: ${error.message}`))
       }
       throw error
@@ -153,13 +157,13 @@ export class ClientProgram {
 
   /** Checks that every call ends within its timeout or, if the process was paused, as soon as it resumes. */
   check(): void {
-    const { party, network } = this.#deps
-    if (!party.isRunning || party.now() === party.resumedAt) return
-    for (const [{ endpoint, method, path, timeoutMs }, since] of this.#open) {
-      const passedMs = party.now() - since
-      const call = `${party.name}: ${method} ${path}`
+    const { network } = this.#deps
+    for (const [{ endpoint, method, path, timeoutMs }, { thread, since }] of this.#open) {
+      if (!thread.isRunning || thread.now() === thread.resumedAt) continue
+      const passedMs = thread.now() - since
+      const call = `${thread.name}: ${method} ${path}`
       assert(passedMs <= timeoutMs + lateMs, () => `${call} has no end after ${passedMs} of ${timeoutMs} ms`)
-      assert(network.has(party, endpoint), () => `${call} waits, although its connection has ended`)
+      assert(network.has(thread, endpoint), () => `${call} waits, although its connection has ended`)
     }
   }
 }

@@ -1,8 +1,9 @@
 // Injects faults into the multiplexed-connection simulation. Connections break or stall; nodes crash, pause, are
-// partitioned or transfer leadership; client processes pause or die.
+// partitioned or transfer leadership; client processes pause or die. Further faults attack the leases of clients.
 import type { Random } from '../engine/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import type { CallsEvents } from './rare-events.ts'
+import type { ClientProcess } from './client-process.ts'
 import type { Cluster } from './cluster.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import type { Host, ClientNetwork } from './network.ts'
@@ -19,7 +20,9 @@ export const callsFaultKinds = [
   'killClient',
 ] as const
 
-export type CallsFault = (typeof callsFaultKinds)[number]
+export const leaseFaultKinds = ['blockMain', 'blockRenewals', 'suspendClient', 'cutClient', 'swallowRenewals'] as const
+
+export type CallsFault = (typeof callsFaultKinds)[number] | (typeof leaseFaultKinds)[number]
 
 export interface FaultDeps {
   readonly random: Random
@@ -32,8 +35,9 @@ export interface FaultDeps {
   readonly trace: Trace
   /** A clock that no fault can pause. */
   readonly time: VirtualProcess
-  clients(): readonly VirtualProcess[]
-  killClient(client: VirtualProcess): void
+  readonly locks: readonly string[]
+  clients(): readonly ClientProcess[]
+  killClient(client: ClientProcess): void
 }
 
 export class CallsFaults {
@@ -78,16 +82,38 @@ export class CallsFaults {
         return this.#crash(host)
       case 'pause':
         events.count('pauses')
-        return this.#pause(host.party)
+        return this.#pause([host.party])
       case 'partition':
-        return this.#cut(host)
+        events.count('partitions')
+        return this.#cut([host, ...this.#deps.clients().flatMap(({ threads }) => (random.chance(0.4) ? threads : []))])
       case 'handOver':
         host.member.node?.replica?.transfer({ to: null, done: () => {} })
         return
-      case 'stopClient':
-        return this.#pause(random.pick(this.#deps.clients()))
+      default:
+        return this.#injectAtClient(kind, random.pick(this.#deps.clients()))
+    }
+  }
+
+  #injectAtClient(kind: (typeof leaseFaultKinds)[number] | 'stopClient' | 'killClient', client: ClientProcess): void {
+    const { random, locks, trace } = this.#deps
+    trace.note(`fault: at ${client.main.name}`)
+    switch (kind) {
       case 'killClient':
-        return this.#deps.killClient(random.pick(this.#deps.clients()))
+        return this.#deps.killClient(client)
+      case 'stopClient':
+        return this.#pause(client.threads)
+      case 'blockMain':
+        return this.#pause([client.main])
+      case 'blockRenewals':
+        return this.#pause([client.renewal])
+      case 'suspendClient':
+        client.suspend()
+        return this.#pause(client.threads)
+      case 'cutClient':
+        return this.#cut(client.threads)
+      case 'swallowRenewals':
+        client.swallowedLock = random.pick(locks)
+        return this.#after(() => (client.swallowedLock = null))
     }
   }
 
@@ -110,20 +136,19 @@ export class CallsFaults {
     })
   }
 
-  #pause(party: VirtualProcess): void {
+  #pause(loops: readonly VirtualProcess[]): void {
     const { network } = this.#deps
-    party.pause()
+    for (const loop of loops) loop.pause()
     this.#after(() => {
-      party.resume()
+      for (const loop of loops) loop.resume()
       network.flush()
     })
   }
 
-  /** Partitions a node, together with some clients, from the other nodes and clients. */
-  #cut(host: Host): void {
-    const { random, cluster, network, events } = this.#deps
-    events.count('partitions')
-    const heal = cluster.cut([host, ...this.#deps.clients().filter(() => random.chance(0.4))])
+  /** Partitions `side` from the other nodes and clients. */
+  #cut(side: readonly (Host | VirtualProcess)[]): void {
+    const { cluster, network } = this.#deps
+    const heal = cluster.cut(side)
     this.#after(() => {
       heal()
       network.flush()

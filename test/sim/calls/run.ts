@@ -18,9 +18,11 @@ import { Cluster } from './cluster.ts'
 import { drawCallsScenario } from './scenario.ts'
 import type { CallsScenario } from './scenario.ts'
 import { VirtualProcess } from './simulated-process.ts'
+import { ClientProcess } from './client-process.ts'
 import { ClientProgram } from './client-program.ts'
 import type { SharedServers } from './servers.ts'
 import { ClientNetwork } from './network.ts'
+import type { Host } from './network.ts'
 import { Workload } from './workload.ts'
 
 export interface CallsRun {
@@ -71,7 +73,7 @@ export async function runCallsSeed(
 
 async function runOnce(seed: number, servers: SharedServers, log: (line: string) => void): Promise<CallsRun> {
   const random = createRandom(`calls ${seed}`)
-  const scenario = drawCallsScenario(random.fork('scenario'))
+  const scenario = drawCallsScenario(seed, random.fork('scenario'))
   const time = new VirtualTime()
   const chance = createSeededRandom(random.whole(0, 2 ** 31))
   const cluster = await Cluster.bootstrap({ nodes: 3, time, chance, servers })
@@ -126,7 +128,8 @@ class CallsWorld {
     const { random, scenario, time, cluster } = deps
     this.#deps = deps
     this.#party = new VirtualProcess('world', time)
-    this.beliefs = new HolderChecks(cluster, scenario.locks)
+    this.beliefs = new HolderChecks(cluster, scenario.locks, this.events)
+    for (const host of cluster.hosts) this.#watch(host)
     this.events.breaksAtGrant = scenario.breaksAtGrant
     this.#network = new ClientNetwork({
       ...{ random: random.fork('wires'), style: scenario.style, events: this.events, time: this.#party },
@@ -148,8 +151,8 @@ class CallsWorld {
         events: this.events,
         time: this.#party,
       },
-      ...{ kinds: scenario.faults, pauseMs: scenario.faultPauseMs, lastsMs: scenario.faultMs },
-      clients: () => this.#running.map(({ program }) => program.party),
+      ...{ kinds: scenario.faults, pauseMs: scenario.faultPauseMs, lastsMs: scenario.faultMs, locks: scenario.locks },
+      clients: () => this.#running.map(({ program }) => program.process),
       killClient: (client) => this.#kill(client),
     })
     faults.start()
@@ -182,20 +185,48 @@ class CallsWorld {
     this.#failure ??= { error }
   }
 
+  #guard(check: () => void): void {
+    try {
+      check()
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  /** Checks the holders whenever the node has applied entries. */
+  #watch({ member, party }: Host): void {
+    let checkedIndex = 0
+    party.afterCallback = () => {
+      const replica = member.node?.replica ?? null
+      if (replica === null || !replica.hasState || replica.appliedIndex === checkedIndex) return
+      checkedIndex = replica.appliedIndex
+      this.#guard(() => this.beliefs.checkNotified(replica))
+    }
+  }
+
   #startProgram(): void {
     const { random, scenario, cluster, trace } = this.#deps
     const name = `client-${++this.#names}`
     const own = random.fork(name)
-    const party = new VirtualProcess(name, this.#deps.time)
+    // S5 lets the clocks of the client and of the leader each drift by 1/1000.
+    const rate = scenario.hasRealClocks ? own.fork('clock').between(0.999 / 1.001, 1.001 / 0.999) : 1
+    const process = new ClientProcess(name, this.#deps.time, { rate, hasBootClock: scenario.hasRealClocks })
     const broken = (error: unknown): void => this.#fail(error)
     const program = new ClientProgram({
-      ...{ party, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },
+      ...{ process, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },
       isCalm: () => this.#isHealed,
+      onLost: own.fork('onLost').pick(scenario.onLost),
+      exit: () => {
+        this.events.count('clients that ended themselves')
+        this.#kill(process)
+      },
       proxy: own.pick(scenario.proxies),
       isUnmultiplexed: own.chance(scenario.unmultiplexedShare),
     })
+    process.main.onResume = () => this.#guard(() => this.beliefs.checkResumed(program))
     const work = new Workload({
       ...{ program, random: own.fork('work'), beliefs: this.beliefs, locks: scenario.locks },
+      holdsMs: scenario.holdsMs,
       isOver: () => this.#isFinishing,
     })
     const tasks = Array.from({ length: scenario.tasks }, () => work.run().catch(broken))
@@ -203,20 +234,24 @@ class CallsWorld {
   }
 
   /** Kills a client process and starts a replacement. */
-  #kill(party: VirtualProcess): void {
-    const killed = this.#running.find(({ program }) => program.party === party)
+  #kill(process: ClientProcess): void {
+    const killed = this.#running.find(({ program }) => program.process === process)
     if (killed === undefined) return
-    if (this.beliefs.holds(party)) this.events.count('clients that died holding a lock')
+    this.#deps.trace.note(`${killed.program.name} ends`)
+    if (this.beliefs.holds(killed.program)) this.events.count('clients that died holding a lock')
     if (killed.work.waiting > 0) this.events.count('clients that died waiting')
     killed.program.end()
-    this.calls += killed.work.calls
+    if (!this.#isFinishing) this.calls += killed.work.calls
     this.#running = this.#running.filter((running) => running !== killed)
-    this.#startProgram()
+    if (!this.#isFinishing) this.#startProgram()
   }
 
   async #heal(): Promise<void> {
     this.#deps.trace.note('everything heals')
-    for (const { program } of this.#running) program.party.resume()
+    for (const { process } of this.#running.map(({ program }) => program)) {
+      process.swallowedLock = null
+      for (const thread of process.threads) thread.resume()
+    }
     await this.#deps.cluster.heal()
     this.#network.heal()
     await this.#settle()
@@ -238,20 +273,21 @@ class CallsWorld {
   /** Lets all programs finish and close their clients, which must leave nothing in the lock table. */
   async #finish(): Promise<void> {
     this.#isFinishing = true
-    let unfinished = this.#running.length
+    const closed = new Set<ClientProgram>()
+    const unfinished = () => this.#running.filter(({ program }) => !closed.has(program)).length
     for (const { program, work, done } of this.#running) {
       this.calls += work.calls
       void done
         .then(() => program.client.close({ timeoutMs: 5000 }))
         .then(({ unconfirmed }) => {
-          unfinished--
+          closed.add(program)
           // Requests that the client could not withdraw in time are left to expire.
           if (unconfirmed.length === 0) this.#checkNothingLeftBy(program)
         })
         .catch((error: unknown) => this.#fail(error))
     }
-    for (let passed = 0; unfinished > 0; passed += checkEveryMs) {
-      assert(passed < settleMs, () => `${unfinished} programs do not come to their end`)
+    for (let passed = 0; unfinished() > 0; passed += checkEveryMs) {
+      assert(passed < settleMs, () => `${unfinished()} programs do not come to their end`)
       await this.#advance(checkEveryMs)
     }
     for (const { program } of this.#running) assert(program.open.length === 0, () => 'a closed client has open calls')
@@ -274,7 +310,7 @@ class CallsWorld {
     const left = [...requests, ...sessions.map(({ name }) => name)].filter((owner) =>
       program.createdAfterHealing(owner),
     )
-    assert(left.length === 0, () => `${program.party.name} has closed its client, and left ${left.join()}`)
+    assert(left.length === 0, () => `${program.name} has closed its client, and left ${left.join()}`)
   }
 
   /** Checks that no holders, waiters or sessions remain once the locks of dead clients have expired. */

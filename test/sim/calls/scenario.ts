@@ -1,6 +1,7 @@
 // Draws the parameters of one multiplexed-connection simulation from its seed.
+import type { OnLost } from '../../../src/client/shared/types.ts'
 import type { Random } from '../engine/random.ts'
-import { callsFaultKinds } from './faults.ts'
+import { callsFaultKinds, leaseFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
 import type { ProxyBehavior, StreamOptions } from './connection.ts'
 
@@ -18,9 +19,36 @@ export interface CallsScenario {
   readonly faultPauseMs: number
   readonly faultMs: number
   readonly faultsMs: number
+  readonly holdsMs: readonly number[]
+  readonly onLost: readonly OnLost[]
+  /** Whether the clients' clocks drift, and count suspended time. */
+  readonly hasRealClocks: boolean
 }
 
-export function drawCallsScenario(random: Random): CallsScenario {
+/** Every fourth seed is about leases. The others are about connections. */
+export function drawCallsScenario(seed: number, random: Random): CallsScenario {
+  const scenario = drawConnections(random)
+  return seed % 4 === 0 ? { ...scenario, ...drawLeases(random) } : scenario
+}
+
+/** Clients hold few locks for longer than their TTL, and most faults hit the clients. */
+function drawLeases(random: Random): Partial<CallsScenario> {
+  return {
+    clients: random.whole(3, 5),
+    tasks: 2,
+    locks: Array.from({ length: random.whole(2, 5) }, (_, number) => `lock ${number}`),
+    breaksAtGrant: 0,
+    faults: [...leaseFaultKinds, ...leaseFaultKinds, ...callsFaultKinds.filter(() => random.chance(0.5))],
+    faultPauseMs: 500,
+    faultMs: 3000,
+    faultsMs: 12_000,
+    holdsMs: [300, 6000, 6000],
+    onLost: ['abort', 'abort', 'exit', 'kill'],
+    hasRealClocks: true,
+  }
+}
+
+function drawConnections(random: Random): CallsScenario {
   return {
     clients: random.whole(2, 3),
     tasks: random.pick([1, 2, 2, 4, 10]),
@@ -37,5 +65,8 @@ export function drawCallsScenario(random: Random): CallsScenario {
     faultPauseMs: random.pick([50, 200, 600]),
     faultMs: random.pick([50, 500, 3000]),
     faultsMs: random.pick([1500, 3000, 6000]),
+    holdsMs: [1, 10, 50, 1500],
+    onLost: ['abort'],
+    hasRealClocks: false,
   }
 }

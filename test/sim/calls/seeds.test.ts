@@ -1,11 +1,13 @@
-// The seeds of the multiplexed-connection simulation that run with every `npm test`. Each runs twice and must produce
-// the same trace. Together they must cover every rare event.
+// The seeds of the simulation of real clients that run in CI. Together they must cover every rare event.
 import t from 'tap'
+import type { Test } from 'tap'
 import { callsEventKinds, noCallsEvents } from './rare-events.ts'
 import { runCallsSeed } from './run.ts'
 import { SharedServers } from './servers.ts'
 
-const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 88, 500141]
+const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 89, 500141]
+/** Every fourth seed is about leases. */
+const leaseSeeds = Array.from({ length: 12 }, (_, position) => 4 * (position + 1))
 
 t.setTimeout(600_000)
 
@@ -13,13 +15,23 @@ const servers = new SharedServers()
 const events = noCallsEvents()
 t.teardown(() => servers.close())
 
+/** With `twice`, both runs must produce the same trace. */
+async function run(t: Test, seed: number, twice: boolean): Promise<void> {
+  const result = await runCallsSeed(seed, servers, { twice })
+  t.ok(result.grants > 0, `seed ${seed}: ${result.calls} calls, ${result.grants} grants`)
+  for (const kind of callsEventKinds) events[kind] += result.events[kind]
+}
+
 t.test('S1 S2 multiplexed calls keep every guarantee, however their connections break', async (t) => {
-  for (const seed of seeds) {
-    const run = await runCallsSeed(seed, servers, { twice: true })
-    t.ok(run.grants > 0, `seed ${seed}: ${run.calls} calls, ${run.grants} grants`)
-    for (const kind of callsEventKinds) events[kind] += run.events[kind]
-  }
+  for (const seed of seeds) await run(t, seed, true)
 })
+
+t.test(
+  'S5 every holder is notified of a lost lock before another client has it, also if a thread is blocked',
+  async (t) => {
+    for (const seed of leaseSeeds) await run(t, seed, seed === leaseSeeds[0])
+  },
+)
 
 t.test(
   'connections break at every critical moment, such as after a grant was written and before it was read',

@@ -27,6 +27,8 @@ export interface WorkloadDeps {
   readonly random: Random
   readonly beliefs: HolderChecks
   readonly locks: readonly string[]
+  /** The mean hold times to choose from. A holder does not react to the loss of its lock. */
+  readonly holdsMs: readonly number[]
   readonly isOver: () => boolean
 }
 
@@ -144,9 +146,9 @@ export class Workload {
   }
 
   async #use(lock: Lock): Promise<void> {
-    const { program, random, beliefs } = this.#deps
-    beliefs.begins({ lock, party: program.party })
-    await this.#sleep(random.exponential(random.pick([1, 10, 50, 1500])))
+    const { program, random, beliefs, holdsMs } = this.#deps
+    beliefs.begins({ lock, program })
+    await this.#sleep(Math.min(8000, random.exponential(random.pick(holdsMs))))
     beliefs.ends(lock)
     this.calls++
     await lock.release()
@@ -160,11 +162,11 @@ export class Workload {
 
   #abortIn(ms: number): AbortSignal {
     const controller = new AbortController()
-    this.#deps.program.party.setTimer(ms, () => controller.abort())
+    this.#deps.program.process.main.setTimer(ms, () => controller.abort())
     return controller.signal
   }
 
   #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.#deps.program.party.setTimer(ms, resolve))
+    return new Promise((resolve) => void this.#deps.program.process.main.setTimer(ms, resolve))
   }
 }

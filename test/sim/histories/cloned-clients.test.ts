@@ -2,69 +2,47 @@
 // store can tell them apart. Two guarantees remain: no other client gets the lock while one copy relies on it, unless
 // the other copy releases it, and the next holder has a higher token.
 import t from 'tap'
-import { createRandom } from '../engine/random.ts'
-import { ClientProcess } from '../renewal/client-process.ts'
-import { fixture } from './fixture.ts'
-import type { Fixture } from './fixture.ts'
-import type { LeaseHandle } from '../../../src/client/renewal/lease-manager.ts'
+import type { Test } from 'tap'
+import type { Lock } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const ttlMs = 6000
 
-interface ClientClone {
-  readonly process: ClientProcess
-  readonly held: LeaseHandle
+/** Creates a holder, its clone, and a waiter for the lock. `granted` records which clones held the lock at the waiter's grant. */
+async function clonedHolder(t: Test) {
+  const cluster = await TestCluster.start({ time: 'virtual' })
+  t.teardown(() => cluster.stop())
+  const clients = [cluster.client({ ttlMs }), cluster.client({ ttlMs })] as const
+  const original = await clients[0].acquire('lock')
+  const clones = [original, await clients[1].adopt('lock', original.token)] as const
+  const granted: { token: number; wasHeld: boolean[] }[] = []
+  void cluster
+    .client()
+    .acquire('lock', { waitMs: 200_000 })
+    .then(({ token }) => granted.push({ token, wasHeld: clones.map(isHeld) }))
+  return { cluster, clients, clones, granted }
 }
 
-/** Creates a holder, its clone, and a waiter for the lock. */
-function clonedHolder({ script, a }: Fixture) {
-  const { lock, token, validForMs } = script.hold(a, { ttlMs })
-  const clones = [1, 2].map((number): ClientClone => {
-    const process = new ClientProcess(script.world, createRandom(`twin ${number}`), { baseDelayMs: 0 })
-    const what = { kind: 'lock', lock, token } as const
-    const lease = { what, ttlMs, validForMs, sentAt: process.clock.now(), onLost: 'abort', lost: () => {} } as const
-    return { process, held: process.leaseManager.hold(lease) }
-  })
-  const next = script.acquire(a, { requestId: script.requestId(), waitMs: 200_000 })
-  return { lock, token, clones, next }
-}
-
-const isHeld = ({ held }: ClientClone): boolean => held.remainingMs() > 0
+const isHeld = (lock: Lock): boolean => lock.remainingMs() > 0
 
 t.test("S5 a lock is not granted while its holder or the holder's clone relies on it", async (t) => {
-  const all = fixture()
-  const { script } = all
-  const { clones, next } = clonedHolder(all)
-  const [one, other] = clones
-  const cutOff = (twin: ClientClone | undefined): void => {
-    for (const { id } of script.world.machines) twin?.process.network.cut.add(id)
-  }
-  script.advance(3 * ttlMs)
+  const { cluster, clients, clones, granted } = await clonedHolder(t)
+  await cluster.advance(3 * ttlMs)
   t.same(clones.map(isHeld), [true, true])
-  cutOff(other)
-  script.advance(3 * ttlMs)
+  cluster.partition([clients[1]])
+  await cluster.advance(3 * ttlMs)
   t.same(clones.map(isHeld), [true, false], 'each knows only its own renewals')
-  t.equal(next.reply, null)
-  cutOff(one)
-  let heldAtGrant = true
-  script.until(() => {
-    heldAtGrant = clones.some(isHeld)
-    return next.reply !== null
-  }, 'the next in line gets the lock')
-  t.notOk(heldAtGrant)
+  t.same(granted, [])
+  cluster.partition([clients[0]])
+  await cluster.advance(2 * ttlMs)
+  t.same(granted[0]?.wasHeld, [false, false])
 })
 
 t.test('if one clone releases the lock, the other learns of it at its next renewal', async (t) => {
-  const all = fixture()
-  const { script, b } = all
-  const { lock, token, clones, next } = clonedHolder(all)
-  const [one, other] = clones
-  script.advance(ttlMs)
-  one?.held.forget()
-  script.release(b, { lock, token })
-  script.until(() => next.reply !== null, 'the next in line gets the lock')
-  const releasedAt = script.now
-  t.match(next.reply, { result: { kind: 'granted' } })
-  t.ok(Number(script.read(b, lock)) > token, 'guards refuse the clone from now on')
-  script.until(() => other !== undefined && !isHeld(other), 'the clone knows')
-  t.ok(script.now - releasedAt < ttlMs / 3 + 200, `${script.now - releasedAt} ms`)
+  const { cluster, clones, granted } = await clonedHolder(t)
+  await cluster.advance(ttlMs)
+  await clones[0].release()
+  await cluster.advance(ttlMs / 3 + 200)
+  t.ok((granted[0]?.token ?? 0) > clones[1].token, 'guards reject the clone from now on')
+  t.notOk(isHeld(clones[1]))
 })
