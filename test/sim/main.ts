@@ -8,7 +8,7 @@
 // - `--quiet` prints only failures and totals.
 // - `--shrink` reduces a failing seed to the events that the failure needs, and prints a `--plan` that replays them. A
 //   run of many seeds shrinks its first few failures automatically.
-// - `--calls` simulates real HTTP servers and clients with multiplexed connections. It can be combined with `--seeds`,
+// - `--calls` simulates real HTTP servers and clients, with their connections and leases. It can be combined with `--seeds`,
 //   `--seed`, `--twice` and `--quiet`.
 // - `--redis` simulates Redis clients that time out and resend. It can be combined with `--seeds` and `--seed`.
 import { availableParallelism } from 'node:os'
