@@ -32,6 +32,8 @@ export class ClientProcess {
   readonly clock: Clock
   /** Renewals of this lock never arrive at any node, while all others do. */
   swallowedLock: string | null = null
+  /** The responses to renewals arrive up to this much later than their connection delivers them. */
+  renewalDelayMs = 0
   readonly #machineClock: MachineClock
 
   constructor(name: string, time: Time, { rate, hasBootClock }: ClientMachine) {
@@ -87,10 +89,16 @@ export class ClientProcess {
         fromRenewer.push(message)
         main.soon(() => fromRenewer.splice(0, 1).forEach((first) => events.received(first)))
       },
-      send: (call, callbacks) =>
-        this.swallowedLock !== null && call.path.includes(`/${encodeURIComponent(this.swallowedLock)}/`)
-          ? renewal.setTimer(call.timeoutMs, () => callbacks.failed({ why: 'timed out', wasStale: false }))
-          : send(call, callbacks),
+      send: (call, callbacks) => {
+        if (this.swallowedLock !== null && call.path.includes(`/${encodeURIComponent(this.swallowedLock)}/`))
+          return renewal.setTimer(call.timeoutMs, () => callbacks.failed({ why: 'timed out', wasStale: false }))
+        if (this.renewalDelayMs === 0) return send(call, callbacks)
+        const delayMs = random() * this.renewalDelayMs
+        return send(call, {
+          answered: (response) => void renewal.setTimer(delayMs, () => callbacks.answered(response)),
+          failed: (failure) => callbacks.failed(failure),
+        })
+      },
     })
     return {
       post: (message) => {

@@ -211,6 +211,7 @@ class CallsWorld {
     // S5 lets the clocks of the client and of the leader each drift by 1/1000.
     const rate = scenario.hasRealClocks ? own.fork('clock').between(0.999 / 1.001, 1.001 / 0.999) : 1
     const process = new ClientProcess(name, this.#deps.time, { rate, hasBootClock: scenario.hasRealClocks })
+    process.renewalDelayMs = own.fork('delay').pick(scenario.renewalDelaysMs)
     const broken = (error: unknown): void => this.#fail(error)
     const program = new ClientProgram({
       ...{ process, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },

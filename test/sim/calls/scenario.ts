@@ -20,6 +20,7 @@ export interface CallsScenario {
   readonly faultMs: number
   readonly faultsMs: number
   readonly holdsMs: readonly number[]
+  readonly renewalDelaysMs: readonly number[]
   readonly onLost: readonly OnLost[]
   /** Whether the clients' clocks drift, and count suspended time. */
   readonly hasRealClocks: boolean
@@ -43,6 +44,7 @@ function drawLeases(random: Random): Partial<CallsScenario> {
     faultMs: 3000,
     faultsMs: 12_000,
     holdsMs: [300, 6000, 6000],
+    renewalDelaysMs: [0, 100, 1000, 2000],
     onLost: ['abort', 'abort', 'exit', 'kill'],
     hasRealClocks: true,
   }
@@ -66,6 +68,7 @@ function drawConnections(random: Random): CallsScenario {
     faultMs: random.pick([50, 500, 3000]),
     faultsMs: random.pick([1500, 3000, 6000]),
     holdsMs: [1, 10, 50, 1500],
+    renewalDelaysMs: [0],
     onLost: ['abort'],
     hasRealClocks: false,
   }
