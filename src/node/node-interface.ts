@@ -15,7 +15,7 @@ export type ServedReplica = Pick<
   | 'hasState'
   | 'leader'
   | 'leaderChanges'
-  | 'endedLeaderships'
+  | 'leaderViews'
   | 'clusterTime'
   | 'appliedIndex'
   | 'lock'

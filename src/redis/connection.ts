@@ -100,7 +100,7 @@ export class Connection {
 
   #receive(chunk: Buffer): void {
     if (this.#isClosing) return
-    if (this.#slots.length === 0 && this.#next === null && !this.#reader.hasInput) this.window?.beganWaiting()
+    if (this.#next === null && !this.#reader.hasInput) this.window?.received(this.#slots.length === 0)
     this.#reader.push(chunk.toString('latin1'))
     if (this.window?.endsWithClose !== true || chunk.length >= fullChunkBytes) return this.#advance()
     // The client may have closed the connection behind this old input. Only the next poll of the sockets shows that.

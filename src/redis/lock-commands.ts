@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer'
 import { Rejection } from '../service/core/rejections.ts'
 import { keyLimits } from '../service/key-transaction.ts'
-import type { Keys, TransactionResult, WatchedKey } from '../service/key-transaction.ts'
+import type { Keys, TransactionOptions, TransactionResult, WatchedKey } from '../service/key-transaction.ts'
 import type { Service } from '../service/service.ts'
 import { commands, find, integer, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'
@@ -50,6 +50,8 @@ interface OwnCommand extends Command {
   readonly isImmediate?: true
   run(client: LockCommands, args: readonly string[], done: Done): void
 }
+
+type TimeLeft = TransactionOptions['timeLeftMs']
 
 const queued = new Status('QUEUED')
 const evalCommands = commands<Command>({ eval: { arity: [2, Infinity] }, evalsha: { arity: [2, Infinity] } })
@@ -157,12 +159,12 @@ export class LockCommands implements PortCommands {
   }
 
   #transact(statement: Statement, watched: readonly WatchedKey[] | undefined, done: Done): void {
-    const { caller, owner, timeLeftMs } = this.#session
+    const { caller, owner } = this.#session
     const database = this.#database
-    const options = { owner, watched, timeLeftMs, deletesByName: statement.deletesByName }
+    const options = { owner, watched, deletesByName: statement.deletesByName }
     const body = (keys: Keys): Reply => statement.run(inDatabase(keys, database), new Budget())
     this.#call(
-      (settled) => this.#deps.service.transact(caller, options, body, settled),
+      (timeLeftMs, settled) => this.#deps.service.transact(caller, { timeLeftMs, ...options }, body, settled),
       done,
       (reply: Reply) => reply,
     )
@@ -170,23 +172,24 @@ export class LockCommands implements PortCommands {
 
   /** Starts a call of the service, and replies with its result. */
   #call<T>(
-    start: (settled: (result: TransactionResult<T>) => void) => () => void,
+    start: (timeLeftMs: TimeLeft, settled: (result: TransactionResult<T>) => void) => () => void,
     done: Done,
     replyOf: (value: T) => Reply,
   ): void {
     const call: { cancel?: () => void } = {}
     this.#open.add(call)
-    call.cancel = start((result) => {
+    const timeLeftMs = this.#session.startCommand()
+    call.cancel = start(timeLeftMs, (result) => {
       this.#open.delete(call)
       if (result.kind === 'done') done([replyOf(result.value)])
       else if (result.kind === 'changed') done([nullArray])
-      else if (result.kind === 'failed') this.#fail(result.error, done)
+      else if (result.kind === 'failed') this.#fail(result.error, timeLeftMs, done)
       // Clients take any reply, even an error, as a known outcome.
       else done([], 'close')
     })
   }
 
-  #fail(error: unknown, done: Done): void {
+  #fail(error: unknown, timeLeftMs: TimeLeft, done: Done): void {
     if (error instanceof ErrorReply) return done([error])
     if (!(error instanceof Rejection)) {
       this.#deps.service.log.error({ err: error }, 'a Redis command failed')
@@ -196,7 +199,8 @@ export class LockCommands implements PortCommands {
     const { node } = this.#deps.service
     // Clients pass an error to the application, but send an unanswered command again, so a restart goes unnoticed.
     if (code === 'no_leader' && node.isLeaving) return done([], 'close')
-    if (code === 'no_leader' && this.#isTooLate) {
+    // The node could serve a late command by now, but the client must show that it still wants it by sending it again.
+    if (code === 'no_leader' && (node.replica?.leader ?? null) !== null && (timeLeftMs?.() ?? Infinity) <= 0) {
       this.#deps.dropped()
       return done([], 'close')
     }
@@ -205,12 +209,6 @@ export class LockCommands implements PortCommands {
     // A shortage lasts, and Sentinel names another node unless this one has found no successor.
     const isShort = node.space.shortage !== null && (code === 'disk_low' || code === 'overloaded')
     if (isShort && node.replica?.leader !== node.setup.self) this.#session.disconnect()
-  }
-
-  /** The node could serve the command by now, but only if the client shows that it still wants it, by sending it again. */
-  get #isTooLate(): boolean {
-    const leader = this.#deps.service.node.replica?.leader ?? null
-    return leader !== null && (this.#session.timeLeftMs?.() ?? Infinity) <= 0
   }
 
   #select(index: number): Reply {
@@ -248,7 +246,7 @@ export class LockCommands implements PortCommands {
     if (this.#watched.length + names.length > keyLimits.keysMax)
       throw new ErrorReply(`ERR a client can watch at most ${keyLimits.keysMax} keys`)
     this.#call(
-      (settled) => this.#deps.service.watchKeys(this.#session.caller, names, settled),
+      (timeLeftMs, settled) => this.#deps.service.watchKeys(this.#session.caller, names, settled, timeLeftMs),
       done,
       (watched: readonly WatchedKey[]) => {
         this.#watched = [...this.#watched, ...watched]

@@ -88,9 +88,9 @@ export class Session implements Handler {
     return this.#name ?? `${this.#library}@${this.#deps.address ?? 'unknown'}`
   }
 
-  /** How long a write of this client may still take to enter the log. Undefined on the Sentinel port. */
-  get timeLeftMs(): (() => number) | undefined {
-    return this.#deps.connection.window?.leftMs
+  /** Call when a command on keys starts. Returns a function that says how long its write may still take. */
+  startCommand(): (() => number) | undefined {
+    return this.#deps.connection.window?.startCommand()
   }
 
   /** Null unless the client has proven an identity with a key or token that is still valid. */

@@ -44,12 +44,12 @@ export class PortWatch {
   }
 
   /**
-   * Numbers the periods of service. One ends when the node loses its leader or leadership, or has stalled. The input of a
+   * Numbers the periods of service. One ends when the node loses or finds a leader, or has stalled. The input of a
    * frozen machine is not in its sockets when it resumes: TCP sends it again later, when it looks new.
    */
   get period(): number {
     const isStalled = this.clock.now() - this.#tickedAt >= redisLimits.stallMs
-    return (this.#node.replica?.endedLeaderships ?? 0) + this.#stalls + Number(isStalled)
+    return (this.#node.replica?.leaderViews ?? 0) + this.#stalls + Number(isStalled)
   }
 
   /** Returns the window of a connection that has just been accepted. */
@@ -86,12 +86,17 @@ export class PortWatch {
   }
 }
 
-/** The window of one connection. It is not per command, because a client that times out abandons all its commands. */
+/**
+ * The window of one connection. Clients have two kinds of timeout, and it ends in time for both: one counts the silence
+ * on the connection and abandons all its commands, and the other counts from the sending of each command.
+ */
 export class WriteWindow {
   readonly #watch: PortWatch
   readonly #period: number
-  /** The earliest time from which the client may have been waiting for a reply. */
-  #waitingSince: number
+  /** The earliest time from which the client may have been waiting without any reply. */
+  #silentSince: number
+  /** The commands that have not started arrived after this time, apart from the time that `replied` credits to them. */
+  #inputSince: number
   /** The socket has been read without a pause since this time. */
   #readSince: number
   #lengthMs: number = redisLimits.writeMs
@@ -99,31 +104,42 @@ export class WriteWindow {
   constructor(watch: PortWatch, arrivedAfter: number) {
     this.#watch = watch
     this.#period = watch.period
-    this.#waitingSince = arrivedAfter
+    this.#silentSince = this.#inputSince = arrivedAfter
     this.#readSince = watch.clock.now()
   }
-
-  /** A write must enter the log within this time. It must not be sent at all if the result is not positive. */
-  readonly leftMs = (): number => (this.hasPeriodEnded ? 0 : this.#lengthMs - this.#waitedMs)
 
   get hasPeriodEnded(): boolean {
     return this.#period !== this.#watch.period
   }
 
-  /** Whether the window would end if the client turned out to have closed the connection. */
+  /** Whether the next command could not write if the client turned out to have closed the connection. */
   get endsWithClose(): boolean {
-    return this.#waitedMs >= redisLimits.writeAfterCloseMs
+    return this.#watch.clock.now() - Math.min(this.#silentSince, this.#inputSince) >= redisLimits.writeAfterCloseMs
   }
 
-  /** Call when input arrives while the client waits for no reply. */
-  beganWaiting(): void {
+  /** Call when a command starts. Its write must enter the log within the time that the returned function reports. */
+  startCommand(): () => number {
+    const since = this.#inputSince
+    return () =>
+      this.hasPeriodEnded ? 0 : Math.min(since, this.#silentSince) + this.#lengthMs - this.#watch.clock.now()
+  }
+
+  /** Call when input arrives and all earlier commands have started. `isIdle`: they have their replies, too. */
+  received(isIdle: boolean): void {
     const { polledAt } = this.#watch
-    if (polledAt >= this.#readSince) this.#waitingSince = Math.max(this.#waitingSince, polledAt)
+    if (polledAt < this.#readSince) return
+    this.#inputSince = Math.max(this.#inputSince, polledAt)
+    if (isIdle) this.#silentSince = Math.max(this.#silentSince, polledAt)
   }
 
-  /** A reply restarts the client's timeout, so a long pipeline can continue. A late one may find the client gone. */
+  /** A reply ends the silence, unless it is so late that the client may be gone. */
   replied(): void {
-    if (this.leftMs() > 0) this.#waitingSince = this.#watch.clock.now()
+    const now = this.#watch.clock.now()
+    const silentMs = now - this.#silentSince
+    if (silentMs >= redisLimits.writeMs || this.#lengthMs < redisLimits.writeMs) return
+    this.#silentSince = now
+    // Steady progress does not count against the waiting commands, or no pipeline could take longer than one window.
+    if (silentMs < redisLimits.steadyReplyMs) this.#inputSince = Math.min(now, this.#inputSince + silentMs)
   }
 
   resumedReading(): void {
@@ -136,10 +152,6 @@ export class WriteWindow {
   }
 
   close(): void {
-    this.#lengthMs = 0
-  }
-
-  get #waitedMs(): number {
-    return this.#watch.clock.now() - this.#waitingSince
+    this.#lengthMs = -Infinity
   }
 }

@@ -144,10 +144,16 @@ export class Service implements Backend {
   }
 
   /** Reads the current state of these keys, for the `watched` option of `transact`. Cancels like `transact`. */
-  watchKeys(caller: Caller, names: readonly string[], done: (result: WatchResult) => void): () => void {
+  watchKeys(
+    caller: Caller,
+    names: readonly string[],
+    done: (result: WatchResult) => void,
+    timeLeftMs?: () => number,
+  ): () => void {
     return new KeyTransaction(this.#keys, {
       caller,
       owner: null,
+      timeLeftMs,
       body: (draft) => {
         for (const name of names) draft.get(name)
         return draft.steps()

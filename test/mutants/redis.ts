@@ -20,8 +20,8 @@ export const redisMutants: readonly Mutant[] = [
   },
   mutant('H82', 'the window of a write begins when the node reads it', {
     file: window,
-    find: 'Math.max(this.#waitingSince, polledAt)',
-    put: 'this.#watch.clock.now()',
+    find: 'const { polledAt } = this.#watch',
+    put: 'const polledAt = this.#watch.clock.now()',
   }),
   mutant('H82', 'a connection from the backlog counts as new', {
     file: window,
@@ -33,6 +33,26 @@ export const redisMutants: readonly Mutant[] = [
     file: connection,
     find: 'this.window?.replied()',
     put: '',
+  }),
+  mutant('H82', 'slow replies extend the window of the commands behind them', {
+    file: window,
+    find: 'silentMs < redisLimits.steadyReplyMs',
+    put: 'true',
+  }),
+  mutant('H82', 'a new command has a whole window on a silent connection', {
+    file: window,
+    find: 'Math.min(since, this.#silentSince)',
+    put: 'since',
+  }),
+  mutant('H83', 'a write is stamped while cluster time stands still', {
+    file: 'src/node/commands/validity.ts',
+    find: 'termAt(log, appliedIndex) !== currentTerm',
+    put: 'false',
+  }),
+  mutant('H84', 'a connection from a time without a leader can write under the next one', {
+    file: 'src/node/replica.ts',
+    find: 'this.#leader !== null || leader !== null',
+    put: 'this.#leader !== null',
   }),
   mutant('H83', 'the lock table ignores the time of a validity', {
     file: rules,
@@ -57,7 +77,7 @@ export const redisMutants: readonly Mutant[] = [
   }),
   mutant('H84', 'a connection outlasts the leader of its node', {
     file: 'src/node/replica.ts',
-    find: 'this.endedLeaderships++',
+    find: 'this.leaderViews++',
     put: '',
   }),
   mutant('H84', 'a connection outlasts a stall', { file: window, find: 'this.#stalls++', put: '' }),

@@ -43,8 +43,8 @@ export interface CommandOutboxDeps {
   epoch(): ProcessEpoch
   /** The cluster time of the last entry that this node applied. */
   clusterTime(): ClusterTime
-  /** Stamps a command whose submission has a time limit. */
-  limitValidity(leftMs: number): ValidityStamp
+  /** Stamps a command whose submission has a time limit. Null if the command must wait. */
+  limitValidity(leftMs: number): ValidityStamp | null
   /**
    * Batch numbers start after this value. It must be far from those used by earlier processes of this node: a rejection
    * identifies only the batch, so one meant for an earlier process could be mistaken for ours.
@@ -224,7 +224,8 @@ export class CommandOutbox implements Submitter {
         late.push(command)
         continue
       }
-      if (!this.#hasRoomFor(command) || (!ready && createsRequest(command.submission.command))) {
+      const stamp = leftMs === undefined ? plainStamp : this.#deps.limitValidity(leftMs)
+      if (stamp === null || !this.#hasRoomFor(command) || (!ready && createsRequest(command.submission.command))) {
         kept.push(command)
         continue
       }
@@ -232,7 +233,6 @@ export class CommandOutbox implements Submitter {
       const commandId = { node, epoch, number: command.number }
       // Stamp the command on its first send; resent copies have the same bytes (H15). A stamp taken at submission could
       // be far in the past, because this node may still have been catching up.
-      const stamp = leftMs === undefined ? plainStamp : this.#deps.limitValidity(leftMs)
       command.bytes = encodeCommand({ commandId, command: stamped(command.submission.command, stamp) })
       this.#sent.push(command)
       this.#put(command, batch)

@@ -14,6 +14,8 @@ export const redisLimits = {
   writeMs: 1000,
   /** The same once the client has closed the connection. */
   writeAfterCloseMs: 200,
+  /** While replies follow each other within this time, it does not count toward `writeMs` of the commands that wait. */
+  steadyReplyMs: 200,
   /** A node that has not run for this long closes its connections. */
   stallMs: 1500,
   /** Commands of one connection that have started and whose replies have not been sent. */

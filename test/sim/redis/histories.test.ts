@@ -141,17 +141,26 @@ t.test('H84 a command that TCP delivers after a frozen machine has resumed has n
   t.equal(await settledValue(), null)
 })
 
-t.test('H85 a release waits for an abandoned acquire that is in the log but not committed', async (t) => {
-  const { cluster, time, leader, follower, other, call, open, settledValue } = await start(t)
-  const wire = await open(leader)
-  const finishWrites = [follower, other].map(stallDisk)
-  t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
-  const released = cluster.connect(leader).call(release)
-  await time.advance(200)
-  for (const finish of finishWrites) finish()
-  t.equal(await settledValue(), null)
-  t.equal(await released, ':1')
-})
+for (const [later, reply] of [
+  [release, ':1'],
+  [['WATCH', 'x'], '+OK'],
+] as const)
+  t.test(`H85 ${later[0]} waits for an abandoned acquire that is in the log but not committed`, async (t) => {
+    const { cluster, time, leader, follower, other, call, open } = await start(t)
+    const wire = await open(leader)
+    const finishWrites = [follower, other].map((node) => stallDisk(node))
+    t.equal(await call(wire, acquire, shortestTimeoutMs), 'timeout')
+    const replies: string[] = []
+    void cluster
+      .connect(leader)
+      .call(later)
+      .then((text) => replies.push(text))
+    await time.advance(200)
+    t.same(replies, [])
+    for (const finish of finishWrites) finish()
+    await time.advance(500)
+    t.same(replies, [reply])
+  })
 
 t.test('a short pause, an idle connection and a close right after the last command lose no write', async (t) => {
   const { time, follower, call, open, settledValue } = await start(t)
@@ -165,17 +174,70 @@ t.test('a short pause, an idle connection and a close right after the last comma
   t.equal(await settledValue(), null)
 })
 
-t.test('a pipeline may take longer than the window while its replies keep coming', async (t) => {
+/** Sends pairs of an acquire and a release at once. Each command then takes `stepMs` between the nodes. */
+async function pipeline(t: Test, { pairs, stepMs }: { pairs: number; stepMs: number }) {
   const { cluster, time, leader, follower, open } = await start(t)
   const wire = await open(follower)
-  const replies = Promise.all([acquire, release, acquire, release, acquire].map((words) => wire.call(words)))
-  for (let step = 0; step < 10; step++) {
-    const deliver = cluster.hold(follower, leader)
-    await time.advance(300)
-    deliver()
-  }
-  await time.advance(100)
-  t.same(await replies, ['+OK', ':1', '+OK', ':1', '+OK'])
+  const { replica } = follower.member.node ?? {}
+  assert(replica !== null && replica !== undefined, 'the follower runs')
+  const call = replica.call.bind(replica)
+  replica.call = (request) => (time.setTimer(stepMs, cluster.hold(follower, leader)), call(request))
+  const commands = Array.from({ length: pairs }, () => [acquire, release]).flat()
+  const replies = Promise.all(commands.map((words) => wire.call(words)))
+  await time.advance(2 * pairs * stepMs + 1000)
+  return (await replies).filter((reply) => reply !== 'closed').length
+}
+
+t.test('a pipeline may take longer than the window while it makes steady progress', async (t) => {
+  t.equal(await pipeline(t, { pairs: 10, stepMs: 100 }), 20)
+})
+
+t.test('H82 slow commands use up the window of those that wait behind them', async (t) => {
+  t.equal(await pipeline(t, { pairs: 3, stepMs: 350 }), 2)
+})
+
+t.test('H82 a client that times out after a silence also abandons its newest command', async (t) => {
+  const { cluster, time, leader, follower, callAt, open, settledValue } = await start(t)
+  const wire = await open(follower)
+  const deliver = cluster.hold(follower, leader)
+  void wire.call(['SET', 'earlier', 'alice', 'NX'])
+  await time.advance(shortestTimeoutMs - 50)
+  void wire.call(acquire)
+  await time.advance(50)
+  t.equal(await callAt(leader, release), ':0')
+  deliver()
+  t.equal(await settledValue(), null)
+})
+
+t.test('H83 an acquire is not stamped while a new leader has yet to commit', async (t) => {
+  const { cluster, time, leader: old, follower, other, call, callAt, open, settledValue } = await start(t)
+  old.member.node?.replica?.transfer({ to: other.member.id, done: () => {} })
+  // Each node needs its disk to vote, so the disks stall when their nodes have a new leader.
+  const finishWrites = cluster.nodes.map((node) =>
+    stallDisk(node, () => node.member.node?.replica?.leader === other.member.id),
+  )
+  await time.until(() => follower.member.node?.replica?.leader === other.member.id, 'there is a new leader')
+  time.setTimer(1300, () => finishWrites.forEach((finish) => finish()))
+  const wire = await open(follower)
+  const deliver = cluster.hold(follower, other)
+  t.match(await call(wire, acquire, shortestTimeoutMs), /^(closed|timeout)$/)
+  t.equal(await callAt(other, release), ':0')
+  deliver()
+  t.equal(await settledValue(), null)
+})
+
+t.test('H84 a connection that was accepted without a leader cannot write under the next one', async (t) => {
+  const { cluster, time, leader, other, call, callAt, open, settledValue } = await start(t)
+  await callAt(leader, acquire)
+  const deliver = [cluster.hold(leader, null), cluster.hold(null, leader)]
+  await time.until(() => leader.member.node?.replica?.leader === null, 'the leader has stepped down')
+  const wire = await open(leader)
+  const heal = cluster.isolate(leader)
+  t.equal(await call(wire, release, 5000), 'timeout')
+  t.same([await callAt(other, release), await callAt(other, acquire)], [':1', '+OK'])
+  for (const each of deliver) each()
+  heal(() => 2000)
+  t.equal(await settledValue(), 'alice')
 })
 
 t.test('a follower that is low on disk sends its clients away, so that they ask Sentinel again', async (t) => {
@@ -194,9 +256,10 @@ t.test('a leader that hands over its leadership closes its idle connections', as
 })
 
 /** The node still answers heartbeats, but stores no entry. Returns a function that lets it continue. */
-function stallDisk({ member }: RedisNode): () => void {
+function stallDisk({ member }: RedisNode, isStalled = () => true): () => void {
   const disk = member.node?.replica?.core.disk
   assert(disk !== undefined, 'the node runs')
-  disk.start = () => {}
+  const startWrite = disk.start.bind(disk)
+  disk.start = () => (isStalled() ? undefined : startWrite())
   return () => void Reflect.deleteProperty(disk, 'start')
 }
