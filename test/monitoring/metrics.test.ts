@@ -20,6 +20,7 @@ async function seriesOfNode(): Promise<ReadonlySet<string>> {
   await eventually(() => (node.replica?.calls.queued === 1 ? true : null))
   await post(app, lockPath('a', 'release'), { token })
   await waiting
+  await post(app, '/v1/jobs/a/schedule', { dueAt: '2030-01-01T00:00:00Z' })
   const text = (await get(app, '/metrics')).text + withTls
   const shown = [...text.matchAll(/^(holdfast_\w+)/gm)].map(([name]) => name)
   // Peer metrics have samples only on a leader with followers, and others only with files to reload or identities.
