@@ -16,6 +16,7 @@ import { root } from '../docs/pages.ts'
 const histories = [
   { release: '0.1.0', version: 1, events: '3ea1f43e0c94fd4b38bba08a22e5f1d4cfda8256' },
   { release: '0.2.0', version: 4, events: '9038c919dff2ff86a7d6b92a9645760bca2a3392' },
+  { release: '0.3.0', version: 5, events: 'fdd13b96c3c20354cf2ee6f20e136bb4544330a1' },
 ]
 
 /** A line is `MILLISECONDS PAYLOAD` for an entry, `digest NUMBER`, or `reset` to continue with an empty table. */
