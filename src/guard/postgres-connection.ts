@@ -8,6 +8,21 @@ export interface PostgresQueries {
   query(text: string, values?: unknown[]): Promise<unknown>
 }
 
+/** The subset of a `pg.Pool` that `guardedTransaction` uses. */
+export interface PostgresPool<Client extends PostgresQueries> {
+  readonly totalCount: number
+  readonly idleCount: number
+  connect(): Promise<Client & { release(destroy?: boolean): void }>
+  /** The guard does not call this form. TypeScript needs it to infer the type of the connection. */
+  connect(callback: never): void
+}
+
+export function isPool<Client extends PostgresQueries>(
+  database: Client | PostgresPool<Client>,
+): database is PostgresPool<Client> {
+  return hasMethod(database, 'connect') && 'totalCount' in database && 'idleCount' in database
+}
+
 export type PostgresRow = Readonly<Record<string, unknown>>
 
 /** Throws `invalid_option`. */

@@ -16,10 +16,11 @@ import {
   checkQueries,
   errorWithState,
   isMarkedOpen,
+  isPool,
   markConnection,
   markTransaction,
 } from './postgres-connection.ts'
-import type { PostgresQueries } from './postgres-connection.ts'
+import type { PostgresPool, PostgresQueries } from './postgres-connection.ts'
 
 export interface GuardedTransaction extends Fence {
   /**
@@ -34,20 +35,43 @@ const idleMaxMs = 2_147_483_647
 
 /**
  * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
- * calling `work`. `work` must send all its queries through this client, and must not use BEGIN, COMMIT or ROLLBACK.
+ * calling `work`. `database` is a single connection, or a `pg.Pool` from which the guard takes one. `work` must send all
+ * its queries through the connection that it receives, and must not use BEGIN, COMMIT or ROLLBACK.
  *
  * If `work` rejects, the transaction is rolled back and the error is rethrown. After a serialization failure (40001) or
  * a deadlock (40P01), retry the whole call. If the connection breaks during COMMIT, the outcome is unknown, and the
  * call may be retried with the same token.
  */
 export async function guardedTransaction<Client extends PostgresQueries, Result>(
-  client: Client,
+  database: PostgresPool<Client> | Client,
   options: GuardedTransaction,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
-  checkQueries('client', client)
-  const { idleMs = 10_000, ...fence } = checkedOptions(options)
+  checkQueries('client', database)
+  const checked = checkedOptions(options)
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
+  if (!isPool(database)) return runTransaction(database, checked, work)
+  if (work.length === 0) {
+    const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
+    throw new GuardError('invalid_option', why)
+  }
+  const client = await database.connect()
+  try {
+    const result = await runTransaction(client, checked, work)
+    client.release()
+    return result
+  } catch (error) {
+    // As `pool.query` does, close the connection after an error. A ROLLBACK that timed out leaves the transaction open.
+    client.release(true)
+    throw error
+  }
+}
+
+async function runTransaction<Client extends PostgresQueries, Result>(
+  client: Client,
+  { idleMs = 10_000, ...fence }: GuardedTransaction,
+  work: (client: Client) => Promise<Result>,
+): Promise<Result> {
   const session = new SessionWatch(client)
   try {
     const transaction = await begin(client, fence, idleMs)

@@ -79,18 +79,42 @@ t.test('a second guarded transaction on one connection is rejected, because it w
   t.same(await journalOf('first'), [33, 33])
 })
 
-t.test('a pool is rejected, and a connection from the pool is accepted', async (t) => {
+t.test('a pool lends each transaction a connection, and gets it back however the transaction ends', async (t) => {
   const pool = server.pool()
-  const guarded = { resource: 'pool', token: 34 }
+  const writeWith = (token: number, after = () => {}): Promise<number | null> =>
+    guardedTransaction(pool, { resource: 'pool', token }, async (client) => {
+      const { rowCount } = await client.query(write, ['pool', token])
+      after()
+      return rowCount
+    })
+  t.same(await Promise.all([writeWith(34), writeWith(34)]), [1, 1])
+  t.has(pool, { totalCount: 2, idleCount: 2 })
+  await t.rejects(writeWith(33), { code: 'token_stale' })
   await t.rejects(
-    guardedTransaction(pool, guarded, async () => {}),
-    { code: 'invalid_option' },
+    writeWith(35, () => {
+      throw new Error('the work failed')
+    }),
+    { message: 'the work failed' },
   )
-  const client = await pool.connect()
-  await guardedTransaction(client, guarded, () => client.query(write, ['pool', 34]))
-  client.release()
-  t.same(await journalOf('pool'), [34])
+  t.equal(pool.totalCount, 0, 'a connection is closed after an error')
+  t.same(await journalOf('pool'), [34, 34])
 })
+
+t.test(
+  'with a pool, work that ignores its connection is rejected, because its writes would be unguarded',
+  async (t) => {
+    const pool = server.pool()
+    const guarded = { resource: 'ignored', token: 34 }
+    await t.rejects(
+      guardedTransaction(pool, guarded, () => pool.query(write, ['ignored', 34])),
+      { code: 'invalid_option', message: /must take the connection/ },
+    )
+    const client = await pool.connect()
+    await guardedTransaction(client, guarded, () => client.query(write, ['ignored', 34]))
+    client.release()
+    t.same(await journalOf('ignored'), [34])
+  },
+)
 
 t.test('while the transaction of one holder is open, the next holder waits, and writes after it', async (t) => {
   const [former, next] = [await server.connect(), await server.connect()]
