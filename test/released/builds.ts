@@ -11,11 +11,12 @@ import { spawnForTest } from '../support/processes/end-with-test.ts'
 const history = [
   { version: '0.1.0', commit: '7b9e235775d518da55b79c45fddd72e7ea9e5eb4', clusterVersion: 1 },
   { version: '0.2.0', commit: '6fd39095830e83d23c729d039d229e39225edf65', clusterVersion: 4 },
+  { version: '0.3.0', commit: 'ccb39533e7a816823a68901636cacb1ecd2e319e', clusterVersion: 5 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */
 const runtimePackages = [
-  ...['level', 'classic-level', 'msgpackr', 'commander', 'croner', 'prom-client', 'typebox'],
+  ...['level', 'classic-level', 'msgpackr', 'commander', 'croner', 'prom-client', 'typebox', 'wasmoon-lua5.1'],
   ...[
     'fastify',
     'find-my-way',
@@ -97,10 +98,14 @@ function compile(commit: string, directory: string): void {
   const temporary = `${directory}.${process.pid}`
   try {
     mkdirSync(temporary, { recursive: true })
-    const extract = `git archive ${commit} src package.json package-lock.json tsconfig.json | tar -x -C "$0"`
+    const extract = `git archive ${commit} src scripts package.json package-lock.json tsconfig.json | tar -x -C "$0"`
     run('sh', ['-c', extract, temporary], root)
     // A release may import types from packages that are no longer installed.
     run(join(root, 'node_modules/.bin/tsc'), ['-p', '.', '--noCheck'], temporary)
+    // From 0.3.0 on, the node and the CLI run from bundles.
+    const bundler = './scripts/pack/program-bundles.mjs'
+    if (existsSync(join(temporary, bundler)))
+      run(process.execPath, ['-e', `import('${bundler}').then(({ bundlePrograms }) => bundlePrograms())`], temporary)
     // Only after compiling, because tsc cannot emit declarations that refer to a node_modules inside another.
     if (!canUseOurPackages(temporary))
       run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)

@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import type { LockClient } from '../../src/client/index.ts'
+import type { LockClient, PartitionWork, PartitionWorker } from '../../src/client/index.ts'
 import { since } from '../../src/lockfsm/state/version.ts'
 import { tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -24,11 +24,14 @@ const cases: readonly (readonly [since: string, title: string, run: (t: Test, us
   ['0.2.0', 'read-write locks, semaphores, multi-locks and jobs', usePrimitives],
   ['0.2.0', 'events, proclaim and break', useEvents],
   ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
+  ['0.3.0', 'revocation and kept runs', useRevocation],
+  ['0.3.0', 'a partition group', (t, user) => sharePartitions(t, [user, user])],
 ]
 
 export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
   const user = await connect(t, cluster, current)
   await runCases(t, release, user)
+  if (isAtLeast(release, '0.3.0')) return
   await t.test('revocation, which the nodes lack', (t) => expectNoRevocation(t, user))
   if (isAtLeast(release, '0.2.0'))
     await t.test('jobs without the new fields', (t) => useJobFallbacks(t, cluster, 'released'))
@@ -39,22 +42,30 @@ export async function useReleasedClient(t: Test, cluster: MixedCluster, release:
   const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
   await runCases(t, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
-  await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
+  if (isAtLeast(release, '0.3.0'))
+    await t.test('a partition group with workers of both builds', (t) => sharePartitions(t, [older, newer, older]))
+  else await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
 }
 
 /**
  * Tests a cluster that runs the current build but is not finalized yet. Returns a check for after finalization: a
- * session opened before it is revoked as a whole, like one that has not declared support for revocation.
+ * session opened before cluster version 5 is revoked as a whole, and a later one keeps its other locks.
  */
 export async function useUnfinalizedCluster(t: Test, cluster: MixedCluster): Promise<() => Promise<void>> {
   const user = await connect(t, cluster, current)
-  await expectNoRevocation(t, user)
-  if (Number(await cluster.member(0).version()) >= since.once) await useJobFallbacks(t, cluster, 'unfinalized')
+  const version = Number(await cluster.member(0).version())
+  const hasRevoke = version >= since.revoke
+  if (!hasRevoke) await expectNoRevocation(t, user)
+  if (version >= since.once && version < since.runPolicy) await useJobFallbacks(t, cluster, 'unfinalized')
   const session = await user.client.session({ ttlMs: 600_000 })
   const locks = [await session.acquire('from before'), await session.acquire('also from before')]
   return async () => {
-    t.has(await user.client.revoke('from before'), { sessions: [{ session: session.id, requests: 2 }] })
-    for (const { name, token } of locks) t.has(await user.client.inspect(name), { holders: [{ token, revoked: true }] })
+    const { sessions } = await user.client.revoke('from before')
+    t.same(sessions, hasRevoke ? [] : [{ session: session.id, requests: 2 }])
+    for (const { name, token } of locks) {
+      const revoked = name === 'from before' || !hasRevoke ? true : undefined
+      t.has(await user.client.inspect(name), { holders: [{ token, revoked }] })
+    }
     await session.close()
   }
 }
@@ -199,6 +210,48 @@ async function useEvents(t: Test, { client }: User): Promise<void> {
   t.match(lock.signal.reason, { code: 'lock_lost', message: 'it hangs' })
   t.equal((await leaders.next()).value, null)
   await leaders.return()
+}
+
+async function useRevocation(t: Test, { client, cluster, build }: User): Promise<void> {
+  await using session = await client.session({ ttlMs: 6000 })
+  const [revoked, kept] = [await session.acquire('revoked alone'), await session.acquire('not revoked with it')]
+  const revocation = cluster.startCli(build, ['revoke', revoked.name, '--reason', 'it hangs']).exit
+  await once(revoked.signal, 'abort')
+  t.match(revoked.signal.reason, { code: 'lock_lost', message: 'it hangs' })
+  await revoked.release()
+  t.has(await revocation, { code: 0 })
+  await (await client.acquire(revoked.name, { waitMs: 0 })).release()
+  t.doesNotThrow(() => kept.assertHeld())
+
+  await client.once('kept', build.version, () => {}, { keep: true })
+  t.has((await cluster.member(0).get('/v1/jobs/kept')).body, { runs: [{ state: 'done', keep: true }] })
+}
+
+/** Starts one worker for each user, and stops them in the same order. After every step the shares must be even. */
+async function sharePartitions(t: Test, users: readonly User[]): Promise<void> {
+  const [group, count] = [crypto.randomUUID(), 6]
+  const running = new Set<number>()
+  const errors: unknown[] = []
+  const work: PartitionWork<number> = async ({ partition, signal }) => {
+    if (running.has(partition)) errors.push(`partition ${partition} runs twice`)
+    running.add(partition)
+    await once(signal, 'abort')
+    running.delete(partition)
+  }
+  const workers: PartitionWorker[] = []
+  const balance = () =>
+    until(`${workers.length} workers have even shares`, async () =>
+      workers.every(({ partitions }) => partitions.length === count / workers.length),
+    )
+  for (const { client } of users) {
+    workers.push(client.partitions(group, count, work, { onError: (error) => errors.push(error) }))
+    await balance()
+  }
+  while (workers.length > 0) {
+    await workers.shift()?.stop()
+    await balance()
+  }
+  t.same(errors, [])
 }
 
 async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<void> {

@@ -1,5 +1,6 @@
 // Load on a cluster while it changes. The client of a release holds one lock of every kind throughout, while plain HTTP
 // clients compete for those locks and for others. The checker of test/chaos verifies the recorded history.
+import { once } from 'node:events'
 import type { Test } from 'tap'
 import type { Lock, LockClient } from '../../src/client/index.ts'
 import { BareClient } from '../chaos/clients/bare-client.ts'
@@ -26,7 +27,19 @@ const holders: readonly (readonly [since: string, kind: string, acquire: Acquire
   ['0.2.0', 'semaphore', (client, name) => client.acquire(name, { limit: 3, permits: 2 })],
   ['0.2.0', 'multi-lock', async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0]],
   ['0.2.0', 'job', (client, name) => client.acquire(name, { once: 'today' })],
+  ['0.3.0', 'partition', holdPartition],
 ]
+
+function holdPartition(client: LockClient, group: string): Promise<Lock> {
+  return new Promise((resolve) =>
+    client.partitions(group, 1, ({ lock, signal }) => (resolve(lock), once(signal, 'abort'))),
+  )
+}
+
+/** The lock's name as it appears in a path, and in the history of the plain HTTP clients. */
+function pathOf({ name }: Lock): string {
+  return encodeURIComponent(name)
+}
 
 /**
  * Runs `change` under load, and asserts that no lock was lost and that the history is linearizable. `change` receives a
@@ -49,9 +62,10 @@ export async function underLoad(
   const held: Lock[] = []
   for (const [, kind, acquire] of holders.filter(([since]) => isAtLeast(release, since))) {
     const name = `load-${kind}`
-    record({ kind: 'asks', call: name, lock: name })
+    const askedAt = instant()
     const lock = await acquire(client, name)
     if (lock === undefined) throw new Error(`${name} was not granted`)
+    history.push({ kind: 'asks', call: name, lock: pathOf(lock), client: 'holder', at: askedAt })
     record({ kind: 'granted', call: name, token: lock.token, until: instant() + lock.remainingMs() })
     held.push(lock)
   }
@@ -59,7 +73,7 @@ export async function underLoad(
   const stop = new AbortController()
   const random = createRandom(Math.random())
   const free = ['x', 'y']
-  const workers = [free, free, held.map(({ name }) => name)].map((locks, number) => {
+  const workers = [free, free, held.map(pathOf)].map((locks, number) => {
     const name = `client-${number}`
     const { endpoints, callOptions } = cluster
     const setup = { name, endpoints, callOptions, locks, random: random.fork(name), tell: recorder(name) }
@@ -78,7 +92,7 @@ export async function underLoad(
   for (const lock of held) {
     record({ kind: 'counts', token: lock.token, until: instant() })
     t.equal(lock.signal.reason, undefined, `${lock.name} was held throughout`)
-    const { body } = await cluster.member(0).post(`/v1/locks/${lock.name}/check`, { token: lock.token })
+    const { body } = await cluster.member(0).post(`/v1/locks/${pathOf(lock)}/check`, { token: lock.token })
     t.equal(body['valid'], true, 'the cluster agrees')
   }
   t.same(checkHistory(history), [], `the history of ${grants()} grants is linearizable`)

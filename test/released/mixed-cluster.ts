@@ -3,6 +3,7 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Redis } from 'ioredis'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -29,13 +30,15 @@ export class MixedCluster {
     this.#t = t
     this.#layout = layout
     this.#flags = { ...credentials?.flags, ...flags }
-    this.members = layout.nodes.map(({ place }) => this.#createMember(place))
   }
 
   /** Creates a cluster that `build` can run, and starts no process. */
   static async prepare(t: Test, build: Build, size: number, flags: Flags = {}): Promise<MixedCluster> {
     const credentials = isAtLeast(build, '0.2.0') ? await credentialsFrom(build) : null
-    return new MixedCluster(t, await ProcessCluster.prepare(t, size), credentials, flags)
+    const layout = await ProcessCluster.prepare(t, size)
+    const cluster = new MixedCluster(t, layout, credentials, flags)
+    cluster.members = await Promise.all(layout.nodes.map(({ place }) => cluster.#createMember(place)))
+    return cluster
   }
 
   static async start(t: Test, build: Build, flags: Flags): Promise<MixedCluster> {
@@ -110,7 +113,7 @@ export class MixedCluster {
   async startJoiner(id: string, build: Build): Promise<Member> {
     const place = { id, httpPort: await freePort(), peerPort: await freePort() }
     const contacts = this.members.map(({ peerAddress }) => peerAddress).join()
-    const joiner = this.#createMember(place, { join: contacts, 'peer-address': `127.0.0.1:${place.peerPort}` })
+    const joiner = await this.#createMember(place, { join: contacts, 'peer-address': `127.0.0.1:${place.peerPort}` })
     joiner.start(build)
     await until(`${id} is up`, async () => (await joiner.get('/healthz')).status === 200, pollMs)
     return joiner
@@ -130,8 +133,9 @@ export class MixedCluster {
     await Promise.all(this.members.map((member) => member.ready()))
   }
 
-  #createMember(place: NodeAddress, flags: Flags = {}): Member {
-    const member = new Member(place, this.#layout, { ...this.#flags, ...flags }, this.callOptions)
+  async #createMember(place: NodeAddress, flags: Flags = {}): Promise<Member> {
+    const ports = { ...place, redisPort: await freePort() }
+    const member = new Member(ports, this.#layout, { ...this.#flags, ...flags }, this.callOptions)
     this.#t.teardown(() => member.node.kill())
     return member
   }
@@ -146,8 +150,9 @@ export class Member {
   readonly #layout: ProcessCluster
   readonly #flags: Flags
   readonly #callOptions: HttpCall
+  readonly #redisPort: number
 
-  constructor(place: NodeAddress, layout: ProcessCluster, flags: Flags, callOptions: HttpCall) {
+  constructor(place: NodeAddress & { redisPort: number }, layout: ProcessCluster, flags: Flags, callOptions: HttpCall) {
     this.id = place.id
     this.url = `${callOptions.ca === undefined ? 'http' : 'https'}://127.0.0.1:${place.httpPort}`
     this.peerAddress = `127.0.0.1:${place.peerPort}`
@@ -155,12 +160,14 @@ export class Member {
     this.#layout = layout
     this.#flags = flags
     this.#callOptions = callOptions
+    this.#redisPort = place.redisPort
   }
 
   start(build: Build, flags: Flags = {}): void {
     const { members, directory: folder } = this.#layout
     this.node = new ClusterNode(this.node.place, members, folder, { program: fileOf(build, 'main.js') })
-    this.node.start({ ...this.#flags, ...flags })
+    const redis = isAtLeast(build, '0.3.0') && { redis: `127.0.0.1:${this.#redisPort}` }
+    this.node.start({ ...this.#flags, ...redis, ...flags })
   }
 
   async ready(): Promise<void> {
@@ -191,6 +198,22 @@ export class Member {
   call(path: string, request: HttpCall): Promise<HttpResponse> {
     const headers = { ...this.#callOptions.headers, ...request.headers }
     return call(`${this.url}${path}`, { ...this.#callOptions, ...request, headers })
+  }
+
+  /** Sends one command to the Redis port. A string in the reply has one character for each byte. */
+  async redis(command: string, ...args: (string | number | Buffer)[]): Promise<unknown> {
+    const { ca, headers } = this.#callOptions
+    const secure = ca !== undefined && {
+      tls: { ca },
+      password: headers?.['authorization']?.replace('Bearer ', '') ?? '',
+    }
+    const client = new Redis({ host: '127.0.0.1', port: this.#redisPort, retryStrategy: null, ...secure })
+    try {
+      const reply = await client.callBuffer(command, args)
+      return Buffer.isBuffer(reply) ? reply.toString('latin1') : reply
+    } finally {
+      client.disconnect()
+    }
   }
 
   get(path: string): Promise<HttpResponse> {

@@ -48,6 +48,30 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
     const headers = { authorization: `Bearer ${credentials.tenantKey}` }
     await records.query(records.path('leader/release'), 403, { body: { token }, headers })
   },
+
+  async '0.3.0'(records) {
+    await records.setKey('key', Buffer.from([0, 0xff, 0x80]), 'PX', hourMs)
+    await records.setKey('key-without-ttl', Buffer.from('worker'))
+    const session = await records.openSession({ supportsRevoke: true })
+    await records.acquire('key', 202, { session, ...wait })
+
+    const revocation = { body: { reason: 'it hangs' } }
+    for (const [name, lease] of Object.entries({ 'revoked-in-session': { session }, revoked: { ttlMs: hourMs } })) {
+      await records.send(records.path(`${name}/acquire`), 200, { body: lease })
+      await records.send(records.path(`${name}/revoke`), 200, revocation)
+      await records.query(records.path(name), 200)
+    }
+    const revoked = await records.openSession()
+    await records.acquire('in-revoked-session', 200, { session: revoked })
+    await records.send(`/v1/sessions/${revoked}?revoke=true`, 204, { method: 'DELETE' })
+
+    await records.acquireAndEnd('migration', { once: 'kept', keep: true }, 'release')
+    const failure = { outcome: 'failed', cause: 'the disk is full' }
+    await records.acquireAndEnd('migration', { once: 'backing-off', retryMs: hourMs }, 'release', failure)
+    await records.acquireAndEnd('migration', { once: 'interrupted' }, 'release', { outcome: 'interrupted' })
+    await records.acquire('migration', 200, { session, once: 'unconfirmed', confirm: true })
+    await records.query(records.path('migration').replace('/locks/', '/jobs/'), 200)
+  },
 }
 
 /** Stores one record of each kind that the build supports, with lock names that begin with `prefix`. */
@@ -73,6 +97,7 @@ export class Records {
   readonly #apiHeader: Readonly<Record<string, string>>
   /** Reads, and retries of requests that have already taken effect. None of them changes anything. */
   readonly #queries = new Map<string, readonly [path: string, request: HttpCall]>()
+  readonly #keys: string[] = []
   #expected: unknown
 
   constructor(cluster: MixedCluster, build: Build, prefix: string) {
@@ -110,8 +135,8 @@ export class Records {
     return this.send(path, status, request)
   }
 
-  async openSession(): Promise<string> {
-    const body = { ttlMs: hourMs, name: 'batch', requestId: crypto.randomUUID() }
+  async openSession(options = {}): Promise<string> {
+    const body = { ttlMs: hourMs, name: 'batch', requestId: crypto.randomUUID(), ...options }
     const session = String((await this.query('/v1/sessions', 201, { body })).body['session'])
     await this.query(`/v1/sessions/${session}`, 200)
     return session
@@ -131,12 +156,21 @@ export class Records {
     await this.query(this.path(lock), 200)
   }
 
+  async setKey(name: string, value: Buffer, ...options: readonly (string | number)[]): Promise<void> {
+    const key = `${this.#prefix}-${name}`
+    const reply = await this.cluster.member(0).redis('SET', key, value, 'NX', ...options)
+    if (reply !== 'OK') throw new Error(`${key} was not set`)
+    this.#keys.push(key)
+    await this.query(this.path(name), 200)
+  }
+
   async #responsesOf(member: Member): Promise<unknown> {
     const responses = []
     for (const [path, request] of this.#queries.values()) {
       const { status, text } = await member.call(path, request)
       responses.push({ path, status, body: JSON.parse(text, (key, value) => (volatile.test(key) ? undefined : value)) })
     }
+    for (const key of this.#keys) responses.push({ key, value: await member.redis('GET', key) })
     return responses
   }
 }

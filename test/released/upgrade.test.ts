@@ -142,7 +142,7 @@ async function expectNoRollback(t: Test, cluster: MixedCluster, release: Build):
   t.equal(await restored.node.exited(), exitCodes.backup_damaged.code, 'the release rejects a backup')
 
   if (isAtLeast(release, '0.2.0')) {
-    t.match(restored.node.log, `a cluster at version ${current.clusterVersion}`)
+    t.match(restored.node.log, new RegExp(`cluster (at )?version ${current.clusterVersion}`))
     const { id, peerAddress } = await cluster.startJoiner('n5', release)
     const rejection = { status: 409, body: { detail: `version ${current.clusterVersion}` } }
     t.match(
