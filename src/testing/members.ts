@@ -1,7 +1,8 @@
 // The server side of a test cluster: bootstraps the members, finds and replaces the leader, and calls the HTTP API to
 // look up or end a lock's grant.
 import type { Holder } from './held-leases.ts'
-import type { InjectOptions } from 'fastify'
+import { Credentials, noCredentials } from '../client/shared/credentials.ts'
+import { exchangeInProcess } from './in-process-http.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import type { RaftOptions } from '../raft/options.ts'
@@ -117,18 +118,21 @@ export class Members {
 
   /** Sends a request to the leader and retries until a leader responds. Virtual time advances meanwhile. */
   async request({ method, url, payload }: ApiRequest): Promise<ApiResponse> {
-    const options: InjectOptions = payload === undefined ? { method, url } : { method, url, payload }
-    if (this.keyring !== undefined) options.headers = { authorization: `Bearer ${this.keyring.ownKey}` }
+    const key = this.keyring === undefined ? null : { text: this.keyring.ownKey, file: null }
+    const deps = {
+      credentials: new Credentials({ ...noCredentials, key }),
+      memberAt: (endpoint: string) => this.at(endpoint),
+      noteActivity: () => this.#time.noteActivity(),
+    }
     for (;;) {
-      const leader = await this.#awaitLeader()
-      const app = await leader.open()
-      if (app === null) continue
-      let response: ApiResponse | null = null
-      const pending = app.inject(options).then(({ statusCode, body }) => {
-        response = { status: statusCode, body: body === '' ? null : JSON.parse(body) }
-      })
-      await this.#time.until(() => response !== null, `${method} ${url} gets a response`)
-      await pending
+      const { httpUrl: endpoint } = await this.#awaitLeader()
+      let hasEnded = false
+      // The exchange fails only if the leader goes down meanwhile.
+      const pending = exchangeInProcess(deps, { endpoint, method, path: url, body: payload })
+        .catch(() => null)
+        .finally(() => (hasEnded = true))
+      await this.#time.until(() => hasEnded, `${method} ${url} gets a response`)
+      const response = await pending
       if (response !== null && !isRetryable(response)) return response
     }
   }
