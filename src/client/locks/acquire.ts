@@ -3,6 +3,7 @@
 // A grant is returned only if it is certainly still held and the caller still wants it. Its validity counts from when
 // the request was sent, so after a long wait a fresh grant may look expired; a renewal settles that. An unusable grant
 // is released, so that it is not left without a holder, and the acquire is retried while time remains.
+import { channels, trace } from '../shared/channels.ts'
 import { retry } from '../shared/backoff.ts'
 import { HoldfastError, isHoldfastError, lockLost } from '../shared/errors.ts'
 import type { Nested } from './scope.ts'
@@ -145,7 +146,8 @@ export async function sendAcquire(
     await resources.confirmReleases(lock, { signal: request.signal, timeoutMs: withinMs })
   }
   try {
-    return await operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, ...request }))
+    const send = () => operations.acquire(withLockOptions(options, { mode, others, timeoutMs, waits, ...request }))
+    return await trace(channels.acquire, () => ({ locks: [lock, ...(others ?? [])] }), send)
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error

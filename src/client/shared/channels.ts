@@ -9,8 +9,8 @@ import type { HeldRun, HoldfastError } from './errors.ts'
 
 /** The fields that the messages of all tracing channels have. */
 export interface TraceMessage {
-  /** A subscriber of `start` may add a function that must call `run` once, for example inside a tracer's context. */
-  readonly wrappers: (<Result>(run: () => Result) => Result)[]
+  /** A subscriber of `start` may add a function that calls `run` once and passes on its result, to set a tracer's context. */
+  readonly wrappers: (<Result>(run: () => Promise<Result>) => Promise<Result>)[]
   /** The reason why the operation failed. It is set from the `error` event on. */
   readonly error?: unknown
 }
@@ -83,7 +83,7 @@ export function trace<Message extends TraceMessage, Result>(
   return tracing.tracePromise(wrapped, { wrappers, ...describe() } as Message)
 }
 
-/** Publishes the end of a grant: a loss if there is an error, and otherwise a release. */
+/** Publishes the end of a grant: a loss if there is an error, and otherwise a release. Only the first call counts. */
 export type PublishEnd = (loss: HoldfastError | null) => void
 
 /** Publishes a grant. Returns null if there is no subscriber, in which case its end is not published either. */
@@ -93,7 +93,10 @@ export function publishGrant(held: { readonly name: string } & Omit<GrantMessage
   const granted: GrantMessage = { lock: held.name, token: held.token, mode: held.mode }
   const grantedAtMs = monotonicMs()
   grant.publish(granted)
+  let hasEnded = false
   return (error) => {
+    if (hasEnded) return
+    hasEnded = true
     const ended: ReleaseMessage = { heldMs: monotonicMs() - grantedAtMs, ...granted }
     if (error === null) release.publish(ended)
     else loss.publish({ error, ...ended } satisfies LossMessage)
