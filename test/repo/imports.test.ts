@@ -59,6 +59,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['client', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'access'],
   },
   guard: {},
+  otel: { values: ['client/shared'] },
   console: { types: ['api'] },
 }
 

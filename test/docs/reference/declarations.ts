@@ -34,7 +34,7 @@ export interface Declaration {
   readonly inherited: readonly { readonly name: string; readonly from: string }[]
 }
 
-export const libraries = ['client', 'guard', 'testing'] as const
+export const libraries = ['client', 'guard', 'otel', 'testing'] as const
 type Library = (typeof libraries)[number]
 
 const indexOf = (library: Library): string => compiled(`src/${library}/index.d.ts`)

@@ -8,6 +8,7 @@ const introductions = {
   client:
     'Locks, sessions, leader election and jobs. `holdfast` exports the same. See [Node.js client](../guides/node-client.md).',
   guard: 'Fencing token checks for PostgreSQL, Redis, files and HTTP services. See [Fencing](../guides/fencing.md).',
+  otel: 'Spans and metrics for OpenTelemetry. See [Tracing and metrics](../guides/instrumentation.md).',
   testing: 'An in-process cluster for your tests. See [Testing](../guides/testing.md).',
 }
 
