@@ -1,9 +1,10 @@
 // Bundles the code, dependencies and types of `holdfast-client`.
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { bundleCli, bundling, cliDirectory } from './program-bundles.mjs'
-import { asCommonJs, copyDeclarations, renewalWorker } from './commonjs.mjs'
+import { asCommonJs, copyDeclarations } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { writeWorkerText } from './worker-text.mjs'
 
@@ -12,82 +13,67 @@ const libraries = ['client', 'guard']
 
 export async function bundleClient(directory) {
   await writeWorkerText(join(source, 'client'))
-  const inputs = [...(await bundleCli()), ...(await bundleShared(join(directory, 'cjs')))]
-  await bundleModules(join(directory, 'src'))
-  await bundleCommonJs(join(directory, 'cjs'))
+  const inputs = [...(await bundleCli()), ...(await bundleLibraries(join(directory, 'cjs')))]
+  for (const name of libraries) await writeEntryPoints(directory, name)
+  await bundleOtel(directory)
   copyCli(directory)
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
 
 /**
- * Bundles croner and the renewal worker's source into one CommonJS file that both module formats load, and returns its
- * input files. The rest of the client cannot be shared like this: it would `require` Node.js built-ins, which fails in
- * applications that are bundled as ES modules.
+ * Bundles both libraries and the CLI's interface to the client into one CommonJS file, which both module formats load.
+ * The renewal worker starts from embedded source. Returns the input files.
  */
-async function bundleShared(outdir) {
-  const contents = `export { Cron, CronPattern } from 'croner'\nexport * from './client/renewal/worker-text.js'`
-  const { metafile } = await build({
-    ...bundling,
-    stdin: { contents, resolveDir: source },
-    outfile: join(outdir, 'shared.js'),
-    format: 'cjs',
-    metafile: true,
-  })
-  return Object.keys(metafile.inputs)
-}
-
-/** Returns an esbuild plugin that loads the output of `bundleShared` from `path`. */
-function useShared(path) {
-  const filter = /^croner$|\/worker-text\.js$/
-  return { name: 'useShared', setup: (bundler) => bundler.onResolve({ filter }, () => ({ path, external: true })) }
-}
-
-/**
- * Bundles the ES modules. The code locates the renewal worker relative to its own file, so all chunks go into one
- * directory, and the entry points only re-export them.
- */
-async function bundleModules(outdir) {
-  const entries = {
-    ...Object.fromEntries(libraries.map((name) => [name, `${name}/index.js`])),
-    'renewal-worker': renewalWorker,
-  }
-  await build({
-    ...bundling,
-    entryPoints: Object.entries(entries).map(([out, file]) => ({ in: join(source, file), out })),
-    outdir: join(outdir, 'chunks'),
-    format: 'esm',
-    splitting: true,
-    plugins: [useShared('../../cjs/shared.js')],
-  })
-  for (const name of libraries) write(join(outdir, entries[name]), `export * from '../chunks/${name}.js'\n`)
-}
-
-/**
- * CommonJS cannot be split into chunks, so one file has both libraries and the CLI's interface to the client. The
- * renewal worker starts from embedded source.
- */
-async function bundleCommonJs(outdir) {
+async function bundleLibraries(outdir) {
   const contents = [
     ...libraries.map((name) => `export * as ${name} from './${name}/index.js'`),
     `export * as internal from './client/internal.js'`,
   ].join('\n')
-  await build({
+  const { metafile } = await build({
     ...bundling,
-    ...asCommonJs,
+    format: 'cjs',
+    define: { 'import.meta.url': 'undefined' },
+    banner: { js: `'use strict';` },
     stdin: { contents, resolveDir: source },
     outfile: join(outdir, 'libraries.js'),
-    plugins: [useShared('./shared.js')],
+    plugins: [{ name: 'loadBuiltIns', setup: loadBuiltIns }],
+    metafile: true,
   })
-  for (const name of libraries)
-    write(
-      join(outdir, name, 'index.js'),
-      `Object.defineProperty(exports, '__esModule', { value: true })\nObject.assign(exports, require('../libraries.js').${name})\n`,
-    )
   write(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
+  return Object.keys(metafile.inputs)
 }
 
-/** Copies the bundled CLI, but lets it use the client of `bundleCommonJs` instead of a third copy. */
+/** An esbuild plugin that avoids `require` for Node.js modules, because an application bundled as an ES module has none. */
+function loadBuiltIns(bundler) {
+  bundler.onResolve({ filter: /^node:/ }, ({ path, namespace }) =>
+    namespace === 'builtIn' ? { path, external: true } : { path, namespace: 'builtIn' },
+  )
+  bundler.onLoad({ filter: /./, namespace: 'builtIn' }, ({ path }) => ({
+    contents: `module.exports = process.getBuiltinModule?.('${path}') ?? require('${path}')`,
+  }))
+}
+
+async function writeEntryPoints(directory, name) {
+  const exported = Object.keys(await import(pathToFileURL(join(source, name, 'index.js')).href))
+  write(
+    join(directory, 'src', name, 'index.js'),
+    `import * as bundle from '../../cjs/libraries.js'\nexport const { ${exported.join(', ')} } = (bundle.default ?? bundle).${name}\n`,
+  )
+  write(
+    join(directory, 'cjs', name, 'index.js'),
+    `Object.defineProperty(exports, '__esModule', { value: true })\nObject.assign(exports, require('../libraries.js').${name})\n`,
+  )
+}
+
+/** Bundles `otel` on its own, because only its users have `@opentelemetry/api`. It finds the channels by their names. */
+async function bundleOtel(directory) {
+  const options = { ...bundling, entryPoints: [join(source, 'otel/index.js')], external: ['@opentelemetry/api'] }
+  await build({ ...options, format: 'esm', outfile: join(directory, 'src/otel/index.js') })
+  await build({ ...options, ...asCommonJs, outfile: join(directory, 'cjs/otel/index.js') })
+}
+
+/** Copies the bundled CLI, but lets it use the client of `bundleLibraries` instead of a second copy. */
 function copyCli(directory) {
   const filter = (path) => !/\/(client\.js|renewal-worker\.js|LICENSES\.txt)$/.test(path)
   cpSync(cliDirectory, join(directory, 'bundled/cli'), { recursive: true, filter })
@@ -97,8 +83,9 @@ function copyCli(directory) {
 
 /** Ships one set of type declarations, as CommonJS, because ES modules can import CommonJS but not vice versa. */
 function copyTypes(directory) {
-  copyDeclarations(libraries, join(directory, 'cjs'))
-  for (const name of libraries)
+  const names = [...libraries, 'otel']
+  copyDeclarations(names, join(directory, 'cjs'))
+  for (const name of names)
     write(join(directory, 'src', name, 'index.d.ts'), `export * from '../../cjs/${name}/index.js'\n`)
 }
 

@@ -16,6 +16,7 @@ The client of Holdfast, a distributed lock store, without the server.
 
 - \`import { LockClient } from 'holdfast-client'\`: locks, sessions, leader election and jobs
 - \`holdfast-client/guard\`: fencing token checks for PostgreSQL, Redis, files and HTTP services
+- \`holdfast-client/otel\`: spans and metrics for OpenTelemetry
 - \`holdfast run NAME -- COMMAND\`: the command line; see \`holdfast --help\`
 
 The package \`holdfast\` adds the server, the testing kit and the manual. Where the manual imports \`holdfast/client\` or
@@ -33,12 +34,15 @@ const { status } = spawnSync('npm', ['pack', `./${directory}`, ...process.argv.s
 process.exit(status ?? 1)
 
 function manifest() {
-  const { exports, typesVersions, ...whole } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const { exports, typesVersions, peerDependencies, peerDependenciesMeta, ...whole } = JSON.parse(
+    readFileSync('package.json', 'utf8'),
+  )
   const { version, license, type, engines, preferUnplugged, bin, main, types } = whole
   const { './testing': _kit, ...ours } = exports
   const { testing: _types, ...untilTypeScript5 } = typesVersions['*']
   return {
     ...{ name: 'holdfast-client', version, description: 'The client of Holdfast, a replicated lock store', license },
     ...{ type, engines, preferUnplugged, bin, main, types, exports: ours, typesVersions: { '*': untilTypeScript5 } },
+    ...{ peerDependencies, peerDependenciesMeta },
   }
 }

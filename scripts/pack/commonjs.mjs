@@ -2,15 +2,15 @@
 // projects. Node.js itself never loads it (`module-sync` comes first in package.json), so a process cannot get two
 // copies of the client. The copy is at the same directory depth as the original, so relative paths still resolve.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
 const copy = 'build/cjs'
-const libraries = ['client', 'guard', 'testing']
+const libraries = ['client', 'guard', 'otel', 'testing']
 /** The renewal worker is started as a thread and never imported, so it needs its own entry point. */
-export const renewalWorker = 'client/renewal/renewal-worker.js'
+const renewalWorker = 'client/renewal/renewal-worker.js'
 
 /** Options of esbuild. */
 export const asCommonJs = {
@@ -49,6 +49,7 @@ export async function makeCommonJs() {
  * @param {string} directory
  */
 export function copyDeclarations(names, directory) {
+  makeClientTypeStructural()
   const entries = names.map((name) => join(source, name, 'index.d.ts'))
   const flags = ['--listFilesOnly', '--ignoreConfig', '--module', 'nodenext']
   const listed = execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', ...flags, ...entries], {
@@ -59,4 +60,13 @@ export function copyDeclarations(names, directory) {
     .split('\n')
     .map((file) => relative(source, file))
   for (const file of files.filter((path) => !path.startsWith('..'))) cpSync(join(source, file), join(directory, file))
+}
+
+/**
+ * Removes the marker of private fields from the declaration of `LockClient`. It would make the class incompatible with
+ * its copy in the other package, so the testing kit's client could not be passed to code that uses `holdfast-client`.
+ */
+function makeClientTypeStructural() {
+  const file = join(source, 'client/lock-client.d.ts')
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/^ *#private;\n/m, ''))
 }

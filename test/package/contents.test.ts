@@ -22,7 +22,7 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
   t.ok(packed.has('build/src/main.js'), 'services start this file')
   t.same([main, types], [exports['.'].default, exports['.'].types.default])
   // For compilers that ignore `exports`, like TypeScript 5 with `module: commonjs`.
-  for (const name of ['client', 'guard', 'testing'])
+  for (const name of ['client', 'guard', 'otel', 'testing'])
     t.same(typesVersions['*'][name], [exports[`./${name}`].types.default])
 })
 
@@ -35,13 +35,13 @@ for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-
   })
 }
 
-t.test('Fastify and the other bundled packages are declared as dependencies', async (t) => {
-  const { dependencies, optionalDependencies, bundleDependencies } = JSON.parse(
-    readFileSync(join(root, 'package.json'), 'utf8'),
-  )
-  // `npm install NAME` removes an optional package from `dependencies`.
-  t.has(dependencies, optionalDependencies)
-  t.same(Object.keys(optionalDependencies), bundleDependencies)
+t.test('each optional dependency is bundled, and has the range at which a required one needs it', async (t) => {
+  const manifestIn = (directory: string) => JSON.parse(readFileSync(join(root, directory, 'package.json'), 'utf8'))
+  const { dependencies, optionalDependencies, bundleDependencies } = manifestIn('.')
+  const required = bundleDependencies.filter((name: string) => name in dependencies)
+  t.same(new Set(bundleDependencies), new Set([...required, ...Object.keys(optionalDependencies)]))
+  const needed = required.map((name: string) => manifestIn(`node_modules/${name}`).dependencies)
+  t.has(Object.assign({}, ...needed), optionalDependencies, 'CONTRIBUTING.md has the reason')
 })
 
 /** Returns all file paths in a package.json field, under any export condition. */

@@ -34,6 +34,14 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
   t.equal(project.run('node', 'node_modules/holdfast/build/src/main.js', '--version'), `${version}\n`)
 })
 
+t.test('npm 10 keeps every package that the server needs with --omit=optional', async (t) => {
+  const project = createProject(t).using(installTools(t, 'npm@10'))
+  t.match(project.run('npm', '--version'), /^10\./)
+  project.run('npm', 'install', '--no-audit', '--engine-strict', '--package-lock-only', fullTarball)
+  project.run('npm', 'ci', '--no-audit', '--engine-strict', '--omit=optional')
+  runsCluster(t, project)
+})
+
 for (const manager of ['yarn', 'pnpm'])
   t.test(`${manager} installs it`, async (t) => {
     const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`))
@@ -56,6 +64,16 @@ t.test('TypeScript 5.0 compiles programs with each module format and resolution'
   }
 })
 
+t.test("the testing kit's client has the type of holdfast-client, and the other way round", async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', clientTarball)
+  project.add('both-packages.ts')
+  for (const type of ['commonjs', 'module']) {
+    project.run('npm', 'pkg', 'set', `type=${type}`)
+    t.doesNotThrow(() => project.run('tsc', ...strict, '--module', 'node16', '--noEmit', 'both-packages.ts'), type)
+  }
+})
+
 t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
   const project = npmProject
   project.run('npm', 'install', '--no-audit', 'jest@30')
@@ -72,7 +90,8 @@ t.test('the client-only package is small, needs no compiler, and has the guards 
   t.equal(project.run('find', 'node_modules', '-name', '*.node'), '')
   t.equal(project.run('holdfast', '--version'), `${version}\n`)
   const load = `import('holdfast-client').then(({ LockClient }) => console.log(require('holdfast-client').LockClient === LockClient))`
-  t.equal(project.run('node', '-e', load), 'true\n')
+  for (const flags of [[], ['--no-experimental-require-module']])
+    t.equal(project.run('node', ...flags, '-e', load), 'true\n')
   const asJestDoes = `typeof require('./node_modules/holdfast-client/build/cjs/client/index.js').LockClient`
   t.equal(project.run('node', '-p', asJestDoes), 'function\n')
   const port = await freePort()
