@@ -1,6 +1,6 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync, renameSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import {
   cache,
@@ -85,6 +85,29 @@ export const root = { obstacle: () => (isRoot ? null : 'it must run as root'), i
 export const releases = {
   obstacle: () => (existsSync('.git') && !existsSync('.git/shallow') ? null : 'it needs the full git history'),
   install: () => run(process.execPath, 'build/test/released/builds.js'),
+}
+
+/** @type {Need} The packages of test/applications, in the cache. */
+export const applicationPackages = {
+  obstacle: () => null,
+  async install() {
+    const [manifest, directory] = ['test/applications/packages.json', join(cache, 'holdfast-applications')]
+    const installed = join(directory, 'installed.json')
+    if (existsSync(installed) && readFileSync(installed).equals(readFileSync(manifest))) return
+    rmSync(directory, { recursive: true, force: true })
+    cpSync(manifest, join(directory, 'package.json'))
+    await run(
+      'npm',
+      'install',
+      '--prefix',
+      directory,
+      '--ignore-scripts',
+      '--prefer-offline',
+      '--no-audit',
+      '--no-fund',
+    )
+    cpSync(manifest, installed)
+  },
 }
 
 /** @type {Need} A minimal Debian system in the cache. */

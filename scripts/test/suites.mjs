@@ -4,7 +4,18 @@
 import { randomInt } from 'node:crypto'
 import { mkdirSync, rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
-import { cleanDebian, conda, debian, debianLibraries, nodejs, optional, postgresql, releases, root } from './needs.mjs'
+import {
+  applicationPackages,
+  cleanDebian,
+  conda,
+  debian,
+  debianLibraries,
+  nodejs,
+  optional,
+  postgresql,
+  releases,
+  root,
+} from './needs.mjs'
 
 /**
  * @typedef {object} Suite
@@ -111,6 +122,15 @@ export const suites = [
     paths: ['package/'],
     before: pack,
     usesRegistry: true,
+  },
+  {
+    name: 'applications',
+    tier: 'long',
+    about: 'the tarballs with real tracers, the fake timers of Vitest and Jest, and NestJS',
+    paths: ['applications/'],
+    needs: [applicationPackages],
+    before: pack,
+    coverage: false,
   },
   {
     name: 'engines',
