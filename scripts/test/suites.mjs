@@ -76,6 +76,7 @@ export const suites = [
         'jobs',
         'lock-loss',
         'newer-cluster',
+        'on-call',
         'operators',
         'parent-exit',
         'program',
