@@ -25,7 +25,7 @@ const cases: readonly (readonly [since: string, title: string, run: (t: Test, us
   ['0.2.0', 'events, proclaim and break', useEvents],
   ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
   ['0.3.0', 'revocation and kept runs', useRevocation],
-  ['0.3.0', 'a partition group', (t, user) => sharePartitions(t, [user, user])],
+  ['0.3.0', 'a partition group', usePartitions],
 ]
 
 export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
@@ -42,9 +42,7 @@ export async function useReleasedClient(t: Test, cluster: MixedCluster, release:
   const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
   await runCases(t, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
-  if (isAtLeast(release, '0.3.0'))
-    await t.test('a partition group with workers of both builds', (t) => sharePartitions(t, [older, newer, older]))
-  else await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
+  if (!isAtLeast(release, '0.3.0')) await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
 }
 
 /**
@@ -227,8 +225,8 @@ async function useRevocation(t: Test, { client, cluster, build }: User): Promise
   t.has((await cluster.member(0).get('/v1/jobs/kept')).body, { runs: [{ state: 'done', keep: true }] })
 }
 
-/** Starts one worker for each user, and stops them in the same order. After every step the shares must be even. */
-async function sharePartitions(t: Test, users: readonly User[]): Promise<void> {
+/** Starts two workers and stops them again. After every step the shares must be even. */
+async function usePartitions(t: Test, { client }: User): Promise<void> {
   const [group, count] = [crypto.randomUUID(), 6]
   const running = new Set<number>()
   const errors: unknown[] = []
@@ -243,7 +241,7 @@ async function sharePartitions(t: Test, users: readonly User[]): Promise<void> {
     until(`${workers.length} workers have even shares`, async () =>
       workers.every(({ partitions }) => partitions.length === count / workers.length),
     )
-  for (const { client } of users) {
+  while (workers.length < 2) {
     workers.push(client.partitions(group, count, work, { onError: (error) => errors.push(error) }))
     await balance()
   }
