@@ -2,6 +2,7 @@
 // failing, and which hang. The worker publishes both, so that other members take those partitions.
 //
 // A workload outlives the worker's sessions, because hung work does.
+import { queueMicrotask } from '../../base/real-timers.ts'
 import type { Environment } from '../locks/context.ts'
 import { whenLost } from '../locks/lock.ts'
 import { backoffMs } from '../shared/backoff.ts'
