@@ -411,6 +411,17 @@ t.test('a member that loses its events keeps its partitions, and the others take
   t.same(sizesOf([a, b]), [3, 3])
 })
 
+t.test('a member of a quiet group reports that its events have stopped, and keeps working', async (t) => {
+  const { cluster, log, errors, join } = await groupOf(t)
+  const blockEvents = eventBlocker(t)
+  const worker = join('a', 1)
+  await cluster.untilBalanced([worker])
+  await blockEvents(worker.client)
+  await cluster.advance(60_000)
+  t.same(log, ['+a0'])
+  t.match(errors, { length: 1, 0: [{ message: /receives no events/ }, null] })
+})
+
 t.test('many small groups spread over the processes', async (t) => {
   const { cluster } = await groupOf(t)
   const processes: PartitionWorker[][] = []
@@ -423,15 +434,31 @@ t.test('many small groups spread over the processes', async (t) => {
   t.ok(loads.every((load) => load >= 4) && loads.reduce((a, b) => a + b) === 24, loads.join())
 })
 
+t.test('a group stays balanced when its client joins and leaves another', async (t) => {
+  const { cluster, join } = await groupOf(t)
+  const worker = join('a', 2)
+  await cluster.untilBalanced([worker])
+  const other = worker.client.partitions('mail', 1, untilAborted)
+  await t.resolves(cluster.untilBalanced([worker]))
+  await other.stop()
+  await t.resolves(cluster.untilBalanced([worker]))
+})
+
 t.test('after an outage that outlasts the TTL, the group resumes without waiting for its old sessions', async (t) => {
   const { cluster, join } = await groupOf(t, { nodes: 3 })
-  const workers = ['a', 'b'].map((owner) => join(owner, 4, { ttlMs: 30_000 }))
+  // Work that lost its lock before the outage, and still hangs, must not delay the rest.
+  const { work, finish } = slowWork(1, 2, 3)
+  const workers = [join('a', 4, { ttlMs: 30_000, work })]
   await cluster.untilBalanced(workers)
+  workers.push(join('b', 4, { ttlMs: 30_000 }))
+  await cluster.revokeLock('orders/partitions/0')
+  await cluster.advance(41_000)
   const cuts = [cluster.partition(['n1']), cluster.partition(['n2'])]
   await cluster.advance(45_000)
   for (const cut of cuts) await cut.heal()
   await cluster.advance(10_000)
-  t.same(sizesOf(workers), [2, 2])
+  t.equal(workers.flatMap(({ partitions }) => partitions).length, 4)
+  finish()
 })
 
 t.test('keys that are limited to the prefix of the group suffice, and a missing permission is reported', async (t) => {

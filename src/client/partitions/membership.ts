@@ -140,10 +140,11 @@ export class Membership {
   async #follow(onSynced: () => void): Promise<void> {
     const watched = { prefix: `${this.#deps.group().name}/` }
     // The record that a roll call publishes shows whether only the events are failing, or the whole cluster.
-    const onOutage = (): void => void (this.#lock !== null && this.#callRoll())
+    const probe = (): void => void (this.#lock !== null && this.#callRoll())
+    const options = { watched, signal: this.#ending, onOutage: probe, onSilence: probe }
     this.#expectEvents()
     try {
-      for await (const events of subscribe(this.#deps.context, { watched, signal: this.#ending, onOutage })) {
+      for await (const events of subscribe(this.#deps.context, options)) {
         this.state.apply(events)
         if (!this.state.isSynced) continue
         this.#eventsDue?.cancel()

@@ -17,7 +17,7 @@ const retryDefaultMs = 1000
 /** How long a worker waits for the work of a lost session before it joins again without those partitions. */
 const drainMaxMs = 3000
 
-/** The running workers of each client. */
+/** The running workers of each client. Each publishes whether the client also works in other groups. */
 const workersOf = new WeakMap<ClientContext, Set<RunningWorker>>()
 
 export interface WorkerRequest {
@@ -89,6 +89,7 @@ export class RunningWorker implements PartitionWorker {
     if (caller?.aborted === true) this.#stopping.abort()
     const siblings = workersOf.get(context) ?? new Set()
     workersOf.set(context, siblings.add(this))
+    for (const sibling of siblings) sibling.#membership?.update()
     await runCampaign(context, {
       signal: this.#stopping.signal,
       enter: (signal) => this.#join(signal, () => [...siblings].some(({ name }) => name !== this.name)),
@@ -96,6 +97,7 @@ export class RunningWorker implements PartitionWorker {
       onError: (error) => this.#report(error, null),
     }).catch((error: unknown) => this.#report(error, null))
     siblings.delete(this)
+    for (const sibling of siblings) sibling.#membership?.update()
     unsubscribe()
     this.#workload.stop()
     await this.#workload.drained()
@@ -132,9 +134,10 @@ export class RunningWorker implements PartitionWorker {
     // A closing client closes the session itself. It also reports a session whose close was not confirmed.
     if (scope.hasEnded) return
     if (session.loss === null) return session.close().catch(() => {})
-    // Closing a lost session frees its partitions before they expire, so it must wait for their work.
+    // Closing a lost session frees its partitions before they expire, so it must wait for their work. Work that hangs
+    // lost its lock earlier.
     const waiting = new Stopper()
-    const closed = this.#workload.drained().then(() => session.closeLost(signal))
+    const closed = this.#workload.drained({ exceptHung: true }).then(() => session.closeLost(signal))
     void closed.then(() => waiting.stop())
     await pause(environment, { delayMs: drainMaxMs, signal: waiting }).catch(() => {})
   }

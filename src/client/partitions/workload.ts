@@ -57,8 +57,10 @@ export class Workload {
   }
 
   /** Resolves when all work that is running now has returned. */
-  async drained(): Promise<void> {
-    await Promise.all(this.#running.values())
+  async drained({ exceptHung = false } = {}): Promise<void> {
+    await Promise.all(
+      [...this.#running].flatMap(([name, running]) => (exceptHung && this.hung.has(name) ? [] : [running])),
+    )
   }
 
   /** Cancels the timer that would keep the process alive. */

@@ -35,6 +35,8 @@ export interface SubscriptionOptions extends Omit<WatchOptions, 'signal'> {
   readonly pollMs?: number
   /** Called once for each outage that outlasts the timeout of a call. */
   readonly onOutage?: (error: HoldfastError) => void
+  /** Called whenever an open stream is given up because not even its heartbeats arrive. */
+  readonly onSilence?: () => void
   /** Called once when the key from a file is rejected, and with null when events arrive again. */
   readonly onKeyRejected?: (error: HoldfastError | null) => void
 }
@@ -116,7 +118,10 @@ export class Subscription implements AsyncIterable<Batch> {
     this.#polled = null
     try {
       while (!signal.aborted && !parser.isBroken) {
-        const silence = this.#deps.environment.setTimer(silenceMaxMs, () => stream.close())
+        const silence = this.#deps.environment.setTimer(silenceMaxMs, () => {
+          stream.close()
+          this.#options.onSilence?.()
+        })
         const chunk = await stream.read()
         silence.cancel()
         if (chunk === null) return
