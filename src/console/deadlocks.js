@@ -6,7 +6,7 @@ import { ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { table } from './table.js'
 
-const advice = 'If these owners are not running unrelated tasks, revoke one of the locks.'
+const advice = 'Unrelated tasks can share an owner name. If these waits do not end, revoke one of the locks.'
 
 /** Hidden while there is none. @param {{ lock?: string }} props `lock`: shows only the cycles through this lock */
 export function Deadlocks({ lock }) {

@@ -82,7 +82,9 @@ function NotRunning({ group, partitions, partitionCount, notRunning }) {
 function Workers({ workers }) {
   const rows = workers.slice(0, rowsShown)
   const names = (/** @type {readonly string[]} */ list) =>
-    list.length === 0 ? null : html`<${Name} text=${list.join(', ')} />`
+    list.length === 0
+      ? null
+      : html`<${Name} text=${`${list.length === 1 ? 'partition' : 'partitions'} ${list.join(', ')}`} />`
   return html`<${Card} title=${pluralize(workers.length, 'worker')}>
     ${table({ label: 'Workers', rows, keyOf: ({ session }) => session, count: workers.length }, [
       { title: 'Worker', cell: (worker) => html`<b>${ownerName(worker)}</b>` },

@@ -26,14 +26,17 @@ export function PartitionsPage({ query }) {
   `
 }
 
-/** The card of the overview. It is hidden while all partitions are running. */
+/** The card of the overview. It is hidden if all groups were checked and all their partitions are running. */
 export function IdlePartitions() {
   /** @type {import('./live.js').Live<Groups>} */
   const { data } = useLive((read) => read('v1/partitions', { limit: 1000 }), [], { hasEvents: false })
   const affected = data?.groups.filter(({ notRunning }) => notRunning > 0) ?? []
-  if (affected.length === 0) return null
+  const isPartial = data !== null && (data.isPartial || data.cursor !== null)
+  if (affected.length === 0 && !isPartial) return null
+  const worst = affected.toSorted((a, b) => b.notRunning - a.notRunning).slice(0, 5)
   return html`<${Card} title="Partitions that are not running" note=${html`<a href="#/partitions">View all</a>`}>
-    ${groupTable(affected.toSorted((a, b) => b.notRunning - a.notRunning).slice(0, 5), affected.length)}
+    ${affected.length === 0 ? empty('None were found.') : groupTable(worst, affected.length)}
+    ${isPartial ? html`<p class="more">The cluster has too many groups or sessions to check them all here.</p>` : null}
   <//>`
 }
 
