@@ -142,6 +142,15 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ or $labels.lock "a job" }} is overdue: its schedulers are down, or an earlier run hangs'
+      # The average ignores a rebalancing, but not a partition that runs only briefly between its failures.
+      - alert: HoldfastPartitionsNotRunning
+        expr: >-
+          max by (group) (avg_over_time((holdfast_group_partitions_not_running > bool 0)[5m:30s])) > 0.5
+          or max(holdfast_groups_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'partitions of {{ or $labels.group "a group" }} are not running'
       - alert: HoldfastRunHistoryFull
         expr: max(increase(holdfast_runs_evicted_prematurely_total[1h])) > 0
         labels: { severity: warning }

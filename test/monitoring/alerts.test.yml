@@ -348,3 +348,19 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning }
             exp_annotations: { summary: 'the history of job runs is full, and has evicted runs that may execute again' }
+
+  - name: partitions that stay idle or keep failing raise an alert, and a rebalancing does not
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_group_partitions_not_running{instance="n1", group="idle"}', values: '2x12' }
+      - { series: 'holdfast_group_partitions_not_running{instance="n1", group="failing"}', values: '1 1 1 0 1 1 1 0 1 1 1 0 1' }
+      - { series: 'holdfast_group_partitions_not_running{instance="n1", group="moving"}', values: '0x5 9 9 0x5' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: HoldfastPartitionsNotRunning, exp_alerts: [] }
+      - eval_time: 12m
+        alertname: HoldfastPartitionsNotRunning
+        exp_alerts:
+          - exp_labels: { severity: warning, group: idle }
+            exp_annotations: { summary: 'partitions of idle are not running' }
+          - exp_labels: { severity: warning, group: failing }
+            exp_annotations: { summary: 'partitions of failing are not running' }
