@@ -2,7 +2,7 @@
 // renewal, because a command such as `holdfast acquire` exits while its lock is still held. Code that must start
 // without loading the whole client, such as the watchdog, imports from shared/ instead.
 export type { NamedGrant } from './calls/acquisition.ts'
-export { ByteStream, ExchangeError } from './calls/exchange.ts'
+export { ByteStream, ExchangeError, isTlsFailure } from './calls/exchange.ts'
 export type { Platform } from './calls/exchange.ts'
 export { Operations } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
@@ -27,7 +27,7 @@ export type { Campaign } from './locks/campaign.ts'
 export { Scope } from './locks/scope.ts'
 export { elapsedMs, systemClock, systemTimers } from './shared/clock.ts'
 export type { Instant } from './shared/clock.ts'
-export { categoryOf, howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
+export { categoryOf, descriptionOf, howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
 export type { ErrorCode, Holder, HoldfastError, RunFailure, RunInfo } from './shared/errors.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
 export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'

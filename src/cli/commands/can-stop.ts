@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isCount, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
+import { isCount, descriptionOf, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
 import type { Checked, Operations } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -68,8 +68,7 @@ async function check(operations: Operations, id: string): Promise<SafeStop | Fai
     if (response instanceof Failure || isSafeStop(response)) return response
     throw new Failure('refused', 'the response did not come from a Holdfast node. Check --endpoints')
   } catch (error) {
-    if (isHoldfastError(error) && error.code === 'majority_at_risk')
-      return unsafe(error.message.replace(`${error.code}: `, ''), error)
+    if (isHoldfastError(error) && error.code === 'majority_at_risk') return unsafe(descriptionOf(error), error)
     const failure = failureOf(error)
     if (failure.ending === 'unreachable') return failure
     throw failure

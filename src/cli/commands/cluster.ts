@@ -2,7 +2,7 @@
 // `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { isHoldfastError, isRecord, processEnvironment } from '../../client/internal.ts'
+import { descriptionOf, isHoldfastError, isRecord, processEnvironment } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
@@ -77,7 +77,7 @@ export async function sendAdminRequest(
   await using store = openConnection(flags)
   const response = await store.operations.post(path, body).catch((cause: unknown) => {
     if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
-    const detail = printable(cause.message.replaceAll(`${cause.code}: `, ''))
+    const detail = printable(descriptionOf(cause))
     const ending = cause.code === 'not_found' ? 'refused' : cause.code
     throw new Failure(ending, `${detail}. Run \`holdfast members\` to see the current membership`, { cause })
   })

@@ -1,6 +1,6 @@
 // Maps errors to CLI failures: an exit code, and one line that says what happened and what to do. The compiler checks
 // that every error code of the client has an entry.
-import { isHoldfastError } from '../../client/shared/errors.ts'
+import { descriptionOf, isHoldfastError } from '../../client/shared/errors.ts'
 import type { ErrorCode, HoldfastError } from '../../client/shared/errors.ts'
 import { durationText } from '../output/durations.ts'
 import { ownerText } from '../output/lock-tables.ts'
@@ -148,8 +148,7 @@ function isHeldByEnclosingRun({ code, details }: HoldfastError): boolean {
 }
 
 function describeError(error: HoldfastError): string {
-  const { code, message } = error
-  const detail = (message.startsWith(`${code}: `) ? message.slice(code.length + 2) : message).replace(/\.$/, '')
+  const detail = descriptionOf(error).replace(/\.$/, '')
   if (error.code !== 'lock_held' && error.code !== 'wait_timeout') return detail
   const { lock, holders = [], queueLength = 0 } = error.details
   const [holder] = holders

@@ -1,5 +1,11 @@
 // Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
-import { ExchangeError, isClusterView, parseRejection, processEnvironment } from '../../client/internal.ts'
+import {
+  ExchangeError,
+  isClusterView,
+  isTlsFailure,
+  parseRejection,
+  processEnvironment,
+} from '../../client/internal.ts'
 import type { ClusterStatus, Environment } from '../../client/internal.ts'
 import { Failure } from './failures.ts'
 import type { ConnectionFlags } from './flags.ts'
@@ -76,9 +82,8 @@ async function queryNode(environment: Environment, url: string, timeoutMs: numbe
     return isClusterView(body) ? { kind: 'answered', url, view: body } : { kind: 'silent', url, why: 'not Holdfast' }
   } catch (error) {
     if (!(error instanceof ExchangeError)) throw error
-    const detail = error.message.replace(`${url}: `, '')
     // Include the details of a TLS error: the node is running, and a bare "down" would suggest that it has crashed.
-    if (/TLS|certificate/.test(detail)) return { kind: 'silent', url, why: 'no TLS link', detail }
+    if (isTlsFailure(error)) return { kind: 'silent', url, why: 'no TLS link', detail: error.message }
     return { kind: 'silent', url, why: reasons[error.kind] }
   }
 }

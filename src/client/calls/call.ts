@@ -6,7 +6,7 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { ExchangeError, isByteStream } from './exchange.ts'
 import type { Endpoints, Route } from './endpoints.ts'
-import { aborted, HoldfastError } from '../shared/errors.ts'
+import { aborted, descriptionOf, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse, Platform } from './exchange.ts'
 import { pause } from '../shared/stop-signal.ts'
@@ -249,7 +249,7 @@ export class Call {
         break
     }
     this.#causes ??= new Map()
-    this.#causes.set(endpoint, { specific: error.message })
+    this.#causes.set(endpoint, { specific: descriptionOf(error) })
     this.#deps.health?.recordFailure(`${endpoint}: ${error.message}`)
     this.#route.avoid = endpoint
     const { endpoints, environment } = this.#deps
@@ -260,15 +260,15 @@ export class Call {
   }
 
   #onBadResponse(endpoint: string, why: string): AttemptOutcome {
-    return this.#onFailure(endpoint, new ExchangeError('bad_answer', `${endpoint}: ${why}`, { mayBeDone: true }))
+    return this.#onFailure(endpoint, new ExchangeError('bad_answer', why, { mayBeDone: true }))
   }
 
   #onFailure(endpoint: string, failure: ExchangeError): AttemptOutcome {
     this.mayBeDone ||= failure.mayBeDone
     if (failure.kind === 'aborted') return { kind: 'aborted' }
     if (this.#failure === null || !failure.isTimeout) this.#failure = failure
-    if (!failure.wasStale) this.#deps.health?.recordFailure(failure.message)
-    const why = failure.message.replace(`${endpoint}: `, '')
+    const why = failure.message
+    if (!failure.wasStale) this.#deps.health?.recordFailure(`${endpoint}: ${why}`)
     this.#causes ??= new Map()
     this.#causes.set(endpoint, failure.isTimeout ? { ...this.#causes.get(endpoint), timeout: why } : { specific: why })
     this.#isStale = failure.wasStale && this.#stale++ < staleMax

@@ -217,7 +217,7 @@ export class MuxConnection {
     // Nothing has arrived since the call was sent. The machine may be down, or the network may have dropped the
     // connection.
     if (kind === 'silent' && call.chunksBefore === this.#chunksReceived) this.retire()
-    call.callbacks.fail(new ExchangeError(kind, `${call.request.endpoint}: ${why}`, { mayBeDone: isSent }))
+    call.callbacks.fail(new ExchangeError(kind, why, { mayBeDone: isSent }))
   }
 
   #take(id: number): PendingCall | null {
@@ -241,12 +241,10 @@ export class MuxConnection {
     for (const id of this.#pending.keys()) {
       const call = this.#take(id)
       if (call === null) continue
-      const { request, callbacks, chunksBefore, isFirst } = call
+      const { callbacks, chunksBefore, isFirst } = call
       // The connection had been idle, so the peer had probably closed it. This does not mean that the endpoint is down.
       const wasStale = isFirst && chunksBefore === this.#chunksReceived && chunksBefore > 1
-      callbacks.fail(
-        new ExchangeError('lost', `${request.endpoint}: ${this.#whyClosed}`, { mayBeDone: isSent, wasStale }),
-      )
+      callbacks.fail(new ExchangeError('lost', this.#whyClosed, { mayBeDone: isSent, wasStale }))
     }
   }
 

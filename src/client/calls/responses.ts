@@ -334,7 +334,7 @@ export function parseRejection(response: ExchangeResponse, about: CommonDetails)
   const reported = detailsIn(body)
   const which = about.lock === undefined ? '' : ` (lock ${reported.lock ?? about.lock}${heldBy(reported.holders)})`
   // Redact tokens: error messages reach logs and end users, and a token is enough to release a lock.
-  const text = detail.replace(/\btoken \d+/g, 'the token')
+  const text = reported.token === undefined ? detail : detail.replace(`token ${reported.token}`, 'the token')
   const error = new HoldfastError(code, `${code}: ${text}${which}`, { details: { ...about, status, ...reported } })
   return { meaning, error }
 }

@@ -43,18 +43,18 @@ export class Transport {
 
   exchange(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
     const { credentials } = this.#address
-    if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld(request))
+    if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld())
     const key = credentials.key()
     // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
     // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
-    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(request, callbacks, credentials) : callbacks)
+    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
   }
 
   #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
     if (request.signal?.aborted === true) {
-      callbacks.fail(new ExchangeError('aborted', `${request.endpoint}: aborted`, { mayBeDone: false }))
+      callbacks.fail(new ExchangeError('aborted', 'aborted', { mayBeDone: false }))
       return
     }
     if (!isMultiplexed(request)) return this.#sendPlain(request, callbacks)
@@ -100,7 +100,7 @@ export class Transport {
     })
     const fallBack = (): void => {
       this.#fellBackAt = this.#time.clock.now()
-      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
+      for (const { callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
     }
     const decline = (): void => {
       if (opening === null) return
@@ -128,7 +128,7 @@ export class Transport {
       if (wasEstablished(opening.socket)) return decline()
       opening = null
       for (const { request, callbacks } of connection.takeUnsentCalls()) {
-        const message = `${request.endpoint}: ${describeNetworkError(error)}`
+        const message = describeNetworkError(error)
         callbacks.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
       }
       connection.retire()
@@ -160,8 +160,8 @@ function isMultiplexed({ method, path }: ExchangeRequest): boolean {
 }
 
 /** The failure for an address that is not trusted with the key. The call continues at another endpoint. */
-export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
-  const message = `${endpoint}: skipped, because the key is sent only to configured endpoints and to https:// addresses`
+export function keyWithheld(): ExchangeError {
+  const message = 'skipped, because the key is sent only to configured endpoints and to https:// addresses'
   return new ExchangeError('refused', message, { mayBeDone: false })
 }
 
@@ -169,19 +169,12 @@ export function keyWithheld({ endpoint }: ExchangeRequest): ExchangeError {
  * If a node rejects the key and the key file now has another one, reports a stale connection to cause an immediate
  * retry.
  */
-export function retryOnKeyRotation(
-  { endpoint }: ExchangeRequest,
-  callbacks: ExchangeCallbacks,
-  credentials: Credentials,
-): ExchangeCallbacks {
+export function retryOnKeyRotation(callbacks: ExchangeCallbacks, credentials: Credentials): ExchangeCallbacks {
   const sent = credentials.key(Infinity)
   return {
     response: (response) => {
       if (response.status !== 401 || credentials.key(0) === sent) callbacks.response(response)
-      else
-        callbacks.fail(
-          new ExchangeError('lost', `${endpoint}: the key has changed`, { mayBeDone: false, wasStale: true }),
-        )
+      else callbacks.fail(new ExchangeError('lost', 'the key has changed', { mayBeDone: false, wasStale: true }))
     },
     fail: (error) => callbacks.fail(error),
   }

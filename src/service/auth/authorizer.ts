@@ -210,7 +210,7 @@ export class AuthContext {
   }
 
   recordDenial({ code, detail }: ProblemDetails): void {
-    const fields = { outcome: code, detail: detail.replace('nothing was done: ', '') }
+    const fields = { outcome: code, detail }
     this.#authorizer.audit.denial(
       this.auditEvent(this.#authorizer.isEnforced ? fields : { enforced: false, ...fields }),
     )
