@@ -100,7 +100,7 @@ export class Transport {
     })
     const fallBack = (): void => {
       this.#fellBackAt = this.#time.clock.now()
-      for (const { callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
+      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
     }
     const decline = (): void => {
       if (opening === null) return
@@ -127,7 +127,7 @@ export class Transport {
       if (opening === null) return
       if (wasEstablished(opening.socket)) return decline()
       opening = null
-      for (const { request, callbacks } of connection.takeUnsentCalls()) {
+      for (const { callbacks } of connection.takeUnsentCalls()) {
         const message = describeNetworkError(error)
         callbacks.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
       }

@@ -4,7 +4,7 @@
 // A record is unscoped if it was made before cluster version 5, without an identity, or through a node that did not
 // enforce permissions. A lookup falls back to such a record, or a retry across one of these changes would take effect
 // twice.
-import type { LockName, RequestId } from '../../base/ids.ts'
+import type { RequestId } from '../../base/ids.ts'
 import { findOpeningTombstone, findRequestTombstone } from '../dedup/tombstones.ts'
 import type { Acquire, CancelRequest, Command, OpenSession, WithActor } from '../state/command.ts'
 import { scopedRequestId } from '../state/request-ids.ts'
@@ -26,10 +26,27 @@ export function withStoredRequestId(state: LockState, command: Command): Command
 /** Returns the id of the record that the command names, or the id that a new record gets. */
 export function storedRequestId(state: LockState, named: NamedRequest): RequestId {
   if (!isScoped(state, named)) return named.requestId
+  if (named.kind !== 'cancelRequest' || named.by?.mayOperate === false) return ownRequestId(state, named)
+  // An operator may mean a request of its own that has ended or not arrived, so another identity's grant is spared.
+  const sparesGrants = state.version >= since.cancelSparesGrants && !mayBeAnyIdentity(named)
+  return visibleRequestId(state, named, { sparesGrants })
+}
+
+/** Like `storedRequestId`, but falls back to another identity's request. If several have this id, the oldest is meant. */
+export function visibleRequestId(
+  state: LockState,
+  named: CancelRequest & WithActor,
+  { sparesGrants }: { readonly sparesGrants: boolean },
+): RequestId {
+  const { lock, requestId } = named
+  if (!isScoped(state, named)) return requestId
   const own = ownRequestId(state, named)
-  if (named.kind !== 'cancelRequest' || named.by?.mayOperate === false || findRecord(state, named, own) !== null)
-    return own
-  return foreignRequestId(state, named.lock, named.requestId) ?? own
+  if (findRecord(state, named, own) !== null || !state.locks.has(lock)) return own
+  const [oldest] = [requestId, ...Array.from(state.accounts.keys(), (each) => scopedRequestId(each, requestId))]
+    .flatMap((id) => state.sessionless.get(id) ?? [])
+    .filter((request) => request.lock.name === lock && (request.token === null || !sparesGrants))
+    .sort((a, b) => a.sequence - b.sequence)
+  return oldest?.id ?? own
 }
 
 /** Returns how many ids `storedRequestId` may look up, if it has to search all identities, and otherwise 0. */
@@ -73,16 +90,6 @@ function anyRequestId(state: LockState, named: NamedRequest): RequestId {
   if (state.accounts.size === 0 || findRecord(state, named, requestId) !== null) return requestId
   const scoped = Array.from(state.accounts.keys(), (identity) => scopedRequestId(identity, requestId))
   return scoped.filter((id) => findRecord(state, named, id) !== null).sort()[0] ?? requestId
-}
-
-/** An operator may cancel another identity's request. If several have this id, the oldest is meant. */
-function foreignRequestId(state: LockState, lock: LockName, requestId: RequestId): RequestId | null {
-  if (!state.locks.has(lock)) return null
-  const [oldest] = [requestId, ...Array.from(state.accounts.keys(), (each) => scopedRequestId(each, requestId))]
-    .flatMap((id) => state.sessionless.get(id) ?? [])
-    .filter((request) => request.lock.name === lock)
-    .sort((a, b) => a.sequence - b.sequence)
-  return oldest?.id ?? null
 }
 
 interface FoundRecord {

@@ -16,6 +16,7 @@
 //   6        0.4.0    a write to Redis keys is valid only in one term and up to a time
 //                     jobs: schedules, and the runs that operators request
 //                     the cleanup of a large session ends the grants that have waiters first
+//                     an operator's cancellation spares the grants of other identities
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -49,4 +50,5 @@ export const since = {
   keyValidity: asClusterVersion(6),
   schedules: asClusterVersion(6),
   awaitedGrantsFirst: asClusterVersion(6),
+  cancelSparesGrants: asClusterVersion(6),
 } as const

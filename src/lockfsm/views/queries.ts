@@ -26,7 +26,7 @@ import { waitsOf } from '../state/waiter-index.ts'
 import { liveSession } from '../rules/sessions.ts'
 import { grantOf, visitHolders } from '../rules/holders.ts'
 import { sortedFrom } from '../collections/ordered-set.ts'
-import { storedRequestId } from '../rules/request-scope.ts'
+import { visibleRequestId } from '../rules/request-scope.ts'
 import { quarantineLeftMs, requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
@@ -165,7 +165,7 @@ export function viewRequest(
 ): RequestView | null {
   const { lock, session: id } = address
   const by = { identity, mayOperate: true, limit: null }
-  const requestId = storedRequestId(state, { kind: 'cancelRequest', by, ...address })
+  const requestId = visibleRequestId(state, { kind: 'cancelRequest', by, ...address }, { sparesGrants: false })
   const session = id === null ? null : liveSession(state, id)
   if (typeof session === 'string') return null
   const request = requestsOf(state, session).get(requestId)

@@ -47,6 +47,19 @@ t.test("an operator can cancel, and a reader can see, another identity's request
   t.same([table.holder(), table.holder('other')], [null, 1])
 })
 
+t.test("from cluster version 6, an operator who cancels its own request never ends another's grant", async (t) => {
+  const table = createTable(6)
+  const { token } = table.as('ann').hold({ requestId })
+  const root = () => table.as('root', { mayOperate: true, limit: 9 })
+  t.match(root().acquire({ requestId, waitMs: 0 }).result, { code: 'lock_held' })
+  const address = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
+  t.match(viewRequest(table.state, address, 'reader'), { token })
+  t.match(root().cancel(requestId), { state: 'none' })
+  t.equal(table.holder(), token)
+  table.as('bob').acquire({ requestId: 'stuck', waitMs: 60_000 })
+  t.match(root().cancel('stuck'), { state: 'withdrawn' }, 'it can still remove a waiter')
+})
+
 const unscoped: Record<string, () => Table> = {
   'before cluster version 5': () => createTable(4).as('ann'),
   'without an identity': () => createTable(),
