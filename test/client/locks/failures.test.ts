@@ -1,0 +1,122 @@
+// Failures that take more than one event of the conformance matrix to show. The cluster runs on virtual time.
+import { once } from 'node:events'
+import t from 'tap'
+import type { Test } from 'tap'
+import type { TestClusterOptions } from '../../../src/testing/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+
+async function startCluster(t: Test, options: TestClusterOptions = {}) {
+  const cluster = await TestCluster.start({ time: 'virtual', nodes: 1, ...options })
+  t.teardown(() => cluster.stop())
+  return cluster
+}
+
+for (const mode of [{ limit: 5 }, { mode: 'shared' }] as const) {
+  t.test(`close() releases or lists every grant of ${JSON.stringify(mode)} whose release had failed`, async (t) => {
+    const cluster = await startCluster(t)
+    for (const isHealed of [true, false]) {
+      const client = cluster.client({ ttlMs: 3_600_000, timeoutMs: 1000 })
+      const grants = await Promise.all([1, 2, 3].map(() => client.acquire('encoders', mode)))
+      const outage = cluster.partition([client])
+      await cluster.until(Promise.allSettled(grants.map((grant) => grant.release())))
+      if (isHealed) await outage.heal()
+      const { unconfirmed } = await cluster.until(client.close())
+      t.same(unconfirmed, isHealed ? [] : grants.map(() => ({ what: 'lock', name: 'encoders' })))
+      t.equal((await cluster.client().inspect('encoders')).holders.length, unconfirmed.length)
+    }
+  })
+}
+
+t.test('lead backs off while its work keeps failing, and starts over after a long term', async (t) => {
+  const cluster = await startCluster(t)
+  const starts: number[] = []
+  let fail = (_: Error): void => {}
+  const work = () =>
+    starts.push(cluster.now()) === 5 ? new Promise((_, reject) => (fail = reject)) : Promise.reject(new Error('down'))
+  void cluster.client().lead('scheduler', work, { onError: () => {} })
+  await cluster.advance(50_000)
+  for (const [n, maxMs] of [1000, 2000, 4000, 8000].entries()) {
+    const delayMs = (starts[n + 1] ?? NaN) - (starts[n] ?? NaN)
+    t.ok(delayMs >= maxMs / 2 && delayMs <= maxMs + 50, `a delay of ${delayMs} ms`)
+  }
+  fail(new Error('down again'))
+  await cluster.advance(1100)
+  t.ok(starts.length > 5)
+})
+
+t.test('a denied campaign is a warning by default, and lead rejects if onError throws', async (t) => {
+  const cluster = await startCluster(t, { identities: { billing: { hold: ['billing/*'] } } })
+  const client = cluster.client({ key: cluster.keyOf('billing') })
+  for (const campaign of [() => client.elect('primary'), () => client.lead('primary', () => {})]) {
+    const warned = once(process, 'warning')
+    void campaign()
+    t.match(await cluster.until(warned), [{ message: /cannot campaign in the election primary.*forbidden/ }])
+  }
+  const onError = (error: unknown) => {
+    throw error
+  }
+  await t.rejects(cluster.until(client.lead('primary', () => {}, { onError })), { code: 'forbidden' })
+})
+
+t.test('lead reports work that fails for its own reasons while it is being stopped', async (t) => {
+  const cluster = await startCluster(t)
+  const client = cluster.client()
+  const errors: unknown[] = []
+  const work = async ({ signal }: { signal: AbortSignal }) => {
+    await once(signal, 'abort')
+    throw new Error('the last write failed')
+  }
+  const leading = client.lead('scheduler', work, { onError: (error) => errors.push(error) })
+  await cluster.advance(100)
+  await cluster.until(Promise.all([client.close(), leading]))
+  t.match(errors, [{ message: 'the last write failed' }])
+})
+
+t.test('after the quorum returns, lead does not wait for its own lost session to expire', async (t) => {
+  const cluster = await startCluster(t, { nodes: 3 })
+  let terms = 0
+  void cluster.client({ ttlMs: 15_000 }).lead('scheduler', ({ signal }) => (terms++, once(signal, 'abort')))
+  await cluster.advance(100)
+  const cuts = [cluster.partition(['n1']), cluster.partition(['n2'])]
+  await cluster.advance(16_000)
+  for (const cut of cuts) await cut.heal()
+  await cluster.advance(5000)
+  t.equal(terms, 2)
+})
+
+/** Finishes a run while its client is cut off, so that the release fails. */
+async function finishDuringOutage(t: Test, cluster: TestCluster) {
+  const client = cluster.client({ ttlMs: 6000, timeoutMs: 1000 })
+  const lock = await client.acquire('invoices', { once: 'today', waitMs: Infinity })
+  const outage = cluster.partition([client])
+  await t.rejects(cluster.until(lock.release()), { code: 'outcome_unknown' })
+  return { client, outage }
+}
+
+t.test('the completion of a run is sent again after an outage', async (t) => {
+  const cluster = await startCluster(t)
+  const { outage } = await finishDuringOutage(t, cluster)
+  await cluster.advance(20_000)
+  await outage.heal()
+  await cluster.advance(3000)
+  t.match(await cluster.client().runs('invoices'), [{ state: 'done', attempt: 1 }])
+})
+
+t.test('a client confirms a completed run before it requests that job again', async (t) => {
+  const cluster = await startCluster(t)
+  const { client, outage } = await finishDuringOutage(t, cluster)
+  // By now the client has stopped sending the completion by itself.
+  await cluster.advance(310_000)
+  await outage.heal()
+  t.match(await cluster.until(client.once('invoices', 'today', () => {})), { ran: false })
+})
+
+t.test('an error leaves the name of the lock as it is', async (t) => {
+  const cluster = await startCluster(t)
+  const name = 'token 7 in time'
+  await cluster.client().acquire(name)
+  for (const waitMs of [0, 100])
+    await t.rejects(cluster.until(cluster.client().withLocks([name, 'other'], () => {}, { waitMs })), {
+      message: new RegExp(`lock ${name} (or is next|did not).*\\(lock ${name}, held`),
+    })
+})

@@ -1,0 +1,106 @@
+// Runs `holdfast run` in each of its modes, and `holdfast elect`, through every event of the conformance matrix. The node,
+// the CLI and the commands are real processes.
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { LockClient } from '../../src/client/index.ts'
+import { holdfast, start } from '../cli/command-line.ts'
+import type { RunningProcess } from '../cli/command-line.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
+import { watchFates } from './fates.ts'
+import { events, rows } from './matrix.ts'
+import type { Event, Row } from './matrix.ts'
+
+const cluster = await ProcessCluster.prepare(t, 1)
+const node = cluster.node('n1')
+const accessFile = join(cluster.directory, 'access.json')
+const addKey = async (...words: string[]) =>
+  (await holdfast(t, ['key', 'add', ...words], { HOLDFAST_ACCESS_FILE: accessFile })).out.trim()
+const key = await addKey('app', '--hold', '*', '--operate', '*')
+const deniedKey = await addKey('other', '--hold', 'elsewhere')
+node.start({ 'access-file': accessFile })
+await node.ready()
+const operator = new LockClient({ endpoints: [node.url], key })
+t.teardown(() => operator.close())
+const fates = await watchFates(operator)
+
+const modes: Record<string, { row: Row; words: (lock: string) => string[] }> = {
+  'run, exclusive': { row: rows.run, words: () => ['run'] },
+  'run, shared': { row: rows.run, words: () => ['run', '--shared'] },
+  'run, semaphore': { row: rows.run, words: () => ['run', '--limit', '2'] },
+  'run, multi-lock': { row: rows.run, words: (lock) => ['run', '--also', `${lock}/other`] },
+  'run, once': { row: rows.run, words: () => ['run', '--once', 'today'] },
+  elect: { row: rows.electCommand, words: () => ['elect'] },
+}
+
+const outageTtlMs = 12_000
+const flagsOf: Partial<Record<Event, string[]>> = {
+  'outage shorter than the TTL': ['--ttl', `${outageTtlMs}ms`, '--grace', '1s'],
+  'outage longer than the TTL': ['--ttl', `${outageTtlMs}ms`, '--grace', '4s'],
+  'work hangs': ['--grace', '3s'],
+  'maximum hold time': ['--max-hold', '10s', '--grace', '5s'],
+}
+
+interface Trial {
+  readonly lock: string
+  readonly cli: RunningProcess
+  readonly proxy: FaultProxy
+}
+
+async function untilHeldFor(lock: string, ms: number): Promise<void> {
+  const hasPassed = async () => ((await operator.inspect(lock)).holders[0]?.heldMs ?? Infinity) > ms
+  await until(`${lock} was held for ${ms} ms, or has ended`, hasPassed, 250)
+}
+
+const causes: Record<Event, (trial: Trial) => unknown> = {
+  denied: () => {},
+  async 'outage shorter than the TTL'({ lock, proxy }) {
+    proxy.forth = { kind: 'cut' }
+    await untilHeldFor(lock, 0.4 * outageTtlMs)
+    proxy.forth = pass
+    await untilHeldFor(lock, 1.1 * outageTtlMs)
+  },
+  async 'outage longer than the TTL'({ lock, proxy }) {
+    proxy.forth = { kind: 'cut' }
+    await until(`${lock} has ended`, async () => fates.get(lock) !== 'kept')
+    proxy.forth = pass
+  },
+  'work throws': ({ cli }) => cli.signal('SIGUSR2'),
+  'work hangs': ({ lock }) => operator.revoke(lock),
+  revoked: ({ lock }) => operator.revoke(lock),
+  broken: ({ lock }) => operator.break(lock),
+  'maximum hold time': () => {},
+  closed: ({ cli }) => cli.signal('SIGTERM'),
+}
+
+async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, (typeof modes)[string]]): Promise<void> {
+  const lock = `${event} ${mode}`.replaceAll(/\W+/g, '-')
+  const proxy = await FaultProxy.to({ host: '127.0.0.1', port: node.place.httpPort })
+  t.teardown(() => proxy.close())
+  const onTerm = event === 'work hangs' ? '' : '; exit 143'
+  const script = `trap 'echo SIGTERM${onTerm}' TERM; trap 'exit 3' USR2; echo work; while :; do sleep 100 & wait; done`
+  const env = { HOLDFAST_ENDPOINTS: proxy.url, HOLDFAST_KEY: event === 'denied' ? deniedKey : key }
+  const cli = start(t, [...words(lock), ...(flagsOf[event] ?? []), lock, '--', 'sh', '-c', script], env)
+  let exit: string[] = []
+  void cli.ended.then(({ code }) => (exit = [`exit ${code}`]))
+  const told = () =>
+    [...cli.out.split('\n').slice(0, -1), ...exit].map((line, n) => (n > 0 && line === 'work' ? 'again' : line))
+  const fate = () => fates.get(lock) ?? 'never granted'
+
+  await until('the command runs', async () => exit.length > 0 || (told().length > 0 && fates.has(lock)))
+  await causes[event]({ lock, cli, proxy })
+  const expected = row[event]
+  const isOver = () => (exit.length > 0 || told().includes('again')) && fate() !== 'kept'
+  if (expected.lock !== 'kept') await until('the outcome is known', async () => isOver())
+  t.strictSame({ told: told(), lock: fate() }, expected, mode)
+  if (/^exit 11/.test(exit[0] ?? '')) t.match(cli.err, /\w/, `${mode} says why it failed`)
+}
+
+// Most of the time is spent waiting for deadlines.
+t.jobs = 3
+for (const event of events) {
+  t.test(event, { buffered: true }, async (t) => {
+    await Promise.all(Object.entries(modes).map((mode) => runCell(t, event, mode)))
+  })
+}

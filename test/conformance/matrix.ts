@@ -1,0 +1,134 @@
+// The conformance matrix: what each recipe tells its caller, and what happens to its lock, after each event. A recipe
+// has one row for all its modes. The types require every cell, and node.test.ts requires a row for every recipe.
+
+/** Except for `denied`, each event happens while the work runs. In node.test.ts, a rival waits for the lock. */
+export const events = [
+  'denied',
+  'outage shorter than the TTL',
+  'outage longer than the TTL',
+  'work throws',
+  /** The work ignores its signal, and an operator revokes the lock. */
+  'work hangs',
+  'revoked',
+  'broken',
+  'maximum hold time',
+  /** The client is closed, or the command receives SIGTERM. */
+  'closed',
+] as const
+
+export type Event = (typeof events)[number]
+
+/** How the grant ends in the cluster. `revoked` means that it ran to its deadline after a revocation. */
+export type Fate = 'never granted' | 'kept' | 'released' | 'expired' | 'revoked' | 'broken' | 'max_hold'
+
+export interface Cell {
+  /**
+   * Everything that the caller is told, in order, as a channel and an error code. `work` means that the work started,
+   * `signal` that its signal aborted, and `again` that the work started again once the lock was free.
+   */
+  readonly told: readonly string[]
+  readonly lock: Fate
+  /** Whether the caller is told again after each retry. */
+  readonly repeats?: true
+}
+
+export type Row = Readonly<Record<Event, Cell>>
+
+const cell = (lock: Fate, ...told: string[]): Cell => ({
+  told: lock === 'never granted' ? told : ['work', ...told],
+  lock,
+})
+
+const outlives = 'onTrouble work_outlives_lock'
+
+/** The caller holds a lock object, and releases it when its work has ended. */
+const acquire: Row = {
+  denied: cell('never granted', 'rejects forbidden'),
+  'outage shorter than the TTL': cell('kept'),
+  'outage longer than the TTL': cell('expired', 'signal lock_lost', 'rejects lock_lost'),
+  'work throws': cell('released', 'rejects failure'),
+  'work hangs': cell('revoked', 'signal lock_lost revoked'),
+  revoked: cell('released', 'signal lock_lost revoked', 'rejects lock_lost revoked'),
+  broken: cell('broken', 'signal lock_lost broken', 'rejects lock_lost broken'),
+  'maximum hold time': cell('max_hold', 'signal lock_lost max_hold', 'rejects lock_lost max_hold'),
+  closed: cell('released', 'signal closed', 'rejects closed'),
+}
+
+/** The client runs the work, so it also notices work that does not stop. */
+const withLock: Row = { ...acquire, 'work hangs': cell('revoked', 'signal lock_lost revoked', outlives) }
+
+const elect: Row = {
+  denied: cell('never granted', 'onError forbidden'),
+  'outage shorter than the TTL': cell('kept'),
+  'outage longer than the TTL': cell('expired', 'signal lock_lost', 'onLost lock_lost', 'again'),
+  // The candidate does not run the work, so a leader whose work fails must resign.
+  'work throws': cell('released', 'rejects failure'),
+  'work hangs': cell('revoked', 'signal lock_lost revoked', 'onLost lock_lost revoked', 'again'),
+  // Nothing tells the candidate that the work has stopped, so the lock is kept until its deadline.
+  revoked: cell('revoked', 'signal lock_lost revoked', 'onLost lock_lost revoked', 'again'),
+  broken: cell('broken', 'signal lock_lost broken', 'onLost lock_lost broken', 'again'),
+  'maximum hold time': cell('max_hold', 'signal lock_lost max_hold', 'onLost lock_lost max_hold', 'again'),
+  closed: cell('released', 'signal closed'),
+}
+
+/** The promise of `onElected` stands for the work. */
+const electWithWork: Row = { ...elect, revoked: { ...elect.revoked, lock: 'released' } }
+
+const lead: Row = {
+  denied: cell('never granted', 'onError forbidden'),
+  'outage shorter than the TTL': cell('kept'),
+  'outage longer than the TTL': cell('expired', 'signal lock_lost', 'again'),
+  'work throws': cell('released', 'onError failure', 'again'),
+  'work hangs': cell('revoked', 'signal lock_lost revoked', outlives),
+  revoked: cell('released', 'signal lock_lost revoked', 'again'),
+  broken: cell('broken', 'signal lock_lost broken', 'again'),
+  'maximum hold time': cell('max_hold', 'signal lock_lost max_hold', 'again'),
+  closed: cell('released', 'signal closed', 'resolves'),
+}
+
+const schedule: Row = {
+  denied: { ...cell('never granted', 'onError forbidden'), repeats: true },
+  'outage shorter than the TTL': cell('kept'),
+  'outage longer than the TTL': cell('expired', 'signal lock_lost', 'onError lock_lost', 'again'),
+  'work throws': cell('released', 'onError failure', 'again'),
+  'work hangs': cell('revoked', 'signal lock_lost revoked', 'onError lock_lost revoked', outlives, 'again'),
+  revoked: cell('released', 'signal lock_lost revoked', 'onError lock_lost revoked', 'again'),
+  broken: cell('broken', 'signal lock_lost broken', 'onError lock_lost broken', 'again'),
+  'maximum hold time': cell('max_hold', 'signal lock_lost max_hold', 'onError lock_lost max_hold', 'again'),
+  closed: cell('released', 'signal closed'),
+}
+
+const partitions: Row = {
+  ...schedule,
+  denied: lead.denied,
+  // The worker keeps the lock while it restarts the work.
+  'work throws': cell('kept', 'onError failure', 'again'),
+  // A partition never runs twice in one worker.
+  'work hangs': cell('revoked', 'signal lock_lost revoked', 'onError lock_lost revoked'),
+}
+
+/** The command is told by signals, and the caller by the exit code. */
+const run: Row = {
+  denied: cell('never granted', 'exit 117'),
+  'outage shorter than the TTL': cell('kept'),
+  'outage longer than the TTL': cell('expired', 'SIGTERM', 'exit 114'),
+  'work throws': cell('released', 'exit 3'),
+  // The command is killed after its grace period, so the lock can be released.
+  'work hangs': cell('released', 'SIGTERM', 'exit 114'),
+  revoked: cell('released', 'SIGTERM', 'exit 114'),
+  broken: cell('broken', 'exit 114'),
+  'maximum hold time': cell('released', 'SIGTERM', 'exit 114'),
+  closed: cell('released', 'SIGTERM', 'exit 143'),
+}
+
+/** It has no maximum hold time, so that cell is a usage error. */
+const electCommand: Row = {
+  ...run,
+  'outage longer than the TTL': cell('expired', 'SIGTERM', 'again'),
+  'work hangs': cell('released', 'SIGTERM', 'again'),
+  revoked: cell('released', 'SIGTERM', 'again'),
+  broken: cell('broken', 'again'),
+  'maximum hold time': cell('never granted', 'exit 112'),
+}
+
+export const rows = { acquire, withLock, elect, electWithWork, lead, schedule, partitions, run, electCommand }

@@ -1,0 +1,121 @@
+// The recipes of the Node client in each of their modes, used as a program would use them.
+import type { LockClient, LockSession } from '../../src/client/index.ts'
+import { rows } from './matrix.ts'
+import type { Row } from './matrix.ts'
+
+export interface Program {
+  readonly client: LockClient
+  readonly name: string
+  readonly options: { readonly maxHoldMs?: number }
+  /** The work. The first argument is anything that has the signal of the lock. */
+  readonly work: (held: { readonly signal: AbortSignal }) => Promise<void>
+  /** Returns a callback that records its error under this channel. */
+  readonly tell: (channel: string) => (error: unknown) => void
+}
+
+export interface Recipe {
+  readonly row: Row
+  /** The name of the lock under which the work runs, if that is not the recipe's own name. */
+  readonly lockOf?: (name: string) => string
+  /** If it returns a promise, its outcome is recorded. */
+  start(program: Program): Promise<unknown> | undefined
+}
+
+const shares = { exclusive: {}, shared: { mode: 'shared' }, semaphore: { limit: 2, permits: 2 } } as const
+const longWaits = { ...shares, 'with a long wait': { waitMs: Infinity }, 'for a run': { once: 'today' } }
+const both = (name: string) => [name, `${name}/other`]
+
+function inModes<Options>(modes: Record<string, Options>, recipe: (mode: Options) => Recipe) {
+  return Object.fromEntries(Object.entries(modes).map(([name, options]) => [name, recipe(options)]))
+}
+
+function holding(acquire: (program: Program) => Promise<AsyncDisposable & { signal: AbortSignal }>): Recipe {
+  const start = async (program: Program) => {
+    const held = await acquire(program)
+    // Disposing rejects too if the lock was lost, but the work's error says more.
+    await program.work(held).finally(() => Promise.resolve(held[Symbol.asyncDispose]()).catch(() => {}))
+  }
+  return { row: rows.acquire, start }
+}
+
+const running = (start: Recipe['start']): Recipe => ({ row: rows.withLock, start })
+
+/** The session stays open after the call, so that it cannot cover up a lock that was not released. */
+function inSession<Result>(use: (session: LockSession, program: Program) => Promise<Result>) {
+  return async (program: Program) => use(await program.client.session(), program)
+}
+
+/** A leader whose work fails resigns, and the error reaches its caller. `awaitsWork` returns the work's promise. */
+function electing(row: Row, awaitsWork: boolean): Recipe {
+  const start = ({ client, name, options, work, tell }: Program) =>
+    new Promise((_, reject) => {
+      const onElected = (lock: { signal: AbortSignal }): unknown => {
+        const working = work(lock).catch(async (error) => {
+          if (!lock.signal.aborted) await election.resign().then(() => reject(error))
+        })
+        return awaitsWork ? working : undefined
+      }
+      const election = client.elect(name, { ...options, onElected, onLost: tell('onLost'), onError: tell('onError') })
+    })
+  return { row, start }
+}
+
+/** By method, then by mode. */
+export const recipes: Readonly<Record<string, Readonly<Record<string, Recipe>>>> = {
+  acquire: inModes<object>(longWaits, (mode) => holding((p) => p.client.acquire(p.name, { ...p.options, ...mode }))),
+  tryAcquire: { exclusive: holding(async (p) => Object(await p.client.tryAcquire(p.name, p.options))) },
+  acquireAll: { exclusive: holding((p) => p.client.acquireAll(both(p.name), p.options)) },
+  adopt: {
+    exclusive: holding(async ({ client, name, options }) => {
+      const first = await client.acquire(name, options)
+      // This stands for a process that has exited without releasing the lock.
+      Object(first).abandon()
+      return client.adopt(name, first.token)
+    }),
+  },
+  withLock: inModes<object>(longWaits, (mode) =>
+    running((p) => p.client.withLock(p.name, p.work, { ...p.options, ...mode })),
+  ),
+  tryWithLock: { exclusive: running((p) => p.client.tryWithLock(p.name, p.work, p.options)) },
+  withLocks: { exclusive: running((p) => p.client.withLocks(both(p.name), p.work, p.options)) },
+  'session.acquire': inModes<object>(shares, (mode) =>
+    holding(inSession((session, p) => session.acquire(p.name, { ...p.options, ...mode }))),
+  ),
+  'session.tryAcquire': {
+    exclusive: holding(inSession(async (session, p) => Object(await session.tryAcquire(p.name, p.options)))),
+  },
+  'session.acquireAll': { exclusive: holding(inSession((session, p) => session.acquireAll(both(p.name), p.options))) },
+  'session.withLock': inModes<object>(shares, (mode) =>
+    running(inSession((session, p) => session.withLock(p.name, p.work, { ...p.options, ...mode }))),
+  ),
+  elect: {
+    'with callbacks': electing(rows.elect, false),
+    'with an async onElected': electing(rows.electWithWork, true),
+  },
+  lead: {
+    exclusive: {
+      row: rows.lead,
+      start: (p) => p.client.lead(p.name, p.work, { ...p.options, onError: p.tell('onError') }),
+    },
+  },
+  once: inModes<object>({ 'as a standby': {}, 'without waiting': { waitMs: 0 } }, (mode) =>
+    running((p) => p.client.once(p.name, 'today', p.work, { ...p.options, ...mode })),
+  ),
+  schedule: {
+    cron: {
+      row: rows.schedule,
+      start: ({ client, name, options, work, tell }) =>
+        void client.schedule(name, '0 0 * * *', work, {
+          ...options,
+          catchUpMs: 86_399_000,
+          retryMs: 1000,
+          onError: tell('onError'),
+        }),
+    },
+  },
+  partitions: inModes({ 'by count': 1, 'by name': ['0'] }, (list) => ({
+    row: rows.partitions,
+    lockOf: (name) => `${name}/partitions/0`,
+    start: (p) => void p.client.partitions(p.name, list, p.work, { ...p.options, onError: p.tell('onError') }),
+  })),
+}
