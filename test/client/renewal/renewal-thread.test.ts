@@ -133,7 +133,7 @@ t.test('a renewal thread that hangs is replaced, with a warning', async (t) => {
   while (first.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
   const warned = once(process, 'warning')
   await hangWorkerThread()
-  t.match(await warned, [{ message: /the thread that renews locks has not responded for 2000 ms; starting another/ }])
+  t.match(await warned, [{ message: /the thread that renews locks has not responded for 5000 ms; starting another/ }])
   const renewal = server.next()
   hold(leases, { what: { kind: 'lock', lock: 'due', token: 7 }, sentAt: longAgo() })
   t.match(await renewal, { path: '/v1/locks/due/renew' })
