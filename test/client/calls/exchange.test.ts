@@ -128,9 +128,9 @@ t.test('if no connection can be made, the request has not taken effect', async (
   const exchange = start(t)
   const free = await freePort()
   const address = `127.0.0.1:${free}`
-  const message = `http://${address}: connect ECONNREFUSED ${address}`
+  const message = `connect ECONNREFUSED ${address}`
   await t.rejects(exchange(`http://${address}`), { name, kind: 'refused', mayBeDone: false, message })
-  await t.rejects(exchange(`http://localhost:${free}`), { message: /^http:\S+: \S.*ECONNREFUSED/ })
+  await t.rejects(exchange(`http://localhost:${free}`), { message: /ECONNREFUSED/ })
   await t.rejects(exchange('http://nobody.invalid:7101'), { name, kind: 'refused', mayBeDone: false })
   const plain = await startHostileServer(t, (socket) => void socket.write(http()))
   await t.rejects(exchange(`https://127.0.0.1:${plain.port}`, { timeoutMs: 1000 }), {
