@@ -6,7 +6,7 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { ExchangeError, isByteStream } from './exchange.ts'
 import type { Endpoints, Route } from './endpoints.ts'
-import { aborted, descriptionOf, HoldfastError } from '../shared/errors.ts'
+import { aborted, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse, Platform } from './exchange.ts'
 import { pause } from '../shared/stop-signal.ts'
@@ -249,7 +249,7 @@ export class Call {
         break
     }
     this.#causes ??= new Map()
-    this.#causes.set(endpoint, { specific: descriptionOf(error) })
+    this.#causes.set(endpoint, { specific: error.message })
     this.#deps.health?.recordFailure(`${endpoint}: ${error.message}`)
     this.#route.avoid = endpoint
     const { endpoints, environment } = this.#deps

@@ -241,8 +241,8 @@ function untilAbandoned(
 }
 
 /** Drops the exchange, so that the client cannot know whether the request arrived. */
-export const lost: Interceptor = ({ endpoint }) =>
-  Promise.reject(new ExchangeError('lost', `${endpoint}: the test cut the connection`, { mayBeDone: true }))
+export const lost: Interceptor = () =>
+  Promise.reject(new ExchangeError('lost', 'the test cut the connection', { mayBeDone: true }))
 
 /** A promise and the function that resolves it. */
 export function gate(): { readonly opened: Promise<void>; open(): void } {

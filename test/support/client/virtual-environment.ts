@@ -88,9 +88,7 @@ export class VirtualEnvironment implements Environment {
         settle()
       }
       const fail = (kind: ExchangeFailure, wasStale = false): void =>
-        end(() =>
-          reject(new ExchangeError(kind, `${request.endpoint}: ${kind}`, { mayBeDone: kind !== 'refused', wasStale })),
-        )
+        end(() => reject(new ExchangeError(kind, kind, { mayBeDone: kind !== 'refused', wasStale })))
       const onAbort = (): void => fail('aborted')
       signal?.addEventListener('abort', onAbort, { once: true })
       const timer = this.setTimer(Math.min(afterMs, timeoutMs), () => {
