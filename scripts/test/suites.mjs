@@ -65,7 +65,7 @@ export const suites = [
     tier: 'long',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
     paths: [
-      ...['docs/commands', 'docs/reference', 'docs/secure', 'cluster/', 'examples/'],
+      ...['docs/commands', 'docs/reference', 'docs/secure', 'cluster/', 'examples/', 'conformance/cli'],
       ...[
         'access',
         'can-stop',

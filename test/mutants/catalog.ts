@@ -3,6 +3,7 @@
 import { backlogMutants } from './backlogs.ts'
 import { muxMutants } from './mux.ts'
 import { capacityMutants } from './capacity.ts'
+import { clientMutants } from './client.ts'
 import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
@@ -48,6 +49,7 @@ export const mutants: readonly Mutant[] = [
   ...nodeMutants,
   ...eventMutants,
   ...muxMutants,
+  ...clientMutants,
   ...capacityMutants,
   ...storageMutants,
   ...recoveryMutants,

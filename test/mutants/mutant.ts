@@ -31,6 +31,23 @@ export interface Mutant {
   readonly unseen?: string
 }
 
+const unseen = 'simulated clients do not use this part of the client library'
+
+/** Mutants of one file of the client, by name. */
+export function mutantsOf(
+  file: string,
+  { breaks, tests }: Pick<Mutant, 'breaks'> & { readonly tests: readonly string[] },
+  edits: Readonly<Record<string, readonly [find: string, put: string]>>,
+): readonly Mutant[] {
+  return Object.entries(edits).map(([name, [find, put]]) => ({
+    name,
+    breaks,
+    tests,
+    unseen,
+    edits: [{ file, find, put }],
+  }))
+}
+
 export function compiledPath(file: string): string {
   return `build/${file.replace(/\.ts$/, '.js')}`
 }

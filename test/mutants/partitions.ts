@@ -1,21 +1,6 @@
 // Mutants of partition groups, and of the cron dialect.
+import { mutantsOf } from './mutant.ts'
 import type { Mutant } from './mutant.ts'
-
-const unseen = 'simulated clients do not use this part of the client library'
-
-function mutantsOf(
-  file: string,
-  { breaks, tests }: Pick<Mutant, 'breaks'> & { readonly tests: readonly string[] },
-  edits: Readonly<Record<string, readonly [find: string, put: string]>>,
-): readonly Mutant[] {
-  return Object.entries(edits).map(([name, [find, put]]) => ({
-    name,
-    breaks,
-    tests,
-    unseen,
-    edits: [{ file, find, put }],
-  }))
-}
 
 const ofGroups = {
   breaks: 'a guarantee of partitions',

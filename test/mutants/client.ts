@@ -1,0 +1,41 @@
+// Mutants that make the Node client fail silently.
+import { mutantsOf } from './mutant.ts'
+import type { Mutant } from './mutant.ts'
+
+const breaks = 'the reporting of failures'
+const inMatrix = { breaks, tests: ['conformance/node'] }
+const inFailures = { breaks, tests: ['client/locks/failures'] }
+
+export const clientMutants: readonly Mutant[] = [
+  ...mutantsOf('src/client/locks/campaign.ts', inMatrix, {
+    'a denied campaign is not reported': ['error.code !== lastCode', 'false'],
+  }),
+  ...mutantsOf('src/client/locks/campaign.ts', inFailures, {
+    'failing work is restarted without backoff': ['failures++', '0'],
+  }),
+  ...mutantsOf('src/client/locks/election.ts', inMatrix, {
+    'a revoked leader hands over although nothing says that its work has stopped': ['work.length > 0', 'true'],
+  }),
+  ...mutantsOf('src/client/locks/election.ts', inFailures, {
+    'a leader waits for its own lost session': ['await session?.closeLost(stop)', ''],
+  }),
+  ...mutantsOf('src/client/locks/with-lock.ts', inMatrix, {
+    'work that outlives its lock is not reported': ["end.kind !== 'lost'", 'true'],
+  }),
+  ...mutantsOf('src/client/locks/lock.ts', inFailures, {
+    'the completion of a run is given up after one call': ["this.outcome === 'done'", 'false'],
+  }),
+  ...mutantsOf('src/client/locks/acquire.ts', inFailures, {
+    'a client executes a run again that it has completed': ['options.once !== undefined', 'false'],
+  }),
+  ...mutantsOf(
+    'src/client/calls/acquisition.ts',
+    { breaks: 'S4', tests: ['client/calls/acquisition'] },
+    { 'the fields of a request change between its attempts': ['this.#gatedFieldsOmitted.includes(field)', 'false'] },
+  ),
+  ...mutantsOf(
+    'src/client/shared/liveness.ts',
+    { breaks: 'the renewal of leases', tests: ['client/renewal/renewal-thread'] },
+    { 'a renewal thread that hangs is never replaced': ['progress === before', 'false'] },
+  ),
+]
