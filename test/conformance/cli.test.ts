@@ -94,7 +94,7 @@ async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, (
   const isOver = () => (exit.length > 0 || told().includes('again')) && fate() !== 'kept'
   if (expected.lock !== 'kept') await until('the outcome is known', async () => isOver())
   t.strictSame({ told: told(), lock: fate() }, expected, mode)
-  if (/^exit 11/.test(exit[0] ?? '')) t.match(cli.err, /\w/, `${mode} says why it failed`)
+  if (exit[0]?.startsWith('exit 11')) t.match(cli.err, /\w/, `${mode} says why it failed`)
 }
 
 // Most of the time is spent waiting for deadlines.

@@ -32,7 +32,7 @@ class Trial {
   hasOverlap = false
   rival: ClientLock | null = null
   #isWorking = false
-  #fail = (_: Error): void => {}
+  #fail: (error: Error) => void = () => {}
 
   constructor(cluster: TestCluster, event: Event, name: string, recipe: Recipe) {
     const tell = (channel: string) => (error: unknown) => void this.told.push(`${channel} ${describe(error)}`)

@@ -32,8 +32,12 @@ function inModes<Options>(modes: Record<string, Options>, recipe: (mode: Options
 function holding(acquire: (program: Program) => Promise<AsyncDisposable & { signal: AbortSignal }>): Recipe {
   const start = async (program: Program) => {
     const held = await acquire(program)
-    // Disposing rejects too if the lock was lost, but the work's error says more.
-    await program.work(held).finally(() => Promise.resolve(held[Symbol.asyncDispose]()).catch(() => {}))
+    try {
+      await program.work(held)
+    } finally {
+      // Disposing rejects too if the lock was lost, but the work's error says more.
+      await Promise.allSettled([held[Symbol.asyncDispose]()])
+    }
   }
   return { row: rows.acquire, start }
 }

@@ -30,7 +30,7 @@ for (const mode of [{ limit: 5 }, { mode: 'shared' }] as const) {
 t.test('lead backs off while its work keeps failing, and starts over after a long term', async (t) => {
   const cluster = await startCluster(t)
   const starts: number[] = []
-  let fail = (_: Error): void => {}
+  let fail: (error: Error) => void = () => {}
   const work = () =>
     starts.push(cluster.now()) === 5 ? new Promise((_, reject) => (fail = reject)) : Promise.reject(new Error('down'))
   void cluster.client().lead('scheduler', work, { onError: () => {} })
