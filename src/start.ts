@@ -23,6 +23,7 @@ import type { TcpWire } from './node/links/tcp.ts'
 import type { Restorable } from './node/membership/restore.ts'
 import { HoldfastNode } from './node/node.ts'
 import type { NodeDeps, NodeOptions } from './node/node.ts'
+import { SafeStop } from './node/operators/safe-stop.ts'
 import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
 import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
@@ -80,6 +81,7 @@ const handshakeLimits = {
 const drainMs = 1000
 
 interface Process {
+  readonly config: Config
   readonly log: Log
   readonly node: HoldfastNode
   readonly server: App
@@ -90,6 +92,7 @@ interface Process {
 /** Null until everything is built. */
 let running: Process | null = null
 let stoppingSince = -Infinity
+let safeStop: SafeStop | null = null
 
 export function start(): void {
   if (process.argv.includes('--help') || process.argv.includes('-h')) return void process.stdout.write(`${usage()}\n`)
@@ -98,7 +101,7 @@ export function start(): void {
   process.on('unhandledRejection', exitWithBug)
   // Write errors are ignored, so that the node survives a restart of the process that reads its log.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {})
-  process.on('SIGTERM', onSignal)
+  process.on('SIGTERM', onTerminate)
   process.on('SIGINT', onSignal)
   // A process cannot exit while a DNS lookup is pending. A short timeout limits that delay if a name server is down.
   process.env['RES_OPTIONS'] ??= 'timeout:1'
@@ -169,10 +172,10 @@ async function assemble(): Promise<Process> {
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
   node.start(disablePretenuring)
   notifySystemdWhenReady(
-    () => node.replica?.readiness().ready === true,
+    () => node.replica?.obstacle() === null,
     (error) => log.warn({ err: error }, 'failed to notify systemd that this node is ready'),
   )
-  return { log, node, server, redis, wire }
+  return { config, log, node, server, redis, wire }
 }
 
 async function serveHttp(service: Service, config: Config, tls: TlsPort | null): Promise<App> {
@@ -331,6 +334,25 @@ async function readRestore({ restore, restorePolicy }: Config, log: Log): Promis
   log.info({ keptRuns, quarantineMs }, `restoring a backup of cluster ${restored.from}`)
   for (const warning of warnings) log.warn(warning)
   return restored
+}
+
+/** With `--safe-stop`, SIGTERM first waits for the cluster. A supervisor that repeats the signal does not end the wait. */
+function onTerminate(): void {
+  if (running?.config.safeStop !== true || running.node.replica === null || stoppingSince > -Infinity) return onSignal()
+  if (safeStop !== null) return
+  const { config, log, node } = running
+  safeStop = new SafeStop({
+    self: config.id,
+    host: node.host,
+    replica: running.node.replica,
+    leaderlessMs: 10 * config.electionTimeoutMaxMs,
+    fullStopAfterMs: config.fullStopAfterMs,
+    warn: (message) => log.warn(message),
+    stop: () => {
+      if (stoppingSince === -Infinity) onSignal()
+    },
+  })
+  safeStop.attempt()
 }
 
 /** The first signal starts a graceful shutdown. A second one ends the process at once. */

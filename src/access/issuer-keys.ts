@@ -37,16 +37,26 @@ export class IssuerKeys {
   readonly #deps: AccessDeps
   /** Path of the JWKS file; null if the keys are downloaded. */
   readonly #file: string | null
+  /** Whether the node has trusted this issuer since it started. */
+  readonly #isInitial: boolean
   #set: KeySet | null
   #refreshedAt = -Infinity
   #refreshing: Promise<void> | null = null
 
-  /** `former` is this issuer before its entry changed. Its keys stay in use until the new ones are loaded. */
-  constructor(name: string, entry: IssuerEntry, deps: AccessDeps, former?: IssuerKeys) {
-    this.#set = former === undefined ? null : former.#set
+  /**
+   * `origin` says when the issuer appeared in the access file, or is this issuer before its entry changed. The keys of
+   * that entry stay in use until the new ones are loaded.
+   */
+  constructor(name: string, entry: IssuerEntry, deps: AccessDeps, origin: 'startup' | 'reload' | IssuerKeys) {
+    this.#set = origin instanceof IssuerKeys ? origin.#set : null
+    this.#isInitial = origin instanceof IssuerKeys ? origin.#isInitial : origin === 'startup'
     this.name = name
     this.entry = entry
-    this.source = new ConfigSource(`issuer_keys:${name}`, (message) => deps.report('warn', message))
+    this.source = new ConfigSource(
+      `issuer_keys:${name}`,
+      (message) => deps.report('warn', message),
+      () => this.#obstacle(),
+    )
     this.#deps = deps
     this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(deps.directory, entry.keys)
   }
@@ -78,6 +88,15 @@ export class IssuerKeys {
     const isLoading = this.#refreshing !== null
     await this.#refreshing
     return this.#file !== null || (isLoading && this.source.error === null)
+  }
+
+  /**
+   * A node that restarts without the keys fails clients that it served before. An issuer that is added later has no
+   * clients yet, and a mistake in its entry must not take all nodes out of the load balancer at once.
+   */
+  #obstacle(): string | null {
+    if (!this.#isInitial || this.#set !== null) return null
+    return `this node has not been able to read the keys of the issuer ${this.name}, so it cannot check its tokens`
   }
 
   async #load(): Promise<void> {

@@ -51,6 +51,7 @@ export class JwtVerifier {
   readonly #cache = new Map<string, VerifiedJwt>()
   #lastCheck: Promise<unknown> = Promise.resolve()
   #waiting = 0
+  #origin: 'startup' | 'reload' = 'startup'
   /** The issuers whose tokens were reported as never expiring. */
   readonly #warnedIssuers = new WeakSet<IssuerKeys>()
 
@@ -63,9 +64,10 @@ export class JwtVerifier {
     const next = Object.entries(issuers).map(([name, entry]) => {
       const known = this.#issuers.get(entry.issuer)
       const isSame = known?.name === name && known.entry.audience === entry.audience && known.entry.keys === entry.keys
-      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#deps, known)] as const
+      return [entry.issuer, isSame ? known : new IssuerKeys(name, entry, this.#deps, known ?? this.#origin)] as const
     })
     this.#issuers = new Map(next)
+    this.#origin = 'reload'
   }
 
   get sources(): readonly ConfigSource[] {

@@ -5,11 +5,14 @@
 export class ConfigSource {
   /** `access_file`, `issuer_keys:ALIAS`, `http_tls` or `peer_tls`. */
   readonly name: string
+  /** Why the node cannot serve its clients for lack of this source, or null. Such a node is not ready. */
+  readonly obstacle: () => string | null
   readonly #warn: (message: string) => void
   #error: string | null = null
 
-  constructor(name: string, warn: (message: string) => void) {
+  constructor(name: string, warn: (message: string) => void, obstacle: () => string | null = () => null) {
     this.name = name
+    this.obstacle = obstacle
     this.#warn = warn
   }
 

@@ -3,12 +3,13 @@
 import type { Address } from '../base/address.ts'
 import { configErrorLimits } from '../base/config-source.ts'
 import type { ConfigSourceError } from '../base/config-source.ts'
+import { asClusterVersion } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, flag, node, nodes, text } from './fields.ts'
 import { layoutOf, noneOrOne, rowsOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 
-export type StatusFrame = StatusRequest | StatusReport
+export type StatusFrame = StatusRequest | StatusReport | StatusDetails
 
 export interface StatusRequest {
   readonly kind: 'statusRequest'
@@ -21,13 +22,31 @@ export interface StatusReport extends MemberStatus {
   readonly id: number
 }
 
+export const statusDetailsSince = asClusterVersion(6)
+
+/** Replaces `StatusReport` between members that support the cluster version `statusDetailsSince`. */
+export interface StatusDetails extends DetailedStatus {
+  readonly kind: 'statusDetails'
+  /** The ID of the request. */
+  readonly id: number
+}
+
+export interface DetailedStatus extends MemberStatus {
+  /** Whether the sender is ready, as `/readyz` reports it. */
+  readonly servesClients: boolean
+  /** Whether the sender can help to commit entries: it is caught up, its disk works, and it is not about to stop. */
+  readonly canVote: boolean
+  /** Whether the sender was told to stop, and waits until that is safe. */
+  readonly isStopPending: boolean
+}
+
 export interface MemberStatus {
   /** One entry for each port that uses TLS. */
   readonly certificates: readonly CertificateExpiry[]
   readonly configErrors: readonly ConfigSourceError[]
   /** Empty unless the sender is the leader. */
   readonly lags: readonly ReplicationLag[]
-  /** Whether the sender is ready and its disk is not stalled, so that it can help to commit entries. */
+  /** Whether the sender both serves clients and can help to commit entries. */
   readonly isReady: boolean
   /** The members to which the sender's outbound link is established. */
   readonly linked: readonly NodeId[]
@@ -59,21 +78,21 @@ const date: Field<number> = { take: (reader) => Math.min(reader.count(), 8.64e15
 
 const advertised = noneOrOne(layoutOf<Address>({ host: text(1100), port: count }))
 
+const reportFields = {
+  id: count,
+  certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
+  configErrors: rowsOf(
+    layoutOf<ConfigSourceError>({ source: text(100), detail: text(configErrorLimits.detailLength) }),
+    configErrorLimits.count,
+  ),
+  lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
+  isReady: flag,
+  linked: nodes,
+  redisAddresses: layoutOf<RedisAddresses>({ redis: advertised, sentinel: advertised }),
+}
+
 export const statusFrames: Kinds<StatusFrame> = {
   statusRequest: [34, { id: count }],
-  statusReport: [
-    35,
-    {
-      id: count,
-      certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
-      configErrors: rowsOf(
-        layoutOf<ConfigSourceError>({ source: text(100), detail: text(configErrorLimits.detailLength) }),
-        configErrorLimits.count,
-      ),
-      lags: rowsOf(layoutOf<ReplicationLag>({ member: node, entries: count }), 100),
-      isReady: flag,
-      linked: nodes,
-      redisAddresses: layoutOf<RedisAddresses>({ redis: advertised, sentinel: advertised }),
-    },
-  ],
+  statusReport: [35, reportFields],
+  statusDetails: [36, { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag }],
 }

@@ -12,6 +12,7 @@ export type ServedReplica = Pick<
   | 'reruns'
   | 'transfer'
   | 'readiness'
+  | 'obstacle'
   | 'hasState'
   | 'leader'
   | 'leaderChanges'

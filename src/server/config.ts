@@ -56,6 +56,9 @@ export interface Config {
   readonly restore: string | null
   readonly restorePolicy: RestorePolicy
   readonly noBootstrap: boolean
+  /** Whether SIGTERM waits until the cluster keeps its quorum without this node. */
+  readonly safeStop: boolean
+  readonly fullStopAfterMs: number
   readonly compaction: CompactionSizes
   readonly logLevel: LogLevel
   readonly logFormat: LogFormat
@@ -146,6 +149,8 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     restorePolicy: readRestorePolicy(text),
     compaction: readCompaction(text),
     noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
+    safeStop: parseSwitch('safe-stop', text('safe-stop', 'false')),
+    fullStopAfterMs: parseCount('full-stop-after-ms', text('full-stop-after-ms', '120000'), 0, 2 ** 31 - 1),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
     logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
   }

@@ -76,6 +76,20 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
         'delay between the upgrade of the last member and the automatic finalization of the upgrade; until then, any node can be rolled back',
       byDefault: '600000 (10 minutes)',
     },
+    {
+      flag: 'safe-stop',
+      variable: 'HOLDFAST_SAFE_STOP',
+      value: null,
+      meaning: 'after SIGTERM, keep serving until the cluster keeps its quorum without this node; SIGINT does not wait',
+      byDefault: 'false',
+    },
+    {
+      flag: 'full-stop-after-ms',
+      variable: 'HOLDFAST_FULL_STOP_AFTER_MS',
+      value: 'ms',
+      meaning: 'with `--safe-stop`: stop anyway when all running voters have been waiting to stop for this long',
+      byDefault: '120000 (2 minutes)',
+    },
   ],
   Network: [
     {

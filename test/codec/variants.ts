@@ -220,6 +220,10 @@ export const frames: Variants<LinkFrame> = {
   ].map((reason) => ({ id: 1, reason, silent: [member] })),
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
   statusRequest: [{ id: 1 }],
+  statusDetails: [true, false].map((flag) => ({
+    ...{ id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [member] },
+    ...{ redisAddresses: { redis: null, sentinel: null }, servesClients: flag, canVote: !flag, isStopPending: flag },
+  })),
   statusReport: [
     {
       id: 1,

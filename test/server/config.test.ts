@@ -22,6 +22,8 @@ t.test('an id and the members are enough, and everything else has a default', (t
     logLevel: 'info',
     logFormat: 'json',
     noBootstrap: false,
+    safeStop: false,
+    fullStopAfterMs: 120_000,
   })
   t.same([...config.members.keys()], ['n1', 'n2', 'n3'])
   t.end()

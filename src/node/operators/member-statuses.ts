@@ -3,10 +3,11 @@
 // on demand, so an unobserved cluster sends no extra frames. Concurrent callers share one round of requests.
 import { configErrorsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
-import type { NodeId } from '../../base/ids.ts'
+import type { ClusterVersion, NodeId } from '../../base/ids.ts'
+import { statusDetailsSince } from '../../codec/status-frame.ts'
 import type {
   CertificateExpiry,
-  MemberStatus,
+  DetailedStatus,
   RedisAddresses,
   ReplicationLag,
   StatusFrame,
@@ -15,13 +16,15 @@ import { since } from '../../lockfsm/state/version.ts'
 import type { RaftState } from '../../raft/state.ts'
 import type { Host } from '../host/host.ts'
 import type { PeerVersions } from '../membership/peer-versions.ts'
+import { checkStop } from './stop-check.ts'
+import type { Availability, StopCheck } from './stop-check.ts'
 
 /** A member that has not responded after this long is left out. */
 const timeoutMs = 500
-/** A member whose log write has taken this long does not count as ready. */
+/** A member whose log write has taken this long does not count toward a quorum. */
 const stalledWriteMs = 1000
 
-export type Statuses = ReadonlyMap<NodeId, MemberStatus>
+export type Statuses = ReadonlyMap<NodeId, DetailedStatus>
 
 export interface MemberStatusesDeps {
   readonly self: NodeId
@@ -32,6 +35,7 @@ export interface MemberStatusesDeps {
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
   isReady(): boolean
+  servesClients(): boolean
   isConnected(member: NodeId): boolean
   send(to: NodeId, frame: StatusFrame): void
 }
@@ -39,11 +43,13 @@ export interface MemberStatusesDeps {
 interface Round {
   readonly deadline: number
   readonly pending: Set<NodeId>
-  readonly statuses: Map<NodeId, MemberStatus>
+  readonly statuses: Map<NodeId, DetailedStatus>
   readonly callers: ((statuses: Statuses) => void)[]
 }
 
 export class MemberStatuses {
+  /** This node's progress toward a safe stop (safe-stop.ts). Once it has `claimed`, no other member counts on it. */
+  stopIntent: 'none' | 'pending' | 'claimed' = 'none'
   readonly #deps: MemberStatusesDeps
   #round: Round | null = null
   #roundId = 0
@@ -65,12 +71,22 @@ export class MemberStatuses {
     for (const peer of peers) this.#deps.send(peer, { kind: 'statusRequest', id: this.#roundId })
   }
 
+  /** Asks the members whether the cluster keeps its quorum without `member`. */
+  checkStop(member: NodeId, done: (check: StopCheck, statuses: Statuses) => void): void {
+    this.collect((statuses) => {
+      const availabilityOf = (voter: NodeId) => statuses.get(voter) ?? this.#assumedAvailability(voter)
+      done(checkStop({ member, voters: this.#deps.core.raft.voters, availabilityOf }), statuses)
+    })
+  }
+
   receive(from: NodeId, frame: StatusFrame): void {
-    if (frame.kind === 'statusRequest')
-      return this.#deps.send(from, { kind: 'statusReport', id: frame.id, ...this.#ownStatus() })
+    if (frame.kind === 'statusRequest') {
+      const kind = this.#supports(from, statusDetailsSince) ? 'statusDetails' : 'statusReport'
+      return this.#deps.send(from, { kind, id: frame.id, ...this.#ownStatus() })
+    }
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
-    round.statuses.set(from, frame)
+    round.statuses.set(from, { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, ...frame })
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -85,18 +101,32 @@ export class MemberStatuses {
 
   /** An older release would drop the link on receiving an unknown frame. */
   #canAsk(member: NodeId): boolean {
-    const maxVersion = this.#deps.peerVersions.releaseOf(member)?.maxVersion ?? 1
-    return maxVersion >= since.statusFrames && this.#deps.isConnected(member)
+    return this.#supports(member, since.statusFrames) && this.#deps.isConnected(member)
   }
 
-  #ownStatus(): MemberStatus {
+  #supports(member: NodeId, version: ClusterVersion): boolean {
+    return (this.#deps.peerVersions.releaseOf(member)?.maxVersion ?? 1) >= version
+  }
+
+  /** An older release cannot report its status. It counts while it is connected, or no upgrade could pass the check. */
+  #assumedAvailability(voter: NodeId): Availability | null {
+    if (this.#supports(voter, since.statusFrames) || !this.#deps.isConnected(voter)) return null
+    return { servesClients: true, canVote: true, linked: this.#deps.core.raft.members }
+  }
+
+  #ownStatus(): DetailedStatus {
     const { raft, disk } = this.#deps.core
+    const servesClients = this.#deps.servesClients()
+    const canVote = this.#deps.isReady() && disk.underWayMs < stalledWriteMs && this.stopIntent !== 'claimed'
     return {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),
       lags: lagsOf(raft),
       redisAddresses: this.#deps.redisAddresses,
-      isReady: this.#deps.isReady() && disk.underWayMs < stalledWriteMs,
+      isReady: servesClients && canVote,
+      servesClients,
+      canVote,
+      isStopPending: this.stopIntent !== 'none',
       linked: raft.members.filter((member) => this.#deps.isConnected(member)),
     }
   }

@@ -1,12 +1,16 @@
 // Decides whether a member can be stopped without losing quorum. It is not enough that the other voters are ready: two
 // followers may each reach the leader but not each other, and then cannot elect a successor. So a quorum of the other
 // voters must be ready and linked to one another in both directions.
+//
+// If the member itself serves no clients, the others only need to be able to vote. Stopping it then takes nothing from
+// clients, and a cluster with several misconfigured nodes could not be repaired otherwise.
 import type { NodeId } from '../../base/ids.ts'
 import { majority } from '../../raft/quorum.ts'
 
 /** What a voter has just reported about itself. */
 export interface Availability {
-  readonly isReady: boolean
+  readonly servesClients: boolean
+  readonly canVote: boolean
   /** The members to which its outbound link is established. */
   readonly linked: readonly NodeId[]
 }
@@ -30,7 +34,11 @@ export function checkStop({ member, voters, availabilityOf }: StopCheckInput): S
   const reaches = (from: NodeId, to: NodeId): boolean => availabilityOf(from)?.linked.includes(to) === true
   const areLinked = (a: NodeId, b: NodeId): boolean => reaches(a, b) && reaches(b, a)
   const others = voters.filter((voter) => voter !== member)
-  const ready = others.filter((voter) => availabilityOf(voter)?.isReady === true)
+  const mustServe = availabilityOf(member)?.servesClients === true
+  const ready = others.filter((voter) => {
+    const availability = availabilityOf(voter)
+    return availability?.canVote === true && (availability.servesClients || !mustServe)
+  })
   const remaining = largestClique(ready, areLinked)
   const obstacleOf = (voter: NodeId): string => {
     if (availabilityOf(voter) === null) return `${voter} is down or unreachable`

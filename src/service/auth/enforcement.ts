@@ -36,7 +36,11 @@ export class Enforcement {
     this.#node = node
     this.#reads = reads
     this.#log = log
-    this.source = new ConfigSource('access_file', (message) => log.error(message))
+    this.source = new ConfigSource(
+      'access_file',
+      (message) => log.error(message),
+      () => (this.isClosed ? closedReason : null),
+    )
   }
 
   get isClosed(): boolean {

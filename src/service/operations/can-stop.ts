@@ -1,11 +1,6 @@
 // The operation that tells supervisors and operators whether a member can be stopped without losing quorum.
 import * as api from '../../api/index.ts'
-import { asNodeId, firstClusterVersion } from '../../base/ids.ts'
-import type { NodeId } from '../../base/ids.ts'
-import { since } from '../../lockfsm/state/version.ts'
-import type { ServedNode } from '../../node/node-interface.ts'
-import { checkStop } from '../../node/operators/stop-check.ts'
-import type { Availability } from '../../node/operators/stop-check.ts'
+import { asNodeId } from '../../base/ids.ts'
 import { noLeader } from '../core/node-status.ts'
 import { ok } from '../core/responder.ts'
 import { operation } from './operation.ts'
@@ -28,10 +23,8 @@ export const canStopMember = operation({
     const member = asNodeId(params.id)
     if (!replica.core.raft.members.includes(member))
       return done({ problem: { code: 'not_found', detail: `${member} is not a member` } })
-    replica.statuses.collect((statuses) => {
+    replica.statuses.checkStop(member, ({ isSafe, remaining, obstacles }) => {
       const { voters } = replica.core.raft
-      const availabilityOf = (voter: NodeId) => statuses.get(voter) ?? assumedAvailability(node, voter)
-      const { isSafe, remaining, obstacles } = checkStop({ member, voters, availabilityOf })
       if (isSafe) return done(ok({ member, voters: voters.length, remaining: remaining.length }))
       const risk = `without ${member}, only ${remaining.length} of ${voters.length} voters would be available, which is not a quorum`
       const mayList = obstacles.length > 0 && auth.permissions.onSome('read')
@@ -39,9 +32,3 @@ export const canStopMember = operation({
     })
   },
 })
-
-/** An older release cannot report its status. It counts while it is connected, or no upgrade could pass the check. */
-function assumedAvailability({ peerVersions, peers, members }: ServedNode, voter: NodeId): Availability | null {
-  const canReport = (peerVersions.releaseOf(voter)?.maxVersion ?? firstClusterVersion) >= since.statusFrames
-  return canReport || !peers.isConnected(voter) ? null : { isReady: true, linked: members.map(({ id }) => id) }
-}

@@ -78,25 +78,22 @@ export const health = operation({
   run: (_call, done) => done(ok({ status: 'ok' })),
 })
 
-/**
- * A node that rejects new work is not ready if other nodes would accept the work. When the leader rejects it for the
- * whole cluster, the nodes stay ready: a load balancer without any node would block renewals, and all locks would expire.
- */
+/** src/node/readiness.ts defines when a node is ready. */
 export const readiness = operation({
   name: 'readiness',
   requires: null,
   summary:
-    'Check that the node is ready: it knows a leader, is up to date, and does not reject requests that other ' +
-    'nodes accept',
+    'Check that the node is ready: it knows a leader, is up to date, and serves all clients that other nodes serve',
   responses: { ok: api.Readiness },
   errors: ['no_leader', 'disk_low', 'overloaded'],
-  run: ({ backend: { node, authorizer } }, done) => {
-    if (authorizer.enforcement.isClosed) return done({ problem: closedProblem })
-    if (node.replica?.readiness().ready !== true) return done({ problem: noLeader(node) })
-    const everywhere = shortageProblem(node, node.replica.leader)
-    const here = shortageProblem(node, node.setup.self)
-    if (everywhere !== null) done(ok({ ready: true, refusing: everywhere.detail }))
-    else done(here === null ? ok({ ready: true }) : { problem: here })
+  run: ({ backend: { node } }, done) => {
+    const { replica, setup } = node
+    if (replica === null) return done({ problem: noLeader(node) })
+    const obstacle = replica.obstacle()
+    if (obstacle?.kind === 'unavailable') return done({ problem: { code: 'no_leader', detail: obstacle.reason } })
+    const shortage = shortageProblem(node, obstacle === null ? replica.leader : setup.self)
+    if (shortage === null) done(ok({ ready: true }))
+    else done(obstacle === null ? ok({ ready: true, refusing: shortage.detail }) : { problem: shortage })
   },
 })
 

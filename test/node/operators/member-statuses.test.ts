@@ -20,6 +20,7 @@ function setUp({ versionOfN3 = 5 } = {}) {
       certificates: () => [],
       configSources: () => [],
       isReady: () => true,
+      servesClients: () => true,
       isConnected: () => true,
     },
     peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
@@ -75,11 +76,12 @@ t.test('a silent member is left out after the timeout, and its late report is ig
 
 t.test('a member reports its links, and is not ready while its disk is stalled', async (t) => {
   const { host, core } = new DriverHarness([self, n2, n3])
-  const reportWith = ({ isReady, underWayMs }: { isReady: boolean; underWayMs: number }) => {
+  const reportWith = ({ isReady = true, servesClients = true, underWayMs = 0 }) => {
     const sent: object[] = []
     const statuses = new MemberStatuses({
       ...{ self, host, core: { raft: core.raft, disk: { underWayMs } }, peerVersions: { releaseOf: () => null } },
       ...{ redisAddresses: noRedisAddresses, certificates: () => [], configSources: () => [], isReady: () => isReady },
+      servesClients: () => servesClients,
       isConnected: (member) => member === n2,
       send: (_to, frame) => void sent.push(frame),
     })
@@ -89,4 +91,9 @@ t.test('a member reports its links, and is not ready while its disk is stalled',
   t.has(reportWith({ isReady: true, underWayMs: 999 }), { isReady: true, linked: [n2] })
   t.has(reportWith({ isReady: true, underWayMs: 1000 }), { isReady: false })
   t.has(reportWith({ isReady: false, underWayMs: 0 }), { isReady: false })
+  t.has(
+    reportWith({ servesClients: false }),
+    { kind: 'statusReport', isReady: false },
+    'an older release learns it too',
+  )
 })

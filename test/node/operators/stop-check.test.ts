@@ -4,7 +4,7 @@ import { asNodeId } from '../../../src/base/ids.ts'
 import { checkStop } from '../../../src/node/operators/stop-check.ts'
 
 /** Voters are single letters. Each of `cuts` is a missing link, from its first letter to its second. */
-function check(member: string, names: string, { down = '', unready = '', cuts = [] as string[] } = {}) {
+function check(member: string, names: string, { down = '', unready = '', closed = '', cuts = [] as string[] } = {}) {
   const voters = names.split('').map(asNodeId)
   return checkStop({
     member: asNodeId(member),
@@ -12,7 +12,11 @@ function check(member: string, names: string, { down = '', unready = '', cuts = 
     availabilityOf: (id) =>
       down.includes(id)
         ? null
-        : { isReady: !unready.includes(id), linked: voters.filter((to) => !cuts.includes(`${id}${to}`)) },
+        : {
+            canVote: !unready.includes(id),
+            servesClients: !(unready + closed).includes(id),
+            linked: voters.filter((to) => !cuts.includes(`${id}${to}`)),
+          },
   })
 }
 
@@ -34,6 +38,13 @@ t.test('a voter can be stopped if the others are a quorum', async (t) => {
 t.test('stopping a learner, or a voter that is already down, costs nothing', async (t) => {
   t.equal(check('z', 'abc', { down: 'b' }).isSafe, true)
   t.equal(check('b', 'abc', { down: 'b' }).isSafe, true)
+})
+
+t.test('a voter that serves no clients counts only if the stopping member serves none either', async (t) => {
+  t.same(check('a', 'abc', { closed: 'b' }), { isSafe: false, remaining: ['c'], obstacles: ['b is not ready'] })
+  t.equal(check('a', 'abc', { closed: 'ab' }).isSafe, true)
+  t.equal(check('a', 'abc', { closed: 'abc' }).isSafe, true)
+  t.equal(check('a', 'abc', { closed: 'a', unready: 'b' }).isSafe, false, 'its vote is still needed')
 })
 
 t.test('two ready voters are no quorum if a link between them is missing in either direction', async (t) => {
