@@ -75,6 +75,8 @@ t.test('invalid input is rejected with its cause, and exceptions can be pickled'
     ['client.once("x", datetime.datetime.now(), print)', /^TypeError run must be a string or a date/],
     ['client.once("x", "async", asyncio.sleep)', /^TypeError .*needs holdfast.AsyncClient/],
     ['client.lead("x", print, ttl=0)', /^ValueError ttl must be/],
+    ['client.try_lock("x")(print)', /^TypeError .*not callable/],
+    ['with (block := client.lock("twice")), block: pass', /^RuntimeError .*only once/],
     ['raise holdfast.LockLost("gone", {"endedBy": "broken"})', /^LockLost lock_lost: gone$/],
     ['client.close(); client.acquire("x")', /^ClientClosed closed: /],
   ] as const
@@ -86,7 +88,7 @@ for case in ${JSON.stringify(cases.map(([source]) => source))}:
     try: exec(case)
     except Exception as error:
         copy = pickle.loads(pickle.dumps(error))
-        assert vars(copy) == vars(error)
+        assert vars(copy) == vars(error) and str(type(error)(*error.args)) == str(error)
         print(type(copy).__name__, copy)`,
   ).rest()
   for (const [index, [source, expected]] of cases.entries()) t.match(lines[index], expected, source)

@@ -10,7 +10,7 @@ import sys
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import date
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Generic
 
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
@@ -60,6 +60,23 @@ class AsyncLock(BaseLock):
         self._request.conclude(must_confirm=True)
 
 
+class AsyncBlock(Generic[T]):
+    """The asynchronous counterpart of `Block`: a context manager that cannot be used as a decorator."""
+
+    def __init__(self, manager: contextlib.AbstractAsyncContextManager[T]) -> None:
+        self._manager = manager
+        self._is_used = False
+
+    async def __aenter__(self) -> T:
+        if self._is_used:
+            raise RuntimeError("the result of lock() can be entered only once: call it again for each block")
+        self._is_used = True
+        return await self._manager.__aenter__()
+
+    async def __aexit__(self, *error: Any) -> None:
+        await self._manager.__aexit__(*error)
+
+
 class AsyncClient(BaseClient):
     """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
 
@@ -69,22 +86,13 @@ class AsyncClient(BaseClient):
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    @contextlib.asynccontextmanager
-    async def lock(
-        self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]
-    ) -> AsyncIterator[AsyncLock]:
+    def lock(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncBlock[AsyncLock]:
         """Holds the lock during the block. If the lock is lost, the block is canceled and raises LockLost."""
-        async with self._hold(self._request(name, lock_fields(options), wait_seconds(wait))) as lock:
-            yield lock
+        return AsyncBlock(self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
 
-    @contextlib.asynccontextmanager
-    async def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncIterator[AsyncLock | None]:
+    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> AsyncBlock[AsyncLock | None]:
         """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
-        async with contextlib.AsyncExitStack() as stack:
-            lock = None
-            with contextlib.suppress(LockBusy):
-                lock = await stack.enter_async_context(self._hold(self._request(name, lock_fields(options), 0)))
-            yield lock
+        return AsyncBlock(self._try_hold(self._request(name, lock_fields(options), 0)))
 
     async def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
@@ -170,6 +178,14 @@ class AsyncClient(BaseClient):
             raise
         await _finish(request, None)
         request.conclude(must_confirm=False)
+
+    @contextlib.asynccontextmanager
+    async def _try_hold(self, request: Request) -> AsyncIterator[AsyncLock | None]:
+        async with contextlib.AsyncExitStack() as stack:
+            lock = None
+            with contextlib.suppress(LockBusy):
+                lock = await stack.enter_async_context(self._hold(request))
+            yield lock
 
 
 @contextlib.contextmanager

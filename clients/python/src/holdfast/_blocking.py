@@ -8,7 +8,7 @@ import math
 import threading
 from collections.abc import Callable, Generator, Iterator
 from datetime import date
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Generic
 
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
@@ -56,6 +56,26 @@ class Lock(BaseLock):
         self._request.conclude(must_confirm=True)
 
 
+class Block(Generic[T]):
+    """A context manager that, unlike those of `contextlib`, cannot be used as a decorator.
+
+    A decorated generator or async function would run after the release, and one under `try_lock` without the lock.
+    """
+
+    def __init__(self, manager: contextlib.AbstractContextManager[T]) -> None:
+        self._manager = manager
+        self._is_used = False
+
+    def __enter__(self) -> T:
+        if self._is_used:
+            raise RuntimeError("the result of lock() can be entered only once: call it again for each block")
+        self._is_used = True
+        return self._manager.__enter__()
+
+    def __exit__(self, *error: Any) -> None:
+        self._manager.__exit__(*error)
+
+
 class Client(BaseClient):
     """A client of a Holdfast cluster. Threads can share it, and a child process can keep using it after a fork."""
 
@@ -65,24 +85,17 @@ class Client(BaseClient):
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    @contextlib.contextmanager
-    def lock(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Iterator[Lock]:
+    def lock(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Block[Lock]:
         """Acquires the lock, renews it in the background, and releases it when the block ends.
 
         Raises LockBusy if the lock is not free within `wait`; None waits indefinitely. Raises LockLost at the end of
         the block if the lock was lost meanwhile, even if the work completed.
         """
-        with self._hold(self._request(name, lock_fields(options), wait_seconds(wait))) as lock:
-            yield lock
+        return Block(self._hold(self._request(name, lock_fields(options), wait_seconds(wait))))
 
-    @contextlib.contextmanager
-    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> Iterator[Lock | None]:
+    def try_lock(self, name: str, **options: Unpack[LockOptions]) -> Block[Lock | None]:
         """Like `lock`, but does not wait. If the lock is busy, the block runs with None."""
-        with contextlib.ExitStack() as stack:
-            lock = None
-            with contextlib.suppress(LockBusy):
-                lock = stack.enter_context(self._hold(self._request(name, lock_fields(options), 0)))
-            yield lock
+        return Block(self._try_hold(self._request(name, lock_fields(options), 0)))
 
     def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
         """Acquires the lock, and renews it until you call its `release` or close the client."""
@@ -170,6 +183,14 @@ class Client(BaseClient):
             raise
         _finish(request, None)
         request.conclude(must_confirm=False)
+
+    @contextlib.contextmanager
+    def _try_hold(self, request: Request) -> Iterator[Lock | None]:
+        with contextlib.ExitStack() as stack:
+            lock = None
+            with contextlib.suppress(LockBusy):
+                lock = stack.enter_context(self._hold(request))
+            yield lock
 
 
 def _finish(request: Request, error: BaseException | None) -> None:

@@ -12,14 +12,14 @@ class HoldfastError(Exception):
     """A failed call. `code` is machine-readable, and `details` has the fields of the node's response, if any."""
 
     def __init__(self, code: str, detail: str, details: Mapping[str, Any] | None = None) -> None:
-        super().__init__(f"{code}: {detail}")
+        # Pickle and Celery recreate an exception by passing `args` to its constructor.
+        super().__init__(code, detail)
         self.code = code
         self.detail = detail
         self.details = dict(details or {})
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        # Celery and multiprocessing pickle exceptions. The default would call the constructor with the message.
-        return type(self).__new__, (type(self), *self.args), self.__dict__
+    def __str__(self) -> str:
+        return f"{self.code}: {self.detail}"
 
 
 class LockBusy(HoldfastError):
@@ -31,6 +31,7 @@ class LockLost(HoldfastError):
 
     def __init__(self, detail: str, details: Mapping[str, Any] | None = None) -> None:
         super().__init__("lock_lost", detail, details)
+        self.args = (detail,)
 
     @property
     def ended_by(self) -> str | None:
@@ -55,6 +56,7 @@ class ClientClosed(HoldfastError):
 
     def __init__(self) -> None:
         super().__init__("closed", "the client is closed")
+        self.args = ()
 
 
 class StaleToken(HoldfastError):

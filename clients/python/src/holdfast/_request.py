@@ -72,6 +72,8 @@ class Request:
     # The caller's side.
 
     def start(self, delay: float) -> None:
+        # The request may have been created before a fork.
+        self.check()
         self._is_running = True
         try:
             threading.Thread(target=self._run, args=(delay,), name=f"holdfast {self.name}", daemon=True).start()
