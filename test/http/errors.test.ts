@@ -30,6 +30,7 @@ t.test('the error codes and their statuses stay the same, because programs rely 
     quota_exceeded: 429,
     replacement_under_way: 409,
     member_change_refused: 409,
+    not_runnable: 409,
     majority_at_risk: 409,
     upgrade_incomplete: 409,
     protocol_not_switched: 426,

@@ -10,6 +10,7 @@ interface Schema {
   readonly enum?: readonly unknown[]
   readonly minimum?: number
   readonly maximum?: number
+  readonly format?: string
   readonly pattern?: string
   readonly maxLength?: number
   readonly items?: Schema
@@ -84,6 +85,8 @@ function objectOf(
 
 function valueOf(name: string, schema: Schema, known: FieldValues): fc.Arbitrary<unknown> {
   const { type, items = {}, minItems = 0, minimum = 0, maximum = 2 ** 31, pattern, maxLength = 40 } = schema
+  if (typeof type === 'object') return fc.oneof(...type.map((one) => valueOf(name, { ...schema, type: one }, known)))
+  if (type === 'null') return fc.constant(null)
   if (type === 'array')
     return fc.array(valueOf(name.replace(/s$/, ''), items, known), { minLength: minItems, maxLength: minItems + 3 })
   if (schema.properties !== undefined) return objectOf(schema, known)
@@ -93,6 +96,7 @@ function valueOf(name: string, schema: Schema, known: FieldValues): fc.Arbitrary
   if (type === 'boolean') return fc.boolean()
   if (type === 'object') return fc.dictionary(fc.string(), fc.jsonValue())
   if (type !== 'string') throw new Error(`cannot generate ${name}: ${JSON.stringify(schema)}`)
+  if (schema.format === 'timestamp') return fc.date({ noInvalidDate: true }).map((date) => date.toISOString())
   if (pattern !== undefined) return fc.stringMatching(new RegExp(pattern))
   return mostly(fc.constantFrom('a', '1', '20'), fc.string({ maxLength: maxLength + 4, size: 'max' }), 4)
 }
