@@ -12,14 +12,22 @@ import type { Responder } from '../../support/client/hostile-server.ts'
 const name = 'ExchangeError'
 const html = '<html><body>502 Bad Gateway</body></html>'
 
-function start(t: Test): (endpoint: string, more?: Partial<ExchangeRequest>) => ReturnType<typeof exchangeOverHttp> {
+/** The timeout of an exchange is held back until `isDue`, because a busy machine could let it overtake the request. */
+function start(
+  t: Test,
+  isDue = () => true,
+): (endpoint: string, more?: Partial<ExchangeRequest>) => ReturnType<typeof exchangeOverHttp> {
   const addresses = new Addresses(systemTimers)
   t.teardown(() => addresses.close())
   return (endpoint, more = {}) =>
     exchangeOverHttp(
       { endpoint, method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000, ...more },
       addresses.of(endpoint),
-      systemTimers,
+      {
+        ...systemTimers,
+        setTimer: (ms, run) =>
+          systemTimers.setTimer(ms, () => void until('the timeout is due', async () => isDue()).then(run)),
+      },
     )
 }
 
@@ -103,8 +111,16 @@ t.test('a partial response counts as lost if the connection ends, and as silent 
     'only 100 Continue comes': (socket) => void socket.write('HTTP/1.1 100 Continue\r\n\r\n'),
   }
   for (const [what, manners] of Object.entries(silences)) {
-    const server = await startHostileServer(t, manners)
-    await t.rejects(start(t)(server.url, { timeoutMs: 200 }), { name, kind: 'silent', mayBeDone: true }, what)
+    let hasArrived = false
+    const server = await startHostileServer(t, (...request) => {
+      hasArrived = true
+      manners(...request)
+    })
+    await t.rejects(
+      start(t, () => hasArrived)(server.url, { timeoutMs: 200 }),
+      { name, kind: 'silent', mayBeDone: true },
+      what,
+    )
     await until('the connection is gone', async () => server.open() === 0)
   }
 })
@@ -119,7 +135,7 @@ t.test('a response that trickles in is cut off at the timeout', async (t) => {
     }, 10)
     socket.once('close', () => clearInterval(drip))
   })
-  await t.rejects(start(t)(server.url, { timeoutMs: 500 }), { name, kind: 'silent', mayBeDone: true })
+  await t.rejects(start(t, () => drops > 1)(server.url, { timeoutMs: 500 }), { name, kind: 'silent', mayBeDone: true })
   t.ok(drops > 1)
   await until('the connection is gone', async () => server.open() === 0)
 })

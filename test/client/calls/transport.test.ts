@@ -211,7 +211,8 @@ t.test('a call that times out is canceled, and a completely silent connection is
     }),
   )
   const exchange = start(t)
-  const patient = exchange(server.url, { timeoutMs: 2000 })
+  const patient = exchange(server.url, { timeoutMs: 4000 })
+  await until('the connection is open', async () => lines.length > 0)
   await t.rejects(exchange(server.url, { timeoutMs: 100 }), { name, kind: 'silent', mayBeDone: true })
   t.match(await exchange(server.url), { status: 200 }, 'on another connection')
   t.equal(server.open(), 2, 'the first call still waits on the old one')
