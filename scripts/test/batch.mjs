@@ -11,6 +11,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { cpuSeconds, resultLine, startLine } from './results.mjs'
 
+const timeout = Number(process.env.TAP_TIMEOUT ?? 900) * 1000
 /** How long timers, sockets and child processes may outlive the tests of their file. */
 const lingerMs = 120_000
 
@@ -43,9 +44,12 @@ for (const file of process.argv.splice(2)) {
 }
 
 async function runFile(file) {
-  const t = new Test({ name: file, timeout: Number(process.env.TAP_TIMEOUT ?? 900) * 1000 })
+  const t = new Test({ name: file, timeout })
   t.testdirName = resolve('.tap/fixtures', file.replaceAll(/[^\w.-]+/g, '-'))
   t.on('data', (text) => process.stdout.write(text))
+  // A file sets a time limit to raise tap's default, which applies when it runs by itself. That must not lower ours.
+  const setLimit = t.setTimeout.bind(t)
+  t.setTimeout = (ms) => setLimit(ms === 0 ? 0 : Math.max(ms, timeout))
   t.runMain(() => {})
   // The first test changes the environment when it loads tap's plugins.
   stateAtStart ??= globalState()

@@ -39,7 +39,7 @@ async function runFiles(t: Test, bodies: Record<string, string>): Promise<Record
 t.test('files share a process, and the teardown of each runs before the next one loads', async (t) => {
   const { first, second } = await runFiles(t, {
     first: `${passes} globalThis.state = 'open'; t.teardown(() => (globalThis.state = 'closed'))`,
-    second: "t.equal(globalThis.state, 'closed')",
+    second: "t.equal(globalThis.state, 'closed'); t.setTimeout(1); t.equal(t.options.timeout > 1, true)",
   })
   t.same([first?.failed, second?.failed], [0, 0])
 })
