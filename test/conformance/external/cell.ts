@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { call, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { LossyProxy } from '../../support/proxies/lossy-proxy.ts'
+import type { Fate } from '../matrix.ts'
 import type { Channel } from './adapter-process.ts'
 import type { Recipe, Report, Start } from './protocol.ts'
 
@@ -43,8 +44,7 @@ export class Cell {
   readonly proxy: LossyProxy
   readonly #row: Row
   readonly #lock: string
-  /** The token of the client's latest grant. */
-  token = 0
+  readonly #tokens: number[] = []
   /** Resolves with the rival's token when the lock has passed to it. */
   rival: Promise<number> = Promise.resolve(0)
 
@@ -55,6 +55,11 @@ export class Cell {
     this.proxy = proxy
     this.#row = row
     this.#lock = lock
+  }
+
+  /** The token of the client's latest grant. */
+  get token(): number {
+    return this.#tokens.at(-1) ?? 0
   }
 
   start(options: Partial<Start> = {}): void {
@@ -76,7 +81,7 @@ export class Cell {
     const report = await this.channel.next()
     assert(report.report === 'started', `expected the work to start, but got ${JSON.stringify(report)}`)
     assert(report.token > this.token, 'each grant has a higher token')
-    this.token = report.token
+    this.#tokens.push(report.token)
   }
 
   /** Checks the next report. Fields that are not given may have any value. */
@@ -89,11 +94,13 @@ export class Cell {
     assert.equal((await this.inspect()).holders[0]?.token, this.token, why)
   }
 
-  /** Waits until the rival has the lock, and checks that the client's grant did not just expire. */
-  async assertReleased(): Promise<void> {
+  /** Checks how the client's first grant has ended. A cell releases a lock that its client has kept. */
+  async assertFate(expected: Fate): Promise<void> {
+    const [token] = this.#tokens
+    if (token === undefined) return assert.equal('never granted', expected)
     await this.rival
-    const { body } = await this.operate('check', { token: this.token })
-    assert.match(String(body['actualEndedBy']), /^(released|session_closed)$/)
+    const endedBy = (await this.operate('check', { token })).body['actualEndedBy']
+    assert.equal(endedBy === 'session_closed' ? 'released' : endedBy, expected === 'kept' ? 'released' : expected)
   }
 
   /** Checks the recorded run of a `once` cell: whether it is done, and how many attempts it has used up. */

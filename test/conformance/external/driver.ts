@@ -4,6 +4,8 @@ import { join } from 'node:path'
 import { holdfast } from '../../cli/command-line.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { startLossyProxy } from '../../support/proxies/lossy-proxy.ts'
+import { rows as matrix } from '../matrix.ts'
+import type { Event, Fate } from '../matrix.ts'
 import { startAdapter } from './adapter-process.ts'
 import { Cell } from './cell.ts'
 import type { Row, Testbed } from './cell.ts'
@@ -18,6 +20,13 @@ const rows: readonly Row[] = [
   { recipe: 'withLock', mode: 'shared' },
   { recipe: 'withLock', mode: 'permits', limit: 2 },
 ]
+
+/** In the matrix, `once` shares the row of `withLock`. */
+function fateOf({ recipe }: Row, event: string): Fate {
+  return event === 'closed while waiting'
+    ? 'never granted'
+    : matrix[recipe === 'once' ? 'withLock' : recipe][event as Event].lock
+}
 
 export async function startTestbed(t: Test): Promise<Testbed> {
   const cluster = await ProcessCluster.prepare(t, 1)
@@ -53,7 +62,9 @@ export async function runMatrix(
       const title = `${row.recipe} (${row.mode}): ${event}`
       const proxy = needsOwnClient.test(event) ? await startProxy() : sharedProxy
       const cell = new Cell({ testbed, row, proxy, lock: `cells/${name}/${title}`, channel: adapter.channel(title) })
-      const failure = await play(cell).then(() => null, String)
+      const failure = await play(cell)
+        .then(() => cell.assertFate(fateOf(row, event)))
+        .then(() => null, String)
       t.equal(failure, null, title)
     }
   }

@@ -1,13 +1,15 @@
-// The columns of the matrix: for each event, what the caller of a recipe is told, and what happens to the lock.
+// Plays each event of the matrix in real time, and checks what the caller is told. The driver then compares the fate of
+// the lock with ../matrix.ts.
 import assert from 'node:assert/strict'
 import { tokenIn } from '../../support/processes/http-client.ts'
+import type { Event } from '../matrix.ts'
 import { ttlMs } from './cell.ts'
 import type { Cell } from './cell.ts'
 
 /** These events affect a whole client, so each of their cells gets an endpoint, and thus a client, of its own. */
 export const needsOwnClient = /^(denied|outage|closed)/
 
-export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
+export const events: Readonly<Record<Event | 'closed while waiting', (cell: Cell) => Promise<void>>> = {
   async denied(cell) {
     cell.start({ key: cell.testbed.keys.denied })
     // A campaign may either end, or report the denial and keep trying.
@@ -27,7 +29,6 @@ export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
     await cell.expect({ report: 'checked', held: true })
     cell.channel.send({ command: 'return' })
     await cell.expect({ report: 'settled', code: null })
-    await cell.assertReleased()
     await cell.assertRun({ isDone: true, failures: 0 })
   },
 
@@ -52,7 +53,6 @@ export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
     await cell.hold()
     cell.channel.send({ command: 'throw' })
     await cell.expect({ report: cell.recipe === 'lead' ? 'error' : 'settled', code: 'work_failed' })
-    await cell.assertReleased()
     await cell.assertRun({ isDone: false, failures: 1 })
     if (cell.recipe === 'lead') await leadAgain(cell)
   },
@@ -62,8 +62,6 @@ export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
     await cell.operate('revoke', { token: cell.token })
     await cell.expect({ report: 'stopped', code: 'lock_lost' })
     await cell.rival
-    const { body } = await cell.operate('check', { token: cell.token })
-    assert.equal(body['actualEndedBy'], 'revoked', 'the client does not release a lock while its work is running')
     await returnAfterLoss(cell)
   },
 
@@ -72,7 +70,7 @@ export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
     await cell.operate('revoke', { token: cell.token })
     await cell.expect({ report: 'stopped', code: 'lock_lost', endedBy: 'revoked' })
     await cell.assertHeld('the lock stays held while the work stops')
-    await returnAfterLoss(cell, () => cell.assertReleased())
+    await returnAfterLoss(cell)
   },
 
   async broken(cell) {
@@ -99,7 +97,6 @@ export const events: Readonly<Record<string, (cell: Cell) => Promise<void>>> = {
     cell.channel.send({ command: 'return' })
     await cell.expect({ report: 'settled', code: cell.recipe === 'once' ? 'closed' : null })
     await cell.channel.closed()
-    await cell.assertReleased()
     await cell.assertRun({ isDone: false, failures: 0 })
   },
 
@@ -121,13 +118,12 @@ function heldMs([holder]: readonly { readonly heldMs: number }[]): number {
 }
 
 /** Lets work that was told to stop return normally. The caller must not mistake that for a success. */
-async function returnAfterLoss(cell: Cell, checkLock = async (): Promise<void> => {}): Promise<void> {
+async function returnAfterLoss(cell: Cell): Promise<void> {
   cell.channel.send({ command: 'return' })
   // The caller of `acquire` already knows of the loss, so its release may succeed or fail.
   if (cell.recipe === 'acquire') await cell.expect({ report: 'settled' })
   else if (cell.recipe !== 'lead') await cell.expect({ report: 'settled', code: 'lock_lost' })
   const token = await cell.rival
-  await checkLock()
   assert.equal((await cell.inspect()).holders[0]?.token, token, 'the rival is not disturbed')
   await cell.assertRun({ isDone: false, failures: 1 })
   if (cell.recipe === 'lead') await leadAgain(cell)
