@@ -7,7 +7,7 @@ import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from
 import { errorRows } from '../api/errors.ts'
 import { problemBody } from '../api/problem.ts'
 import type { ProblemDetails } from '../api/problem.ts'
-import { Rejection } from '../service/core/rejections.ts'
+import { ProblemError } from '../service/core/rejections.ts'
 import type { Service } from '../service/service.ts'
 import { pendingResponse } from './connections/pipelining.ts'
 import { HttpResponder, problemType, sendProblem, writeCommonHeaders } from './response.ts'
@@ -63,7 +63,7 @@ export function sendError(service: Service, error: unknown, request: FastifyRequ
 
 /** The problem for an error that was thrown while a request was parsed, or null if the error is a bug. */
 function problemOf(error: unknown): ProblemDetails | null {
-  if (error instanceof Rejection) return error.problem
+  if (error instanceof ProblemError) return error.problem
   if (!(error instanceof Error) || !isFastifyError(error)) return null
   switch (error.code) {
     case 'FST_ERR_CTP_INVALID_MEDIA_TYPE':

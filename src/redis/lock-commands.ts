@@ -1,7 +1,7 @@
 // The commands of the Redis port for one client. A command on keys, a script and the commands between MULTI and EXEC
 // each become one transaction of the service, which takes effect completely or not at all.
 import { isUtf8 } from 'node:buffer'
-import { Rejection } from '../service/core/rejections.ts'
+import { ProblemError } from '../service/core/rejections.ts'
 import { keyLimits } from '../service/key-transaction.ts'
 import type { Keys, TransactionOptions, TransactionResult, WatchedKey } from '../service/key-transaction.ts'
 import type { Service } from '../service/service.ts'
@@ -18,7 +18,7 @@ import { Budget } from './scripts/sandbox.ts'
 import type { Sandbox } from './scripts/sandbox.ts'
 import type { ScriptCache, ScriptUser } from './scripts/script-cache.ts'
 import { alone, copyOf, replyWith } from './session.ts'
-import type { PortCommands, Session } from './session.ts'
+import type { PortCommands, RedisSession } from './session.ts'
 
 export interface LockCommandsDeps {
   readonly service: Service
@@ -58,7 +58,7 @@ const evalCommands = commands<Command>({ eval: { arity: [2, Infinity] }, evalsha
 
 export class LockCommands implements PortCommands {
   readonly mode = 'standalone'
-  readonly #session: Session
+  readonly #session: RedisSession
   readonly #deps: LockCommandsDeps
   /** Cancel the transactions in progress. */
   readonly #open = new Set<{ cancel?: () => void }>()
@@ -79,7 +79,7 @@ export class LockCommands implements PortCommands {
     wait: { arity: [2, 2], run: (_, __, done) => done([0]) },
   })
 
-  constructor(session: Session, deps: LockCommandsDeps) {
+  constructor(session: RedisSession, deps: LockCommandsDeps) {
     this.#session = session
     this.#deps = deps
   }
@@ -191,7 +191,7 @@ export class LockCommands implements PortCommands {
 
   #fail(error: unknown, timeLeftMs: TimeLeft, done: Done): void {
     if (error instanceof ErrorReply) return done([error])
-    if (!(error instanceof Rejection)) {
+    if (!(error instanceof ProblemError)) {
       this.#deps.service.log.error({ err: error }, 'a Redis command failed')
       return done([new ErrorReply("ERR internal error: see the node's log")])
     }

@@ -12,7 +12,7 @@ import { ErrorReply, map, nullArray, quote, toBytes } from './protocol/reply.ts'
 import type { Reply } from './protocol/reply.ts'
 import type { Words } from './protocol/request-reader.ts'
 import { replyWith } from './session.ts'
-import type { PortCommands, Session } from './session.ts'
+import type { PortCommands, RedisSession } from './session.ts'
 import type { Subscribers } from './subscriptions.ts'
 
 /** Some clients search a list for their master's name. The second is the name in Redis's own examples. */
@@ -38,7 +38,7 @@ export class Sentinel {
     this.#subscribers = subscribers
   }
 
-  commandsFor(session: Session): PortCommands {
+  commandsFor(session: RedisSession): PortCommands {
     return { mode: 'sentinel', plan: (words) => this.#plan(words, session.identity) }
   }
 

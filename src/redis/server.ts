@@ -20,7 +20,7 @@ import { encode, ErrorReply } from './protocol/reply.ts'
 import { Sandbox } from './scripts/sandbox.ts'
 import { ScriptCache } from './scripts/script-cache.ts'
 import { Sentinel } from './sentinel.ts'
-import { Session } from './session.ts'
+import { RedisSession } from './session.ts'
 import type { SessionDeps } from './session.ts'
 import type { Subscribers } from './subscriptions.ts'
 import { TimeSlice } from './time-slice.ts'
@@ -150,8 +150,8 @@ export class RedisServer {
       lifetime ??= this.#clock.setTimer(redisLimits.overQuotaMs, () => connection.push([], 'close'))
       return caller
     }
-    const createHandler = (connection: Connection): Session =>
-      new Session({
+    const createHandler = (connection: Connection): RedisSession =>
+      new RedisSession({
         id: ++this.#lastId,
         address,
         connection,

@@ -30,7 +30,7 @@ export interface SessionDeps {
   readonly address: string | null
   readonly connection: Connection
   readonly subscribers: Subscribers
-  readonly createCommands: (session: Session) => PortCommands
+  readonly createCommands: (session: RedisSession) => PortCommands
   readonly authorizer: Authorizer
   authenticate(password: string, done: (result: Caller | ErrorReply) => void): void
 }
@@ -39,14 +39,14 @@ interface SessionCommand extends Command {
   readonly isPublic?: true
   /** Whether a RESP2 client may send the command while it has subscriptions. */
   readonly isForSubscribers?: true
-  run(session: Session, args: readonly string[], done: Done): void
+  run(session: RedisSession, args: readonly string[], done: Done): void
 }
 
 /** Clients choose their commands by this version. */
 const redisVersion = '7.0.0'
 const any = Infinity
 
-export class Session implements Handler {
+export class RedisSession implements Handler {
   protocol: ProtocolVersion = 2
   caller: Caller
   readonly #deps: SessionDeps
@@ -105,7 +105,7 @@ export class Session implements Handler {
   }
 
   plan(words: Words): Plan {
-    const own = Session.#commands.get(words[0].toLowerCase())
+    const own = RedisSession.#commands.get(words[0].toLowerCase())
     const dismissal = this.#dismissal(own)
     if (dismissal !== null) return { keys: [], start: (done) => done([errorOf(dismissal)], 'close') }
     try {
@@ -144,7 +144,7 @@ export class Session implements Handler {
   }
 
   #planOwn(words: Words): Plan {
-    const command = find(Session.#commands, words)
+    const command = find(RedisSession.#commands, words)
     if (command === undefined)
       throw unknownCommand(
         words[0],
@@ -249,7 +249,7 @@ export function replyWith(reply: Reply): Plan {
 
 function subscription(
   min: number,
-  change: (session: Session, names: readonly string[]) => readonly Reply[],
+  change: (session: RedisSession, names: readonly string[]) => readonly Reply[],
 ): SessionCommand {
   return { arity: [min, any], isForSubscribers: true, run: (session, names, done) => done(change(session, names)) }
 }

@@ -8,7 +8,7 @@ import type { KeyChange, KeyCondition, KeyState, KeyStep } from '../lockfsm/stat
 import type { LockState } from '../lockfsm/state/state.ts'
 import { heldForMs, keyTtlMaxMs, readKey } from '../lockfsm/views/keys.ts'
 import type { KeyView } from '../lockfsm/views/keys.ts'
-import { InvalidRequest, Rejection, shorten } from './core/rejections.ts'
+import { InvalidRequest, ProblemError, shorten } from './core/rejections.ts'
 
 /** With these limits, the command of a transaction fits into one log entry. */
 export const keyLimits = {
@@ -59,7 +59,7 @@ interface Entry extends KeyView {
 
 export class KeyDraft implements Keys {
   /** The first rejection that a method has thrown. */
-  rejection: Rejection | null = null
+  rejection: ProblemError | null = null
   /** Whether the body has seen a value that depends on the table's time. */
   hasReadTime = false
   readonly #table: LockState
@@ -146,7 +146,7 @@ export class KeyDraft implements Keys {
       this.#fail(new InvalidRequest('keys', `a command, script or transaction may use at most ${keyLimits.keysMax}`))
     const lock = asLockName(name)
     const denial = this.#rules.denialToTouch(lock)
-    if (denial !== null) this.#fail(new Rejection(denial))
+    if (denial !== null) this.#fail(new ProblemError(denial))
     const { state, key, identity, isRevoked } = readKey(this.#table, lock)
     const entry: Entry = { lock, state, key, identity, isRevoked, change: null }
     this.#entries.set(name, entry)
@@ -157,7 +157,7 @@ export class KeyDraft implements Keys {
     const entry = this.#touch(name)
     if (entry.state !== 'native') return entry
     const detail = `nothing was done: lock ${JSON.stringify(shorten(name))} is unavailable and is not a Redis key, so it cannot be written`
-    return this.#fail(new Rejection({ code: 'lock_held', detail }))
+    return this.#fail(new ProblemError({ code: 'lock_held', detail }))
   }
 
   /** Returns the TTL as a command carries it. */
@@ -169,7 +169,7 @@ export class KeyDraft implements Keys {
     )
   }
 
-  #fail(rejection: Rejection): never {
+  #fail(rejection: ProblemError): never {
     this.rejection ??= rejection
     throw rejection
   }

@@ -23,7 +23,7 @@ import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, readDenial } from
 import type { KeyDenial } from './auth/key-permissions.ts'
 import type { CallPool } from './auth/quotas.ts'
 import { noLeader } from './core/node-status.ts'
-import { Rejection } from './core/rejections.ts'
+import { ProblemError } from './core/rejections.ts'
 import { checkChanges, KeyDraft } from './key-draft.ts'
 import { noKeys } from './key-queues.ts'
 import type { IdentityQueues, KeyQueues, Writer } from './key-queues.ts'
@@ -52,7 +52,7 @@ export interface TransactionOptions {
 
 export type TransactionResult<T> =
   | { readonly kind: 'done'; readonly value: T }
-  /** The transaction had no effect. `error` is a Rejection, or what the body threw. */
+  /** The transaction had no effect. `error` is a ProblemError, or what the body threw. */
   | { readonly kind: 'failed'; readonly error: unknown }
   /** The transaction had no effect, because a watched key has changed. */
   | { readonly kind: 'changed' }
@@ -163,7 +163,7 @@ export class KeyTransaction<T> implements Writer {
     const { caller, watched = [] } = this.#request
     try {
       const problem = auth.denial()
-      if (problem !== null && authorizer.isEnforced) return failedRun(new Rejection(problem), { auth, problem })
+      if (problem !== null && authorizer.isEnforced) return failedRun(new ProblemError(problem), { auth, problem })
       this.#context.checkVersion()
       let unreadable: KeyDenial | null = null
       const draft = new KeyDraft(table, {
@@ -182,10 +182,10 @@ export class KeyTransaction<T> implements Writer {
       const steps = draft.steps()
       if (this.#isFresh && this.#request.deletesByName === true) this.#deletable ??= steps
       const denial = unreadable ?? keyDenial(authorizer, caller, steps)
-      if (denial !== null && authorizer.isEnforced) return failedRun(new Rejection(denial.problem), denial)
+      if (denial !== null && authorizer.isEnforced) return failedRun(new ProblemError(denial.problem), denial)
       const write = result.kind === 'done' ? this.#writeOf(steps) : null
       const foreign = write && ownerDenial(table, write)
-      if (foreign !== null) return failedRun(new Rejection(notOwner), foreign)
+      if (foreign !== null) return failedRun(new ProblemError(notOwner), foreign)
       return { result, write, denial, hasReadTime: draft.hasReadTime }
     } catch (error) {
       // This includes the request for a read barrier, which a failed run gets in any case.
@@ -278,7 +278,7 @@ export class KeyTransaction<T> implements Writer {
       if (result.kind === 'unknown') return this.#finish(result, run.denial)
       if (result.kind === 'notDone') return this.#reject(nothingDone(backend.node, result.code, null))
       const outcome = result.result
-      if (outcome.kind !== 'refused') return this.#finish(run.result, run.denial)
+      if (outcome.kind !== 'rejected') return this.#finish(run.result, run.denial)
       if (outcome.code === 'conflict' && ++this.#conflicts < conflictsMax) return this.wake()
       // Libraries know what to do if an extension finds another holder, whereas some crash on an error.
       if (outcome.code === 'token_stale' && !this.#hasMetRevocation) {
@@ -313,7 +313,7 @@ export class KeyTransaction<T> implements Writer {
   }
 
   #reject(problem: ProblemDetails): void {
-    this.#finish({ kind: 'failed', error: new Rejection(problem) }, null)
+    this.#finish({ kind: 'failed', error: new ProblemError(problem) }, null)
   }
 
   #finish(result: TransactionResult<T>, denial: KeyDenial | null): void {
@@ -347,5 +347,5 @@ function failedRun<T>(error: unknown, denial: KeyDenial | null): Run<T> {
 
 function codeOf(result: TransactionResult<unknown>): ResultCode {
   if (result.kind !== 'failed') return result.kind === 'unknown' ? 'outcome_unknown' : 'ok'
-  return result.error instanceof Rejection ? result.error.problem.code : 'invalid_request'
+  return result.error instanceof ProblemError ? result.error.problem.code : 'invalid_request'
 }

@@ -22,7 +22,7 @@ import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
 import { clusterVersion, justBootstrapped } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
-import { InvalidRequest, NotReady, Rejection } from './core/rejections.ts'
+import { InvalidRequest, NotReady, ProblemError } from './core/rejections.ts'
 import { RawBody } from './core/responder.ts'
 import type { Input, Responder } from './core/responder.ts'
 import { validate } from './core/validation.ts'
@@ -124,7 +124,7 @@ export class Service implements Backend {
         else administer(operation, call, responder)
       })
     } catch (error) {
-      if (error instanceof Rejection) this.reject(responder, error.problem)
+      if (error instanceof ProblemError) this.reject(responder, error.problem)
       else responder.fail(error)
     }
   }

@@ -25,7 +25,7 @@ export function checkRun(before: KnownRun, command: Command | undefined, outcome
       const { attempt = 0, token } = result
       assert(known.doneBy === null, `token ${token} is granted for a run that is done`)
       assert(attempt > known.failures && attempt <= theRun.maxAttempts, `token ${token} is attempt ${attempt}`)
-    } else if (result.kind === 'refused' && 'run' in result) {
+    } else if (result.kind === 'rejected' && 'run' in result) {
       const doneBy = result.code === 'already_done' ? result.run.token : null
       assert(doneBy === known.doneBy, `${result.code} is said of a run that is done by ${known.doneBy ?? 'nobody'}`)
     } else if (result.kind === 'queued' || result.kind === 'stillWaiting') {

@@ -41,7 +41,7 @@ function drained(state: LockState): LockState {
 function tryOnce(state: LockState, options: AcquireOptions): string {
   const table = Object.assign(new Table(), { state: copyOf(state) })
   const { result } = table.acquire({ ...options, node: 'probe' })
-  return result.kind === 'refused' ? result.code : result.kind
+  return result.kind === 'rejected' ? result.code : result.kind
 }
 
 /** No view and no rejection may depend on a grant that the backlog is about to remove. */

@@ -45,7 +45,7 @@ export class GuaranteeChecker {
         this.grants.get(result.token)?.promised.set(name, time + result.validForMs)
       else if (result.kind === 'sessionOpened') this.promise(result.session, name, time + result.validForMs)
       else if (
-        result.kind === 'refused' &&
+        result.kind === 'rejected' &&
         result.code === 'session_ended' &&
         result.session !== null &&
         result.revoked !== true
@@ -53,8 +53,8 @@ export class GuaranteeChecker {
         this.checkEnded(time, result.session)
       else if (result.kind === 'sessionsRenewed') {
         for (const renewed of result.renewals) {
-          if (!('refusal' in renewed)) this.promise(renewed.session, name, time + renewed.validForMs)
-          else if (renewed.refusal === 'session_ended' && renewed.revoked !== true)
+          if (!('rejection' in renewed)) this.promise(renewed.session, name, time + renewed.validForMs)
+          else if (renewed.rejection === 'session_ended' && renewed.revoked !== true)
             this.checkEnded(time, renewed.session)
         }
       }

@@ -18,8 +18,8 @@ export class QueueModel extends SessionModel {
     this.tombstoneList = this.tombstoneList.filter(({ at }) => this.isRemembered(at))
     this.released = this.released.filter(({ at }) => this.isRemembered(at))
     for (const wait of this.requests.filter(({ token }) => token === null)) {
-      if (wait.session !== null && this.isOver(wait.session)) this.refuseAll(wait, { code: 'session_ended' })
-      else if (wait.until <= this.time) this.refuseAll(wait, { code: 'wait_timeout' })
+      if (wait.session !== null && this.isOver(wait.session)) this.rejectAll(wait, { code: 'session_ended' })
+      else if (wait.until <= this.time) this.rejectAll(wait, { code: 'wait_timeout' })
       else if (wait.session === null && wait.attempts.length === 0 && wait.emptySince + wait.keptMs <= this.time)
         this.drop(wait)
     }
@@ -63,8 +63,8 @@ export class QueueModel extends SessionModel {
   protected serve(): void {
     for (const lock of new Set([...this.touched.sort(), ...this.requests.flatMap(locksOf).sort()])) {
       for (const wait of this.requests.filter((each) => each.token === null && each.lock === lock)) {
-        const refusal = this.runs.refusal(lock, wait.options)
-        if (refusal !== null) this.refuseAll(wait, refusal)
+        const rejection = this.runs.rejection(lock, wait.options)
+        if (rejection !== null) this.rejectAll(wait, rejection)
       }
       for (;;) {
         const next = this.requests.find(
@@ -161,9 +161,9 @@ export class QueueModel extends SessionModel {
     this.requests.push({ ...request, ...held, ...how, attempts: [], emptySince: this.time, isUsed: true, keptMs: 0 })
   }
 
-  protected refuseAll(wait: ModelRequest, refusal: ExpectedResult): void {
+  protected rejectAll(wait: ModelRequest, rejection: ExpectedResult): void {
     this.drop(wait)
-    for (const { name } of wait.attempts) this.tell(name, { kind: 'refused', ...refusal })
+    for (const { name } of wait.attempts) this.tell(name, { kind: 'rejected', ...rejection })
   }
 
   protected drop(request: ModelRequest): void {

@@ -12,7 +12,7 @@ import { sortedRecords } from './table.ts'
 import { anyWorld, tightLimits, World } from './world.ts'
 import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
 
-const refusals = new Set<string>()
+const rejections = new Set<string>()
 
 function newest(limits: Partial<Limits>): LockState {
   return Object.assign(createState({ ...defaultLimits, ...limits }), { version: newestClusterVersion })
@@ -34,10 +34,10 @@ function applyAlone(state: LockState, time: number, numbered: NumberedCommand): 
   const before = contents(state)
   const outcomes = entry(numbered)
   const result = outcomes.at(-1)?.result
-  if (result?.kind === 'refused') {
-    const refusal = `${numbered.command.kind} ${result.code}`
-    refusals.add(refusal)
-    if (outcomes.length > 1 || contents(state) !== before) throw new Error(`${refusal} has changed the state`)
+  if (result?.kind === 'rejected') {
+    const rejection = `${numbered.command.kind} ${result.code}`
+    rejections.add(rejection)
+    if (outcomes.length > 1 || contents(state) !== before) throw new Error(`${rejection} has changed the state`)
   }
   return [...earlier, ...outcomes]
 }
@@ -75,8 +75,8 @@ t.test('a rejected command changes nothing, whatever its kind and however invali
   }
   const all = Object.entries(expected).flatMap(([kind, codes]) => codes.split(' ').map((code) => `${kind} ${code}`))
   t.same(
-    all.filter((refusal) => !refusals.has(refusal)),
+    all.filter((rejection) => !rejections.has(rejection)),
     [],
-    'the histories reach these refusals',
+    'the histories reach these rejections',
   )
 })

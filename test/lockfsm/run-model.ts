@@ -17,12 +17,12 @@ export class RunModel {
     this.takeSequence = takeSequence
   }
 
-  refusal(lock: string, options: LockOptions): ExpectedResult | null {
+  rejection(lock: string, options: LockOptions): ExpectedResult | null {
     const last = this.last({ lock, options })
     if (last === undefined) return null
-    if (last.how === 'done' || last.how === 'late') return { kind: 'refused', code: 'already_done' }
+    if (last.how === 'done' || last.how === 'late') return { kind: 'rejected', code: 'already_done' }
     const { attempt = 0, options: asked } = last.grant
-    return attempt < (asked.once?.maxAttempts ?? 0) ? null : { kind: 'refused', code: 'attempts_exhausted' }
+    return attempt < (asked.once?.maxAttempts ?? 0) ? null : { kind: 'rejected', code: 'attempts_exhausted' }
   }
 
   begin(grant: ModelRequest): void {

@@ -24,13 +24,13 @@ export class SessionModel {
   }
 
   protected get full(): ExpectedResult | null {
-    return this.tiny.size === 0 ? null : { kind: 'refused', code: 'quota_exceeded', limit: 'memory', max: 1 }
+    return this.tiny.size === 0 ? null : { kind: 'rejected', code: 'quota_exceeded', limit: 'memory', max: 1 }
   }
 
   protected open(commandId: CommandId, { requestId, ttlMs, submittedAt, supportsRevoke }: OpenSession): ExpectedResult {
-    if (this.time - submittedAt > 20_000) return { kind: 'refused', code: 'too_old' }
+    if (this.time - submittedAt > 20_000) return { kind: 'rejected', code: 'too_old' }
     const memory = this.tombstoneList.find(({ key }) => key === `opening ${requestId}`)
-    if (memory !== undefined) return { kind: 'refused', code: 'session_ended', session: memory.how }
+    if (memory !== undefined) return { kind: 'rejected', code: 'session_ended', session: memory.how }
     let session = this.sessions.find((each) => each.requestId === requestId)
     const repeated = session !== undefined
     if (session === undefined) {
@@ -41,8 +41,8 @@ export class SessionModel {
       session = { id, requestId, askedTtlMs: ttlMs, ttlMs, ...born }
       this.sessions.push(session)
     }
-    if (session.revoked !== undefined) return { kind: 'refused', code: 'session_ended' }
-    if (session.askedTtlMs !== ttlMs) return { kind: 'refused', code: 'request_mismatch', field: 'ttlMs' }
+    if (session.revoked !== undefined) return { kind: 'rejected', code: 'session_ended' }
+    if (session.askedTtlMs !== ttlMs) return { kind: 'rejected', code: 'request_mismatch', field: 'ttlMs' }
     if (session.attempts.length < 8) session.attempts.push(nameOf(commandId))
     else session.isUsed = true
     const validForMs = valid(session.deadline - this.time)
@@ -58,8 +58,8 @@ export class SessionModel {
 
   protected renew(id: string, ttlMs: number | null, all: readonly ModelRequest[]): ExpectedResult {
     const session = this.session(id)
-    if (typeof session === 'string') return { session: id, refusal: session }
-    if (session.revoked !== undefined) return { session: id, refusal: 'session_ended', ...session.revoked }
+    if (typeof session === 'string') return { session: id, rejection: session }
+    if (session.revoked !== undefined) return { session: id, rejection: 'session_ended', ...session.revoked }
     session.taken = session.taken.filter(({ until }) => until > this.time)
     const taken = session.taken.length === 0 ? {} : { taken: session.taken.map(({ prediction }) => prediction) }
     session.ttlMs = ttlMs ?? session.ttlMs

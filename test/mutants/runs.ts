@@ -72,7 +72,7 @@ export const runMutants: readonly Mutant[] = [
     name: 'a run is completed late by another identity',
     breaks: 'an owner',
     tests: ['lockfsm/rules/runs'],
-    edits: [{ file: 'src/lockfsm/rules/commands.ts', find: ' ?? ownerOfAttempt(state, command)', put: '' }],
+    edits: [{ file: 'src/lockfsm/rules/commands.ts', find: ' ?? ownerOfRunAttempt(state, command)', put: '' }],
   },
   {
     name: 'an undelivered grant uses up an attempt of its run',

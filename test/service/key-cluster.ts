@@ -6,7 +6,7 @@ import type { NodeId } from '../../src/base/ids.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import type { Caller } from '../../src/service/auth/authorizer.ts'
-import { Rejection } from '../../src/service/core/rejections.ts'
+import { ProblemError } from '../../src/service/core/rejections.ts'
 import type { Keys, TransactionOptions, TransactionResult, WatchResult } from '../../src/service/key-transaction.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
 import { Service } from '../../src/service/service.ts'
@@ -125,7 +125,7 @@ export async function startKeyCluster(t: Test, { identities, ...options }: Optio
 
 function plain<T>(result: TransactionResult<T>): unknown {
   if (result.kind === 'done') return result.value
-  return result.kind === 'failed' && result.error instanceof Rejection ? result.error.problem : result
+  return result.kind === 'failed' && result.error instanceof ProblemError ? result.error.problem : result
 }
 
 /** `SET name value NX`. */

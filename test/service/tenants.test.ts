@@ -15,7 +15,7 @@ import { defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { since } from '../../src/lockfsm/state/version.ts'
 import type { AuditEvent } from '../../src/service/auth/audit.ts'
 import type { Caller } from '../../src/service/auth/authorizer.ts'
-import type { Rejection } from '../../src/service/core/rejections.ts'
+import type { ProblemError } from '../../src/service/core/rejections.ts'
 import type { Keys } from '../../src/service/key-transaction.ts'
 import * as operations from '../../src/service/operations/index.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
@@ -92,7 +92,7 @@ async function start(
   const transact = (name: Name, body: (keys: Keys) => unknown) =>
     new Promise<Problem>((resolve) => {
       service.transact(callers.get(name) as Caller, { owner: null }, body, (result) =>
-        resolve(result.kind === 'failed' ? (result.error as Rejection).problem : null),
+        resolve(result.kind === 'failed' ? (result.error as ProblemError).problem : null),
       )
     })
   const http = (name: Name, method: 'GET' | 'POST', url: string, body?: object) =>

@@ -15,7 +15,7 @@ import { TransientMap } from '../../base/transient.ts'
 import type { HintedConnection } from '../../node/events/renewal-hints.ts'
 import type { Caller } from '../../service/auth/authorizer.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../../service/core/node-status.ts'
-import { InvalidRequest, Rejection } from '../../service/core/rejections.ts'
+import { InvalidRequest, ProblemError } from '../../service/core/rejections.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
 import { inputOf } from '../request.ts'
@@ -228,14 +228,14 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     this.#activeBytes += bytes
     const service = this.#service
     try {
-      if (found === null) throw new Rejection(notMultiplexed)
+      if (found === null) throw new ProblemError(notMultiplexed)
       const { route, params, query } = found
-      if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new Rejection(tooLarge)
+      if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
       const { body = {}, path } = line
       if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')
       service.run(route.operation, this.#caller, inputOf({ params, query, body }, path, this.#headers), responder)
     } catch (error) {
-      if (!(error instanceof Rejection)) throw error
+      if (!(error instanceof ProblemError)) throw error
       service.reject(responder, error.problem)
     }
   }

@@ -33,7 +33,7 @@ import { acquire, cancelRequest } from './requests.ts'
 import { done, leaseForMs } from './results.ts'
 import { revokeLock, revokeRenewals } from './revoke.ts'
 import { forgetRuns, restoreRuns } from './run-history.ts'
-import { ownerOfAttempt } from './runs.ts'
+import { ownerOfRunAttempt } from './runs.ts'
 import { announceSchedule, retryRun, runNow } from './schedules.ts'
 import { closeSession, openSession, renewSession } from './sessions.ts'
 import { endWaits, removeNodeAttempts } from './sweep.ts'
@@ -135,7 +135,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
   release: {
     apply: release,
     cost: 1,
-    owner: (state, command) => ownerOfGrant(state, command) ?? ownerOfAttempt(state, command),
+    owner: (state, command) => ownerOfGrant(state, command) ?? ownerOfRunAttempt(state, command),
     role: 'renewsOrReleases',
     consumesSpace: false,
     leases: null,

@@ -40,7 +40,7 @@ import { updateBacklog } from './backlog.ts'
 import { startCooldown } from './cooldown.ts'
 import { removeHolder } from './holders.ts'
 import { removeFromJob } from '../state/jobs.ts'
-import { endAttempt, settledRunRejection } from './runs.ts'
+import { endRunAttempt, settledRunRejection } from './runs.ts'
 import { awaitedLocks, isFreeFor, removeMultiLockWait } from './multi-lock.ts'
 import { unlistRevoked, notifySession } from './taken-grants.ts'
 
@@ -107,7 +107,7 @@ export function endGrant(
   }
   if (endedBy === 'released' && grant.options.revocation !== null) unlistRevoked(state, grant)
   if (grant.options.once !== null) {
-    endAttempt(state, grant, { endedBy, outcome, cause: reason })
+    endRunAttempt(state, grant, { endedBy, outcome, cause: reason })
     removeFromJob(state, grant)
   }
   const cooldown = mayCoolDown ? startCooldown(state, grant, isTaken ? 'broken' : endedBy) : null

@@ -43,9 +43,9 @@ export function emitResult(step: ApplyContext, to: CommandId, result: Result): v
   step.outcomes.push({ to: { node: to.node, epoch: to.epoch, number: to.number }, result })
 }
 
-export function rejected(refusal: RejectionDetails): Rejection {
-  if (!('requestId' in refusal)) return { kind: 'refused', ...refusal }
-  return { kind: 'refused', ...refusal, requestId: clientRequestId(refusal.requestId) }
+export function rejected(rejection: RejectionDetails): Rejection {
+  if (!('requestId' in rejection)) return { kind: 'rejected', ...rejection }
+  return { kind: 'rejected', ...rejection, requestId: clientRequestId(rejection.requestId) }
 }
 
 export function quotaExceeded(limit: string, max: number): Rejection {

@@ -16,7 +16,7 @@ import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/co
 import type { ServedNode } from '../../node/node-interface.ts'
 import { clusterVersion, justBootstrapped } from '../core/node-status.ts'
 import type { Reads } from '../core/reads.ts'
-import { NotReady, Rejection } from '../core/rejections.ts'
+import { NotReady, ProblemError } from '../core/rejections.ts'
 import type { Input } from '../core/responder.ts'
 import { auditedFields, AuditLog } from './audit.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
@@ -68,13 +68,13 @@ export class Authorizer {
     else identified({ credential: examined, address })
   }
 
-  /** Throws a Rejection if the call is denied. With `--access report` the denial is only recorded. */
+  /** Throws a ProblemError if the call is denied. With `--access report` the denial is only recorded. */
   authorize(caller: Caller, operation: Protected, input: Input): AuthContext {
     const auth = new AuthContext(this, caller, operation, input)
     const denial = auth.denial()
     if (denial === null) return auth
     auth.recordDenial(denial)
-    if (this.isEnforced) throw new Rejection(denial)
+    if (this.isEnforced) throw new ProblemError(denial)
     return auth
   }
 
@@ -147,7 +147,7 @@ export class AuthContext {
     return this.authentication.kind === 'none' && this.#authorizer.isEnforced
   }
 
-  /** Null if the call is allowed. Throws a Rejection if this node cannot decide that, or is closed. */
+  /** Null if the call is allowed. Throws a ProblemError if this node cannot decide that, or is closed. */
   denial(authentication = this.authentication): ProblemDetails | null {
     const { requires } = this.#operation
     if (requires === null) return null
@@ -167,7 +167,7 @@ export class AuthContext {
     return isVisible ? requestId : asRequestId('')
   }
 
-  /** Sets the actor of a new command. Throws a Rejection. */
+  /** Sets the actor of a new command. Throws a ProblemError. */
   attachActor(given: UnstampedCommand): UnstampedCommand {
     const command = this.isAnonymous ? this.#restrictAnonymous(given) : given
     const authorizer = this.#authorizer
@@ -242,7 +242,7 @@ export class AuthContext {
     if (allowed !== null) return allowed
     const denial = unauthenticated(noCredential)
     this.recordDenial(denial)
-    throw new Rejection(denial)
+    throw new ProblemError(denial)
   }
 
   #mayOperate(command: UnstampedCommand): boolean {
@@ -263,7 +263,7 @@ export class AuthContext {
   }
 
   #isOverLimit(command: UnstampedCommand, result: FinalResult): boolean {
-    if (result.kind === 'refused') return result.code === 'quota_exceeded' && result.identity !== undefined
+    if (result.kind === 'rejected') return result.code === 'quota_exceeded' && result.identity !== undefined
     if (this.#authorizer.isEnforced) return false
     const createsKey = command.kind === 'changeLocks' && command.keys.some(({ change }) => change?.kind === 'create')
     if (!createsKey && result.kind !== 'granted' && result.kind !== 'sessionOpened') return false
@@ -272,7 +272,7 @@ export class AuthContext {
   }
 
   #describeQuota(result: FinalResult): string {
-    const isShare = result.kind === 'refused' && result.code === 'quota_exceeded' && result.limit !== 'identity'
+    const isShare = result.kind === 'rejected' && result.code === 'quota_exceeded' && result.limit !== 'identity'
     return isShare
       ? `its quota for ${result.limit} is ${result.max}`
       : `its limit is ${this.authentication.identity?.limit}`
@@ -334,6 +334,6 @@ function ownersIn(result: FinalResult): readonly string[] {
 }
 
 function outcomeOf(result: CommandResult): string {
-  if (result.kind === 'outcome') return result.result.kind === 'refused' ? result.result.code : 'ok'
+  if (result.kind === 'outcome') return result.result.kind === 'rejected' ? result.result.code : 'ok'
   return result.kind === 'notDone' ? result.code : 'outcome_unknown'
 }

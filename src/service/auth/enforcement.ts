@@ -8,7 +8,7 @@ import { since } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
 import type { Reads } from '../core/reads.ts'
-import { Rejection } from '../core/rejections.ts'
+import { ProblemError } from '../core/rejections.ts'
 
 /** `unset`: the node has no access file, and the operator has not said that it may be open. */
 export type EnforcementMode = 'require' | 'report' | 'open' | 'unset'
@@ -48,13 +48,13 @@ export class Enforcement {
   }
 
   /**
-   * Throws a Rejection if this node is closed. After a restart or with a new disk, the lock table may not know that yet, so
+   * Throws a ProblemError if this node is closed. After a restart or with a new disk, the lock table may not know that yet, so
    * the first call waits for the read barrier. A call that only reads this node's own state needs no quorum, because
    * that state is then older than the enforcement.
    */
   admit(call: { readonly isLocal: boolean }): void {
     if (this.#mode !== 'unset') return this.#record()
-    if (this.isClosed) throw new Rejection(closedProblem)
+    if (this.isClosed) throw new ProblemError(closedProblem)
     if (this.#hasCaughtUp) return
     const { replica } = this.#node
     // A backup also contains the committed entries that are not applied yet.

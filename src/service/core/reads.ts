@@ -15,7 +15,7 @@ import type { ResultCode } from '../../telemetry/metrics.ts'
 import { clusterVersion, noLeader, whyNotReady } from './node-status.ts'
 import { Pool } from './pool.ts'
 import type { PoolUser } from './pool.ts'
-import { NotReady, Rejection } from './rejections.ts'
+import { NotReady, ProblemError } from './rejections.ts'
 import { ok } from './responder.ts'
 import type { Responder, Result } from './responder.ts'
 
@@ -140,7 +140,7 @@ export class Reads {
       this.pastBarrier(start)
       return 'restarted'
     } catch (error) {
-      if (error instanceof Rejection) return { problem: error.problem }
+      if (error instanceof ProblemError) return { problem: error.problem }
       throw error
     }
   }

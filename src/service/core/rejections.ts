@@ -1,8 +1,8 @@
 // Rejections that are thrown while a call is checked, before it has had any effect.
 import type { ProblemDetails } from '../../api/problem.ts'
 
-export class Rejection extends Error {
-  override readonly name = 'Rejection'
+export class ProblemError extends Error {
+  override readonly name = 'ProblemError'
   readonly problem: ProblemDetails
 
   constructor(problem: ProblemDetails) {
@@ -12,14 +12,14 @@ export class Rejection extends Error {
 }
 
 /** The input breaks a rule. */
-export class InvalidRequest extends Rejection {
+export class InvalidRequest extends ProblemError {
   constructor(field: string, rule: string) {
     super({ code: 'invalid_request', detail: `${field}: ${rule}`, field: shorten(field) })
   }
 }
 
 /** This node cannot check the call yet. The client can retry it at any node. */
-export class NotReady extends Rejection {
+export class NotReady extends ProblemError {
   constructor(reason: string) {
     super({ code: 'no_leader', detail: `nothing was done: ${reason}` })
   }

@@ -54,7 +54,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
       return ok(renewalsBody(outcome))
     case 'detached':
       return { problem: unknownOutcome(outcome.requestId) }
-    case 'refused':
+    case 'rejected':
       return { problem: problemOf(outcome, call) }
     default:
       return unreachable(outcome)
@@ -67,11 +67,11 @@ function releasedBody({ lock, token, repeated, late }: ReleaseResult): object {
 }
 
 function renewalsBody({ renewals }: SessionsRenewed): object {
-  const renewed = renewals.filter((renewal) => !('refusal' in renewal))
-  const refused = renewals.filter((renewal) => 'refusal' in renewal)
-  const gone = refused.filter(({ refusal }) => refusal !== 'not_owner').map(({ session }) => session)
-  const notOwned = refused.filter(({ refusal }) => refusal === 'not_owner').map(({ session }) => session)
-  const revoked = refused.filter((renewal) => 'revoked' in renewal)
+  const renewed = renewals.filter((renewal) => !('rejection' in renewal))
+  const rejected = renewals.filter((renewal) => 'rejection' in renewal)
+  const gone = rejected.filter(({ rejection }) => rejection !== 'not_owner').map(({ session }) => session)
+  const notOwned = rejected.filter(({ rejection }) => rejection === 'not_owner').map(({ session }) => session)
+  const revoked = rejected.filter((renewal) => 'revoked' in renewal)
   const rare = { ...(revoked.length > 0 && { revoked }), ...(notOwned.length > 0 && { notOwned }) }
   return { renewed, gone, ...rare }
 }
@@ -122,41 +122,41 @@ const howItEnded: Readonly<Record<EndedBy, string>> = {
   unknown: 'it was not granted for this lock and session, or ended long ago',
 }
 
-export function problemOf(refusal: Rejection, call: Call): ProblemDetails {
-  switch (refusal.code) {
+export function problemOf(rejection: Rejection, call: Call): ProblemDetails {
+  switch (rejection.code) {
     case 'session_unknown':
     case 'session_ended':
-      return noSession(refusal.code, refusal.session, refusal)
+      return noSession(rejection.code, rejection.session, rejection)
     case 'forbidden': {
-      const { code, session } = refusal
+      const { code, session } = rejection
       const detail = `nothing was done: session ${session} cannot give up a single lock, and revoking the whole session requires the operate permission on all locks`
       return { code, detail, session }
     }
     case 'lock_held':
     case 'wait_timeout':
-      return notFree(refusal, call)
+      return notFree(rejection, call)
     case 'already_released': {
-      const { code, requestId, token, endedBy } = refusal
+      const { code, requestId, token, endedBy } = rejection
       const detail = `this request was granted with token ${token}, but the grant has ended: ${howItEnded[endedBy]}`
       return { code, detail, requestId, token, ...endedByFields(endedBy, call) }
     }
     case 'already_done':
     case 'attempts_exhausted':
-      return settledRun(refusal, call)
+      return settledRun(rejection, call)
     case 'not_runnable':
-      return { code: refusal.code, detail: `nothing was done: ${whyNotRunnable(refusal)}` }
+      return { code: rejection.code, detail: `nothing was done: ${whyNotRunnable(rejection)}` }
     case 'request_cancelled':
       return {
-        code: refusal.code,
+        code: rejection.code,
         detail: 'a DELETE withdrew this request before it was granted',
-        requestId: refusal.requestId,
+        requestId: rejection.requestId,
       }
     case 'request_mismatch': {
-      const { code, requestId, field } = refusal
+      const { code, requestId, field } = rejection
       return { code, detail: `request id ${requestId} was used before with a different ${field}`, requestId, field }
     }
     case 'limit_mismatch': {
-      const { code, requestId, max } = refusal
+      const { code, requestId, max } = rejection
       return {
         code,
         detail: `the current holders and waiters of this semaphore use a limit of ${max} permits`,
@@ -168,13 +168,13 @@ export function problemOf(refusal: Rejection, call: Call): ProblemDetails {
     case 'revision_stale':
     case 'held_by_session':
     case 'redis_key':
-      return unsuitableGrant(refusal)
+      return unsuitableGrant(rejection)
     case 'conflict':
       return { code: 'overloaded', detail: 'nothing was done: other clients kept changing these keys' }
     case 'token_stale':
-      return staleToken(refusal, call)
+      return staleToken(rejection, call)
     case 'quota_exceeded':
-      return overQuota(refusal)
+      return overQuota(rejection)
     case 'not_owner':
       return notOwner
     case 'deferred':
@@ -185,29 +185,36 @@ export function problemOf(refusal: Rejection, call: Call): ProblemDetails {
     case 'too_old':
       return { code: 'no_leader', detail: 'nothing was done: the request took too long to reach the log' }
     default:
-      return unreachable(refusal)
+      return unreachable(rejection)
   }
 }
 
 /** The token holds the lock, but the command does not apply to its grant. */
 function unsuitableGrant(
-  refusal: Extract<Rejection, { readonly code: 'not_exclusive' | 'revision_stale' | 'held_by_session' | 'redis_key' }>,
+  rejection: Extract<
+    Rejection,
+    { readonly code: 'not_exclusive' | 'revision_stale' | 'held_by_session' | 'redis_key' }
+  >,
 ): ProblemDetails {
-  switch (refusal.code) {
+  switch (rejection.code) {
     case 'not_exclusive': {
-      const { code, token } = refusal
+      const { code, token } = rejection
       return { code, detail: `token ${token} holds semaphore permits, not an exclusive lock`, token }
     }
     case 'revision_stale':
-      return { code: refusal.code, detail: `the metadata has revision ${refusal.revision}`, revision: refusal.revision }
+      return {
+        code: rejection.code,
+        detail: `the metadata has revision ${rejection.revision}`,
+        revision: rejection.revision,
+      }
     case 'held_by_session':
       return {
-        code: refusal.code,
-        detail: `the lock is held by session ${refusal.session}: renew the session instead`,
-        session: refusal.session,
+        code: rejection.code,
+        detail: `the lock is held by session ${rejection.session}: renew the session instead`,
+        session: rejection.session,
       }
     case 'redis_key': {
-      const { code, token, neverExpires } = refusal
+      const { code, token, neverExpires } = rejection
       const why =
         neverExpires === true
           ? 'without a TTL, so a revocation would never end it. Use `break` once its holder has stopped'

@@ -52,9 +52,9 @@ export const renewSession = operation({
   result: (outcome, call) => {
     const renewal = outcome.kind === 'sessionsRenewed' ? outcome.renewals[0] : undefined
     if (renewal === undefined) return resultOf(outcome, call)
-    if (!('refusal' in renewal)) return ok(renewal)
+    if (!('rejection' in renewal)) return ok(renewal)
     return {
-      problem: renewal.refusal === 'not_owner' ? notOwner : noSession(renewal.refusal, renewal.session, renewal),
+      problem: renewal.rejection === 'not_owner' ? notOwner : noSession(renewal.rejection, renewal.session, renewal),
     }
   },
 })
@@ -74,7 +74,7 @@ export const renewSessions = operation({
     if (outcome.kind !== 'sessionsRenewed' || !call.auth.isAnonymous) return resultOf(outcome, call)
     // An anonymous caller must not learn which sessions of others exist, or why they were revoked.
     const renewals = outcome.renewals.map((renewal) =>
-      'refusal' in renewal ? ({ session: renewal.session, refusal: 'session_ended' } as const) : renewal,
+      'rejection' in renewal ? ({ session: renewal.session, rejection: 'session_ended' } as const) : renewal,
     )
     return resultOf({ kind: 'sessionsRenewed', renewals }, call)
   },

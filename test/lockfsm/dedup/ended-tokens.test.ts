@@ -31,7 +31,7 @@ t.test('each end reason is reported correctly', async (t) => {
   table.at(5_000)
   const endings = ['a', 'b', 'c', 'd'].map((lock, index) => {
     const result = table.release(tokens[index] ?? 4, { lock })
-    return result.kind === 'refused' && result.code === 'token_stale' ? result.endedBy : result
+    return result.kind === 'rejected' && result.code === 'token_stale' ? result.endedBy : result
   })
   t.same(endings, ['session_closed', 'expired', 'expired', 'unclaimed'])
 })

@@ -68,8 +68,8 @@ t.test(
   async (t) => {
     const table = new Table()
     table.at(20_001)
-    t.same(table.acquire({ submittedAt: 0 }).result, { kind: 'refused', code: 'too_old' })
-    t.same(table.send(openSession({ requestId: 'late', submittedAt: 0 })).result, { kind: 'refused', code: 'too_old' })
+    t.same(table.acquire({ submittedAt: 0 }).result, { kind: 'rejected', code: 'too_old' })
+    t.same(table.send(openSession({ requestId: 'late', submittedAt: 0 })).result, { kind: 'rejected', code: 'too_old' })
     t.equal(table.state.nextSequence, 1, 'nothing was taken')
     t.equal(table.acquire({ submittedAt: 1 }).result.kind, 'granted', 'exactly 20 s is not too old')
   },

@@ -32,7 +32,7 @@ t.test('a ninth waiting attempt is rejected and changes nothing', async (t) => {
   const { table, session, token } = contended()
   const calls = Array.from({ length: 8 }, () => table.acquire({ session, requestId: 'one', waitMs: 1_000 }))
   const ninth = table.acquire({ session, requestId: 'one', waitMs: 9_000 })
-  t.same(ninth.result, { kind: 'refused', code: 'quota_exceeded', limit: 'attempts', max: 8 })
+  t.same(ninth.result, { kind: 'rejected', code: 'quota_exceeded', limit: 'attempts', max: 8 })
   table.at(1_000)
   for (const call of calls) t.match(table.lastResult(call), { code: 'wait_timeout' })
   t.same(table.queue(), [])

@@ -63,7 +63,7 @@ t.test('H6 no lock is granted to a session that ends in the same entry', async (
   t.match(table.lastResult(second), { code: 'session_ended' })
   t.same(
     table.results(second).map(({ kind }) => kind),
-    ['queued', 'refused'],
+    ['queued', 'rejected'],
     'it was never granted in between',
   )
   t.match(table.lastResult(third), { kind: 'granted', token: 2 })
@@ -120,7 +120,7 @@ t.test(
     )
 
     const last = total - 1
-    const stale = { kind: 'refused', code: 'token_stale', token: total, endedBy: 'expired' }
+    const stale = { kind: 'rejected', code: 'token_stale', token: total, endedBy: 'expired' }
     const outcomes = table.entry(1_000, [
       table.numbered({ kind: 'renewGrant', lock: lockNamed(`l${last}`), token: asToken(total), ttlMs: null }),
       table.numbered({ kind: 'release', lock: lockNamed(`l${last}`), token: asToken(total), session: null }),
@@ -172,7 +172,7 @@ t.test(
     t.match(
       outcomes.map(({ result }) => result),
       [
-        { renewals: [{ session: last, refusal: 'session_ended' }] },
+        { renewals: [{ session: last, rejection: 'session_ended' }] },
         { code: 'session_ended', session: last },
         { kind: 'requestCancelled', state: 'none' },
         { kind: 'done' },

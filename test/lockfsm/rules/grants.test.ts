@@ -10,8 +10,8 @@ t.test('B116 only the exact token of the current holder releases or renews a loc
   table.at(1_000)
   const second = table.hold({ ttlMs: 60_000 })
   for (const token of [first.token, second.token + 1, 0, -1, 0.5, NaN, 2 ** 53]) {
-    t.match(table.release(token), { kind: 'refused', code: 'token_stale' })
-    t.match(table.renewGrant(token), { kind: 'refused', code: 'token_stale' })
+    t.match(table.release(token), { kind: 'rejected', code: 'token_stale' })
+    t.match(table.renewGrant(token), { kind: 'rejected', code: 'token_stale' })
     t.equal(table.holder(), second.token)
   }
   t.match(table.release(second.token, { lock: 'y' }), { code: 'token_stale', endedBy: 'unknown' })
@@ -25,7 +25,7 @@ t.test("B106 a renewal that follows the grant's expiry in the log is rejected", 
   const session = table.open(1_000)
   table.at(1_000)
   t.match(table.renewGrant(token), { code: 'token_stale', endedBy: 'expired' })
-  t.same(table.renew(session), { kind: 'sessionsRenewed', renewals: [{ session, refusal: 'session_ended' }] })
+  t.same(table.renew(session), { kind: 'sessionsRenewed', renewals: [{ session, rejection: 'session_ended' }] })
 })
 
 t.test('a renewal sets the deadline from now on, with the new TTL if one is given', async (t) => {
@@ -58,7 +58,7 @@ t.test(
     const session = table.open()
     const other = table.open()
     const first = table.hold({ session })
-    t.same(table.renewGrant(first.token), { kind: 'refused', code: 'held_by_session', session })
+    t.same(table.renewGrant(first.token), { kind: 'rejected', code: 'held_by_session', session })
     t.match(table.release(first.token, { session: other }), { code: 'token_stale', endedBy: 'unknown' })
     t.equal(table.holder(), first.token)
     t.equal(table.release(first.token).kind, 'released')

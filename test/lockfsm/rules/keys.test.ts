@@ -21,7 +21,7 @@ const update = (ttlMs: number | null | 'keep', value: string | null = null): Key
   ttlMs,
 })
 const remove: KeyChange = { kind: 'delete' }
-const [done, conflict] = [{ kind: 'done' }, { kind: 'refused', code: 'conflict' }]
+const [done, conflict] = [{ kind: 'done' }, { kind: 'rejected', code: 'conflict' }]
 const x = lockNamed('x')
 
 class KeyTable extends Table {
@@ -59,7 +59,7 @@ t.test('H83 a command with a validity takes effect only in its term and up to it
     const commands = [table.numbered(Object.assign(table.command(table.step('x', create())), { validity }), 'n1')]
     return apply(table.state, { term: asTerm(term), time: asClusterTime(table.state.time + time), commands })[0]?.result
   }
-  const tooOld = { kind: 'refused', code: 'too_old' }
+  const tooOld = { kind: 'rejected', code: 'too_old' }
   t.same([resultAt(3, 1000), resultAt(3, 1001), resultAt(4, 0)], [done, tooOld, tooOld])
 })
 
@@ -202,7 +202,7 @@ t.test('a token releases a key, but no other native command changes it', async (
   table.change(create(null))
   const proclaimed = table.send({ kind: 'proclaim', lock: x, token: asToken(1), metadata: '{}', revision: null }).result
   for (const result of [table.renewGrant(1, { ttlMs: 1000 }), table.downgrade(1), proclaimed])
-    t.same(result, { kind: 'refused', code: 'redis_key', token: 1 })
+    t.same(result, { kind: 'rejected', code: 'redis_key', token: 1 })
   t.match(table.revoke(), { code: 'redis_key', neverExpires: true })
   t.match(table.release(1), { kind: 'released' })
 })

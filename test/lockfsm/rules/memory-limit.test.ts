@@ -7,7 +7,7 @@ import { usedBytes } from '../../../src/lockfsm/state/usage.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
 import { openSession, Table } from '../table.ts'
 
-const full = { kind: 'refused', code: 'quota_exceeded', limit: 'memory' }
+const full = { kind: 'rejected', code: 'quota_exceeded', limit: 'memory' }
 
 function announce(table: Table, memoryBytes: number, node = 'n1'): void {
   table.send({ kind: 'nodeCapacity', memoryBytes, shortage: null }, node)

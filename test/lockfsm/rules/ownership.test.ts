@@ -4,7 +4,7 @@ import { toRecords } from '../../../src/lockfsm/state/records.ts'
 import { ownerless, usedBy, viewLock } from '../../../src/lockfsm/views/queries.ts'
 import { openSession, Table } from '../table.ts'
 
-const notOwner = { kind: 'refused', code: 'not_owner', ownedBy: 'ann' }
+const notOwner = { kind: 'rejected', code: 'not_owner', ownedBy: 'ann' }
 const contentOf = ({ state }: Table) => [...toRecords(state)].filter(({ kind }) => kind !== 'nodeEpoch')
 
 for (const other of ['bob', null]) {
@@ -28,7 +28,7 @@ for (const other of ['bob', null]) {
     t.same(table.acquire({ lock: 'z', session }).result, notOwner)
     t.same(table.close(session), notOwner)
     t.same(table.send(openSession({ ttlMs: 30_000, requestId: 'opening', submittedAt: 1000 })).result, notOwner)
-    t.match(table.renew(session), { renewals: [{ refusal: 'not_owner' }] })
+    t.match(table.renew(session), { renewals: [{ rejection: 'not_owner' }] })
     t.same(contentOf(table), before)
   })
 }
@@ -63,9 +63,9 @@ t.test(
     table.acquire({ session, waitMs: 9000 })
     table.release(table.hold({ lock: 'rests', minHoldMs: 9000 }).token, { lock: 'rests' })
     table.reload()
-    const refusal = { kind: 'refused', code: 'quota_exceeded', limit: 'identity', max: 4, identity: 'ann' }
-    t.same(table.acquire({ lock: 'y' }).result, refusal)
-    t.same(table.send(openSession({ ttlMs: 1000, requestId: 'more', submittedAt: 0 })).result, refusal)
+    const rejection = { kind: 'rejected', code: 'quota_exceeded', limit: 'identity', max: 4, identity: 'ann' }
+    t.same(table.acquire({ lock: 'y' }).result, rejection)
+    t.same(table.send(openSession({ ttlMs: 1000, requestId: 'more', submittedAt: 0 })).result, rejection)
     t.equal(table.hold({ requestId: 'holds' }).token, token)
     t.equal(table.renewGrant(token).kind, 'grantRenewed')
     t.equal(table.as('bob', { limit: 1 }).acquire({ lock: 'z' }).result.kind, 'granted')

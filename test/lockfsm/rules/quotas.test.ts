@@ -25,7 +25,7 @@ function createTable(limits: Partial<Limits> = {}, memoryBytes: number | null = 
 function exhaust(send: (count: number) => Result): { count: number; rejection: Result } {
   for (let count = 0; count < 1000; count++) {
     const result = send(count)
-    if (result.kind === 'refused') return { count, rejection: result }
+    if (result.kind === 'rejected') return { count, rejection: result }
   }
   throw new Error('nothing was rejected')
 }
@@ -87,7 +87,7 @@ t.test('at its quota, an identity still renews, retries, releases and gets the l
   setKey(table, 'key', { kind: 'create', value: 'v', ttlMs: 5000 })
   exhaust(() => table.acquire({ waitMs: 60_000 }).result)
   t.match(table.renew(session), { renewals: [{ ttlMs: 30_000 }] })
-  t.not(table.renewGrant(token).kind, 'refused')
+  t.not(table.renewGrant(token).kind, 'rejected')
   t.match(table.acquire({ requestId: 'holds' }).result, { kind: 'granted', token })
   t.same(setKey(table, 'key', { kind: 'update', value: null, ttlMs: 9000 }), { kind: 'done' })
   t.match(setKey(table, 'key', { kind: 'update', value: 'longer', ttlMs: 'keep' }), atQuota('memory'))
@@ -101,7 +101,7 @@ const tombstoneUses: Record<string, (table: Table, count: number) => Result> = {
   'cancels of unknown requests': (table, count) => table.cancel(`unknown${count}`),
   'canceled waiters': (table, count) => {
     const { result } = table.acquire({ requestId: `r${count}`, lock: 'busy', waitMs: 1000 })
-    return result.kind === 'refused' ? result : table.cancel(`r${count}`, { lock: 'busy' })
+    return result.kind === 'rejected' ? result : table.cancel(`r${count}`, { lock: 'busy' })
   },
   'expired grants': (table) => {
     table.at(table.state.time + 1)

@@ -128,7 +128,7 @@ t.test('S4 a retry finds the scoped request through a node that only reports and
   const held = send({ identity: 'ann', mayOperate: false, limit: 9 })
   t.match(
     send({ identity: null, mayOperate: false, limit: null }),
-    { kind: 'refused' },
+    { kind: 'rejected' },
     'not through one that enforces',
   )
   const unknown = { identity: null, mayOperate: true, limit: null }

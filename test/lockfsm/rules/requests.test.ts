@@ -24,7 +24,7 @@ t.test('a free lock is granted at once, with all result fields', async (t) => {
 t.test('a retry with another lock or TTL is a mismatch, and the rejection names the field', async (t) => {
   const table = new Table()
   table.hold({ lock: 'x', requestId: 'one', ttlMs: 10_000 })
-  const mismatch = (field: string) => ({ kind: 'refused', code: 'request_mismatch', requestId: 'one', field })
+  const mismatch = (field: string) => ({ kind: 'rejected', code: 'request_mismatch', requestId: 'one', field })
   t.same(table.acquire({ lock: 'y', requestId: 'one', ttlMs: 10_000 }).result, mismatch('lock'))
   t.same(table.acquire({ lock: 'x', requestId: 'one', ttlMs: 20_000 }).result, mismatch('ttlMs'))
   table.renewGrant(1, { ttlMs: 20_000 })
@@ -58,7 +58,7 @@ t.test('a released request has a tombstone with its token, and a retry is not gr
   const { token } = table.hold({ session, requestId: 'one' })
   table.release(token)
   t.same(table.acquire({ session, requestId: 'one' }).result, {
-    kind: 'refused',
+    kind: 'rejected',
     code: 'already_released',
     requestId: 'one',
     token,
@@ -88,10 +88,10 @@ t.test('DELETE of a waiter withdraws it and rejects all its attempts and delayed
   const calls = ['n1', 'n2'].map((node) => table.acquire({ session, requestId: 'one', waitMs: 50_000, node }))
   t.same(table.cancel('one', { session }), { kind: 'requestCancelled', state: 'withdrawn' })
   for (const call of calls)
-    t.same(table.lastResult(call), { kind: 'refused', code: 'request_cancelled', requestId: 'one' })
+    t.same(table.lastResult(call), { kind: 'rejected', code: 'request_cancelled', requestId: 'one' })
   t.same(table.queue(), [])
   t.same(table.acquire({ session, requestId: 'one', waitMs: 5_000 }).result, {
-    kind: 'refused',
+    kind: 'rejected',
     code: 'request_cancelled',
     requestId: 'one',
   })
@@ -127,7 +127,7 @@ t.test('DELETE of an expired request returns none, and does not change its end r
 })
 
 t.test('the id of an ended grant is a mismatch on another lock, however the grant ended', async (t) => {
-  const mismatch = { kind: 'refused', code: 'request_mismatch', requestId: 'one', field: 'lock' }
+  const mismatch = { kind: 'rejected', code: 'request_mismatch', requestId: 'one', field: 'lock' }
   const endings: Record<string, (table: Table, call: SentCommand) => void> = {
     released: (table) => table.cancel('one'),
     expired: (table) => table.at(10_000),
@@ -186,7 +186,7 @@ t.test('DELETE that names another lock is a mismatch and ends nothing', async (t
   const table = new Table()
   const { token } = table.hold({ requestId: 'one' })
   t.same(table.cancel('one', { lock: 'y' }), {
-    kind: 'refused',
+    kind: 'rejected',
     code: 'request_mismatch',
     requestId: 'one',
     field: 'lock',
@@ -199,14 +199,14 @@ t.test('DELETE with an ended session returns none; with an unknown session it is
   const session = table.open()
   table.close(session)
   t.same(table.cancel('one', { session }), { kind: 'requestCancelled', state: 'none' })
-  t.same(table.cancel('one', { session: 's-77' }), { kind: 'refused', code: 'session_unknown', session: 's-77' })
+  t.same(table.cancel('one', { session: 's-77' }), { kind: 'rejected', code: 'session_unknown', session: 's-77' })
   t.equal(table.state.tombstones.count, 1, 'only the opening')
 })
 
 t.test('the requests of a session, the requests without one, and the waiters of a lock are limited', async (t) => {
   const table = new Table({ perSessionMax: 2, sessionlessMax: 2, waitersPerLockMax: 1 })
   const session = table.open()
-  const quota = (limit: string, max: number) => ({ kind: 'refused', code: 'quota_exceeded', limit, max })
+  const quota = (limit: string, max: number) => ({ kind: 'rejected', code: 'quota_exceeded', limit, max })
   table.hold({ lock: 'a', session })
   table.hold({ lock: 'b', session })
   t.same(table.acquire({ lock: 'c', session }).result, quota('perSession', 2))
@@ -229,7 +229,7 @@ t.test('cooldowns count toward the sessionless quota, even after a grant with a 
   for (const lock of ['a', 'b']) {
     table.release(table.hold({ lock, session, minHoldMs: 3_600_000 }).token, { lock, session })
   }
-  const quota = { kind: 'refused', code: 'quota_exceeded', limit: 'sessionless', max: 2 }
+  const quota = { kind: 'rejected', code: 'quota_exceeded', limit: 'sessionless', max: 2 }
   t.same(table.acquire({ lock: 'c', session, minHoldMs: 3_600_000 }).result, quota)
   t.match(table.acquire({ lock: 'c', session }).result, { kind: 'granted' }, 'this one will not rest')
 })
@@ -241,7 +241,7 @@ t.test('at the tombstone limit acquires are rejected, but commands that end reco
   const waits = table.acquire({ lock: 'c', session, requestId: 'waits', waitMs: 5_000 })
   table.release(held[0]?.token ?? 0, { lock: 'a' })
   table.cancel('unknown-1')
-  const quota = { kind: 'refused', code: 'quota_exceeded', limit: 'remembered', max: 2 }
+  const quota = { kind: 'rejected', code: 'quota_exceeded', limit: 'remembered', max: 2 }
   t.same(table.acquire({ lock: 'd', session }).result, quota)
   t.same(table.acquire({ lock: 'c', session, waitMs: 5_000 }).result, quota)
   t.same(table.send(openSession({ requestId: 'new', submittedAt: 0 })).result, quota)

@@ -99,7 +99,7 @@ t.test('a rejection reports the holders, and the queue length without the reject
     },
   ]
   t.same(table.acquire({ requestId: 'try' }).result, {
-    kind: 'refused',
+    kind: 'rejected',
     code: 'lock_held',
     requestId: 'try',
     holders,
@@ -107,7 +107,7 @@ t.test('a rejection reports the holders, and the queue length without the reject
   })
   table.at(6_000)
   t.same(table.lastResult(waiting), {
-    kind: 'refused',
+    kind: 'rejected',
     code: 'wait_timeout',
     requestId: 'impatient',
     holders: [{ ...holders[0], heldMs: 6_000, expiresInMs: 44_000 }],

@@ -131,7 +131,7 @@ t.test(
     )
     table.reload()
     const revoked = { revoked: true, reason: 'stuck' }
-    t.same(table.renewal(session), { session, refusal: 'session_ended', ...revoked })
+    t.same(table.renewal(session), { session, rejection: 'session_ended', ...revoked })
     t.match(table.acquire({ lock: 'new', session }).result, { code: 'session_ended', ...revoked })
     t.match(table.send(openSession({ requestId: 'opening', submittedAt: 10_000 })).result, { code: 'session_ended' })
     table.at(29_999)
@@ -214,7 +214,7 @@ t.test('the client of a revoked session hands its locks over by closing it', asy
   const { token } = table.hold({ session, lockDelayMs: 5_000 })
   const next = table.acquire({ waitMs: day })
   table.send({ kind: 'revokeRenewals', session: asSessionId(session), reason: null })
-  t.same(table.renewal(session), { session, refusal: 'session_ended', revoked: true })
+  t.same(table.renewal(session), { session, rejection: 'session_ended', revoked: true })
   t.match(table.check(token), { valid: true, holders: [{ revoked: true, endsInMs: 30_000 }] })
   table.close(session)
   t.match(table.lastResult(next), { kind: 'granted' })

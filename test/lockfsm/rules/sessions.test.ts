@@ -34,7 +34,7 @@ t.test('a retried opening with another TTL is a mismatch, even if renewals have 
   const table = new Table()
   const session = table.open(10_000, 'one')
   const again = (ttlMs: number) => table.send(openSession({ requestId: 'one', ttlMs, submittedAt: 0 })).result
-  t.same(again(20_000), { kind: 'refused', code: 'request_mismatch', requestId: 'one', field: 'ttlMs' })
+  t.same(again(20_000), { kind: 'rejected', code: 'request_mismatch', requestId: 'one', field: 'ttlMs' })
   table.renew({ session, ttlMs: 20_000 })
   t.match(again(20_000), { code: 'request_mismatch' })
   t.match(again(10_000), { kind: 'sessionOpened', session, ttlMs: 20_000, repeated: true })
@@ -55,7 +55,7 @@ t.test(
     table.at(7_000)
     const again = () =>
       table.send(openSession({ requestId: 'one', ttlMs: 2_000, submittedAt: table.state.time })).result
-    t.same(again(), { kind: 'refused', code: 'session_ended', session })
+    t.same(again(), { kind: 'rejected', code: 'session_ended', session })
     table.at(69_999)
     t.match(again(), { code: 'session_ended' })
     table.at(70_000)
@@ -132,8 +132,8 @@ t.test('each renewal in a batch gets its own result, in order', async (t) => {
     kind: 'sessionsRenewed',
     renewals: [
       { session: a, ttlMs: 10_000, validForMs: 9_974, requests: 2 },
-      { session: b, refusal: 'session_ended' },
-      { session: 's-99', refusal: 'session_unknown' },
+      { session: b, rejection: 'session_ended' },
+      { session: 's-99', rejection: 'session_unknown' },
       { session: a, ttlMs: 30_000, validForMs: 29_924, requests: 2 },
     ],
   })
@@ -188,7 +188,7 @@ t.test(
     table.hold({ ttlMs: day })
     table.at(1_000)
     table.at(day - 1)
-    t.match(table.acquire({ session, lock: 'y' }).result, { kind: 'refused', code: 'session_ended', session })
+    t.match(table.acquire({ session, lock: 'y' }).result, { kind: 'rejected', code: 'session_ended', session })
     t.match(table.acquire({ session: 's-2', lock: 'y' }).result, { code: 'session_ended' }, 'below the counter')
     const unknown = [
       's-3',
@@ -206,7 +206,7 @@ t.test(
     ]
     for (const id of unknown) {
       t.match(table.acquire({ session: id, lock: 'y' }).result, { code: 'session_unknown', session: id })
-      t.match(table.renew(id), { renewals: [{ refusal: 'session_unknown' }] })
+      t.match(table.renew(id), { renewals: [{ rejection: 'session_unknown' }] })
     }
     t.equal(table.holder('y'), null)
   },
@@ -226,7 +226,7 @@ t.test('the number of sessions is limited', async (t) => {
   const first = table.open()
   table.open(30_000, 'two')
   const open = (requestId: string) => table.send(openSession({ requestId, submittedAt: 0 })).result
-  t.same(open('three'), { kind: 'refused', code: 'quota_exceeded', limit: 'sessions', max: 2 })
+  t.same(open('three'), { kind: 'rejected', code: 'quota_exceeded', limit: 'sessions', max: 2 })
   t.match(open('two'), { repeated: true }, 'a repeat does not open another session')
   table.close(first)
   t.match(open('three'), { kind: 'sessionOpened' })

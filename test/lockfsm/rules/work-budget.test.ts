@@ -100,7 +100,7 @@ for (const [endedBy, end] of Object.entries(endings)) {
       })
       t.equal(command.kind === 'acquire' && outcomeAfterSnapshot(state, last.commandId, command), null)
 
-      t.match(table.renew(session), { renewals: [{ refusal: 'session_ended' }] })
+      t.match(table.renew(session), { renewals: [{ rejection: 'session_ended' }] })
       t.match(table.release(token), { code: 'token_stale', endedBy })
       for (const options of [{ lock: 'l99' }, { lock: 'shared' }, { lock: 'permits', limit: 2 }])
         t.match(table.acquire(options).result, { kind: 'granted' }, options.lock)

@@ -137,7 +137,7 @@ t.test('B105 whether a renewal or the end comes first is decided by the log, als
     table.at(9_999)
     table.renew(early)
     table.at(10_000)
-    t.match(table.renew(early, late), { renewals: [{ ttlMs: 10_000 }, { refusal: 'session_ended' }] })
+    t.match(table.renew(early, late), { renewals: [{ ttlMs: 10_000 }, { rejection: 'session_ended' }] })
   }
 })
 

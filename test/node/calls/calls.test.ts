@@ -220,7 +220,7 @@ t.test('nothing is withdrawn if the response to a rejected acquire or a release 
   harness.begin()
   harness.send()
   harness.isClientConnected = false
-  harness.applyResult({ kind: 'refused', code: 'lock_held', requestId, holders: [], queueLength: 0 })
+  harness.applyResult({ kind: 'rejected', code: 'lock_held', requestId, holders: [], queueLength: 0 })
   harness.begin(release)
   harness.send()
   harness.applyResult({ kind: 'released', lock, token: asToken(1) })
@@ -319,12 +319,12 @@ t.test('H15 an acquire that is refused as too old is submitted again, and answer
   const harness = new Harness()
   harness.begin()
   harness.send()
-  harness.applyResult({ kind: 'refused', code: 'too_old' })
+  harness.applyResult({ kind: 'rejected', code: 'too_old' })
   t.same(harness.responses, [])
   t.equal(harness.submitted.length, 2, 'as a new command with a new time')
   harness.time = 3000
   harness.send()
-  harness.applyResult({ kind: 'refused', code: 'too_old' })
+  harness.applyResult({ kind: 'rejected', code: 'too_old' })
   t.same(harness.responses, ['no_leader'])
   t.equal(harness.submitted.length, 2)
   t.same(harness.withdrawn, [])
@@ -334,11 +334,11 @@ t.test('a deferred command is resubmitted for three seconds, and then its reject
   const harness = new Harness()
   harness.begin()
   harness.send()
-  harness.applyResult({ kind: 'refused', code: 'deferred' })
+  harness.applyResult({ kind: 'rejected', code: 'deferred' })
   t.same([harness.responses, harness.submitted.length], [[], 2])
   harness.time = 3000
   harness.send()
-  harness.applyResult({ kind: 'refused', code: 'deferred' })
+  harness.applyResult({ kind: 'rejected', code: 'deferred' })
   t.same([harness.responses.length, harness.submitted.length], [1, 2])
 })
 

@@ -188,7 +188,7 @@ export class LifetimeChecks {
       )
       if (life === undefined || command.session === null || own === undefined) continue
       // An acquire that names a session claims it, because it proves that the client knows the session ID.
-      if (command.kind === 'acquire') life.claimed ||= own.result.kind !== 'refused'
+      if (command.kind === 'acquire') life.claimed ||= own.result.kind !== 'rejected'
       else this.#endSession(command.session, life, end)
     }
     for (const { command } of commands) {
@@ -206,7 +206,7 @@ export class LifetimeChecks {
     } else if (result.kind === 'sessionsRenewed') {
       for (const renewed of result.renewals) {
         const life = this.sessions.get(renewed.session)
-        if ('refusal' in renewed || life === undefined) continue
+        if ('rejection' in renewed || life === undefined) continue
         assert(life.ended === null, () => `26: session ${renewed.session} was renewed after its end`)
         life.deadline = Math.max(life.deadline, time + renewed.ttlMs)
         life.claimed = true
@@ -347,7 +347,7 @@ export class LifetimeChecks {
       this.#checkGuaranteedTime(result.validForMs, this.sessions.get(result.session)?.deadline, time)
     if (result.kind === 'sessionsRenewed') {
       for (const renewed of result.renewals) {
-        if ('refusal' in renewed) continue
+        if ('rejection' in renewed) continue
         this.#checkGuaranteedTime(renewed.validForMs, this.sessions.get(renewed.session)?.deadline, time)
       }
     }

@@ -46,7 +46,7 @@ export class ResponseChecks {
       const logged = this.#outcomesByTag.get(tag)
       if (logged === undefined) this.#outcomesByTag.set(tag, [result])
       else logged.push(result)
-      if (result.kind !== 'refused' || result.code === 'wait_timeout') this.#noteEffect(tag)
+      if (result.kind !== 'rejected' || result.code === 'wait_timeout') this.#noteEffect(tag)
     }
     for (const key of withdrawn) this.#waiting.delete(key)
     this.#checkSets(outcomes, state, withdrawn)
@@ -153,7 +153,7 @@ function isSameRejection({ kind, ...logged }: Result, problem: ProblemDetails): 
   const summary = (value: unknown): unknown =>
     typeof value === 'object' && value !== null ? String([value].flat().map((each) => Object(each).token)) : value
   const fields = Object.entries(logged).filter(([name]) => name !== 'ownedBy')
-  return kind === 'refused' && fields.every(([name, value]) => summary(value) === summary(Object(problem)[name]))
+  return kind === 'rejected' && fields.every(([name, value]) => summary(value) === summary(Object(problem)[name]))
 }
 
 function keyOf({ node, epoch, number }: CommandId): string {

@@ -19,7 +19,9 @@ t.test('H25 a member that installs a snapshot rejects the same tenant, until its
     script.until(() => call.reply !== null, 'it is answered')
     const result = call.reply?.kind === 'outcome' ? call.reply.result : null
     if (result?.kind === 'granted') script.release(node, result)
-    return result?.kind === 'refused' && 'identity' in result ? `${result.identity} is at its quota` : `${result?.kind}`
+    return result?.kind === 'rejected' && 'identity' in result
+      ? `${result.identity} is at its quota`
+      : `${result?.kind}`
   }
   while (tryAs('ann') === 'granted');
   c.start()

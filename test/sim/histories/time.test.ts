@@ -10,7 +10,7 @@ import type { TrackedCall } from '../world/script.ts'
 function renewed({ reply }: TrackedCall): { ttlMs: number; validForMs: number } {
   assert(reply?.kind === 'outcome' && reply.result.kind === 'sessionsRenewed', 'the renewal is answered')
   const [renewal] = reply.result.renewals
-  assert(renewal !== undefined && !('refusal' in renewal), 'the session was renewed')
+  assert(renewal !== undefined && !('rejection' in renewal), 'the session was renewed')
   return renewal
 }
 

@@ -26,7 +26,7 @@ interface Bodies {
   releaseLock: Omit<outcome.ReleaseResult, 'kind'>
   releaseLocks: Omit<outcome.ReleaseAllResult, 'kind'>
   openSession: outcome.SessionOpened
-  renewSession: Exclude<outcome.SessionRenewed, { readonly refusal: string }>
+  renewSession: Exclude<outcome.SessionRenewed, { readonly rejection: string }>
   checkToken: { readonly valid: boolean }
   readLock: {
     readonly holders: readonly { readonly token: Token; readonly metadata: { readonly revision?: number } | null }[]

@@ -7,7 +7,7 @@ import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import type { EventSink } from '../../../src/node/events/feed.ts'
-import { Rejection } from '../../../src/service/core/rejections.ts'
+import { ProblemError } from '../../../src/service/core/rejections.ts'
 import type { Responder } from '../../../src/service/core/responder.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
 import type { Random } from '../engine/random.ts'
@@ -137,7 +137,7 @@ export class Frontend {
       (end) => {
         const { service, caller } = this.services.logIn(end.machine, request.identity)
         end.onClose = service.transact(caller, request, request.body, (result) => {
-          if (result.kind === 'failed' && !(result.error instanceof Rejection)) throw result.error
+          if (result.kind === 'failed' && !(result.error instanceof ProblemError)) throw result.error
           end.respond({ kind: 'transaction', result, index: service.node.replica?.appliedIndex ?? 0 })
         })
       },

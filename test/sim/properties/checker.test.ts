@@ -46,7 +46,7 @@ function released(client: ClientName, token: number, when: When): Call {
 }
 
 function stale(client: ClientName, token: number, when: When, endedBy: 'released' | 'unclaimed'): Call {
-  const result = { kind: 'refused', code: 'token_stale', token: asToken(token), endedBy } as const
+  const result = { kind: 'rejected', code: 'token_stale', token: asToken(token), endedBy } as const
   return { kind: 'release', client, token: asToken(token), tracked: tracked(when, result) }
 }
 
@@ -54,7 +54,7 @@ function renewed(client: ClientName, when: When, validForMs: number | 'session_e
   const session = asSessionId('a session')
   const renewal =
     validForMs === 'session_ended'
-      ? ({ session, refusal: validForMs } as const)
+      ? ({ session, rejection: validForMs } as const)
       : { session, ttlMs: validForMs, validForMs, requests: 1 }
   return { kind: 'renewSession', client, tracked: tracked(when, { kind: 'sessionsRenewed', renewals: [renewal] }) }
 }

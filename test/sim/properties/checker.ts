@@ -126,12 +126,12 @@ function earlyEnds(calls: readonly Call[]): string[] {
 /** The reason that a response gives for the end of a grant or session; null if it is alive or its client ended it. */
 function endIn(tracked: CallTiming): string | null {
   const result = resultOf(tracked)
-  if (result?.kind === 'refused' && result.code === 'token_stale') {
+  if (result?.kind === 'rejected' && result.code === 'token_stale') {
     return result.endedBy === 'released' ? null : `token_stale, ${result.endedBy}`
   }
   if (result?.kind !== 'sessionsRenewed') return null
   const [renewal] = result.renewals
-  return renewal !== undefined && 'refusal' in renewal ? renewal.refusal : null
+  return renewal !== undefined && 'rejection' in renewal ? renewal.rejection : null
 }
 
 /** The periods in which each client relied on the lock, sorted by start time. */
@@ -162,7 +162,7 @@ function guaranteeOf(call: Call, token: Token): { from: number; until: number } 
   if (result.kind === 'sessionOpened') return assured(result.validForMs)
   if (result.kind !== 'sessionsRenewed') return null
   const [renewal] = result.renewals
-  return renewal === undefined || 'refusal' in renewal ? null : assured(renewal.validForMs)
+  return renewal === undefined || 'rejection' in renewal ? null : assured(renewal.validForMs)
 }
 
 /** Merges overlapping periods and drops empty ones. */

@@ -203,7 +203,7 @@ export class Script {
     }
     if (result.kind !== 'sessionsRenewed') return
     for (const renewed of result.renewals) {
-      if ('refusal' in renewed) continue
+      if ('rejection' in renewed) continue
       this.#trackGuarantee({ token: null, session: renewed.session, until: sentAt + renewed.validForMs })
     }
   }
@@ -336,7 +336,7 @@ export function outcomeOf({ reply }: Pick<TrackedCall, 'reply'>): string {
   if (reply === null) return 'waiting'
   if (reply.kind === 'notDone') return reply.code
   if (reply.kind !== 'outcome') return reply.kind
-  return reply.result.kind === 'refused' ? reply.result.code : reply.result.kind
+  return reply.result.kind === 'rejected' ? reply.result.code : reply.result.kind
 }
 
 export function grantOf(call: TrackedCall): GrantResult {
