@@ -7,7 +7,7 @@
 //   --json FILE          where the results are saved (.bench.json)
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
-//   --build DIR          also measure the built checkout in DIR (peers, idle, restart, cli and waiting); repeatable
+//   --build DIR          also measure the built checkout in DIR (peers, redis, idle, restart, cli, waiting); repeatable
 //   --chart FILE         draw the results as an SVG chart (peers)
 //
 import { writeFileSync } from 'node:fs'

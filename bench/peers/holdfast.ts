@@ -31,11 +31,13 @@ export function holdfastOf(build: Build): Contender<ReplicatedSystem> {
   }
 }
 
-export const holdfastWithRedisPort: Contender = {
-  ...holdfastOf(thisBuild),
-  modes: [byLockClient, byNodeRedlock],
-  queueModes: [],
-  start: async () => new HoldfastCluster(await BenchCluster.start(3, { servesRedis: true }), thisBuild),
+export function holdfastWithRedisPort(build: Build): Contender {
+  return {
+    ...holdfastOf(build),
+    modes: build === thisBuild ? [byLockClient, byNodeRedlock] : [byNodeRedlock],
+    queueModes: [],
+    start: async () => new HoldfastCluster(await BenchCluster.start(3, { build, servesRedis: true }), build),
+  }
 }
 
 class HoldfastCluster implements ReplicatedSystem {

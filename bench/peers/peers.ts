@@ -41,7 +41,8 @@ export async function measurePeers(settings: Settings, collector: Collector): Pr
 }
 
 export async function measureRedisPort(settings: Settings, collector: Collector): Promise<void> {
-  await interleave([onOwnLocks(64, installMissing([holdfastWithRedisPort, ...nodeRedlocks]))], settings, collector)
+  const contenders = installMissing([...settings.builds.map(holdfastWithRedisPort), ...nodeRedlocks])
+  await interleave([onOwnLocks(64, contenders)], settings, collector)
 }
 
 function onOwnLocks(clients: number, contenders: readonly Contender[]): readonly Trial[] {
