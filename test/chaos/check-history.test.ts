@@ -102,3 +102,10 @@ t.test('an unexpected response is always a violation', (t) => {
   ])
   t.end()
 })
+
+t.test('two Redis clients that rely on one key at once are a violation', (t) => {
+  const held = (key: string, since: number, until: number): Step => [until, { kind: 'heldKey', key, since, until }]
+  t.same(checkHistory(records(held('x', 0, 10), held('y', 5, 15), held('x', 10, 20))), [])
+  t.match(checkHistory(records(held('x', 0, 30), held('x', 10, 20))), [/^S1: two Redis clients held x/])
+  t.end()
+})

@@ -16,9 +16,23 @@ export function checkHistory(records: readonly TimedRecord[]): readonly string[]
   return [
     ...inOrder.flatMap((record) => (record.kind === 'strange' ? [record.what] : [])),
     ...violationsIn(grantsOf(inOrder)),
+    ...overlappingKeys(inOrder),
     ...broken.map((what) => `S6: ${what}`),
     ...(undecided === 0 ? [] : [`the histories of ${undecided} locks are too tangled to be judged`]),
   ]
+}
+
+/** Describes each time that a Redis client got a key while another still relied on it. */
+function overlappingKeys(records: readonly TimedRecord[]): readonly string[] {
+  const holds = records.flatMap((record) => (record.kind === 'heldKey' && record.since < record.until ? [record] : []))
+  const heldUntil = new Map<string, number>()
+  return holds
+    .toSorted((a, b) => a.since - b.since)
+    .flatMap(({ key, since, until }) => {
+      const earlier = heldUntil.get(key) ?? -Infinity
+      heldUntil.set(key, Math.max(earlier, until))
+      return since < earlier ? [`S1: two Redis clients held ${key} at ${(since / 1000).toFixed(1)} s`] : []
+    })
 }
 
 export function grantsOf(inOrder: readonly TimedRecord[]): readonly Grant[] {
@@ -101,6 +115,7 @@ function historyOf(inOrder: readonly TimedRecord[]): HistoryRecorder {
         })
         break
       case 'counts':
+      case 'heldKey':
       case 'strange':
         break
     }

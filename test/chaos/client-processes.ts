@@ -5,6 +5,7 @@ import type { ChildProcess } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import type { Address } from '../../src/base/address.ts'
 import { compiled, root } from '../support/compiled.ts'
 import { exitCodes } from '../../src/cli/common/exit-codes.ts'
 import type { Random } from '../sim/engine/random.ts'
@@ -12,9 +13,11 @@ import { until } from '../support/processes/process-cluster.ts'
 import type { TimedRecord } from './clients/records.ts'
 import { instant } from './clients/instant.ts'
 import type { ClientPlan } from './clients/main.ts'
+import type { RedisPlan } from './clients/redis-clients.ts'
 
 const clientProgram = compiled('test/chaos/clients/main.js')
 const pythonProgram = join(root, 'test/chaos/clients/python_client.py')
+const redisProgram = compiled('test/chaos/clients/redis-clients.js')
 const jobProgram = compiled('test/chaos/clients/job.js')
 const holdfast = compiled('src/cli/main.js')
 
@@ -27,6 +30,7 @@ export type Side = 'near' | 'far'
 export interface ClientsPlan {
   /** The member URLs that the clients of each side use. */
   readonly endpoints: Readonly<Record<Side, readonly string[]>>
+  readonly sentinels: readonly Address[]
   readonly directory: string
   readonly random: Random
   /** The clients' records in order of arrival; `at` is the time of the event. */
@@ -36,9 +40,9 @@ export interface ClientsPlan {
 export class ClientProcesses implements AsyncDisposable {
   readonly clients: readonly Client[]
 
-  constructor({ endpoints, directory, random, records }: ClientsPlan) {
+  constructor({ endpoints, sentinels, directory, random, records }: ClientsPlan) {
     const begin = (workload: Workload): Client => new Client(workload, records, join(directory, 'clients.log'))
-    this.clients = (['near', 'far'] as const).flatMap((side) => {
+    const native = (['near', 'far'] as const).flatMap((side) => {
       const plan = { endpoints: endpoints[side], random: random.fork(side) }
       return [
         begin(workerOf('bare', { ...plan, name: `${side}-bare` })),
@@ -47,6 +51,7 @@ export class ClientProcesses implements AsyncDisposable {
         begin(jobsOf({ ...plan, name: `${side}-run` })),
       ]
     })
+    this.clients = [...native, begin(redisWorkerOf(sentinels, random.fork('redis')))]
   }
 
   /** All clients release what they hold, and exit. */
@@ -92,6 +97,16 @@ function pythonWorkerOf({ name, endpoints, random }: WorkloadOptions): Workload 
     return [`PYTHONPATH=${join(root, 'clients/python/src')}`, 'python3', '-B', pythonProgram, JSON.stringify(plan)]
   }
   return { name, program: 'env', next, mayEndWith: [] }
+}
+
+/** Sentinel names the members' own addresses, so Redis clients are on the near side. */
+function redisWorkerOf(sentinels: readonly Address[], random: Random): Workload {
+  const name = 'near-redis'
+  const next = (): readonly string[] => {
+    const plan: RedisPlan = { name, sentinels, seed: String(random.next()) }
+    return [redisProgram, JSON.stringify(plan)]
+  }
+  return { name, next, mayEndWith: [] }
 }
 
 function jobsOf({ name, endpoints, random }: WorkloadOptions): Workload {

@@ -1,10 +1,11 @@
 // `npm test -- chaos --minutes M` runs real processes under faults for M minutes and writes a report. `--seed S`
 // injects the same faults again (their effects depend on the machine). `--mutant NAME` runs members with a deliberate
-// bug from test/mutants, to see whether it is detected. The exit code is 1 if a guarantee was violated, or if the run
+// bug from test/mutants, to see whether it is detected, and `--build DIRECTORY` runs those of another checkout.
+// The exit code is 1 if a guarantee was violated, or if the run
 // had too little activity to be conclusive.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { compiled, root } from '../support/compiled.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import type { RunPlan } from './run.ts'
@@ -19,6 +20,7 @@ const { values } = readFlags(import.meta.url, {
     seed: { type: 'string', default: String(Math.floor(Math.random() * 1e6)) },
     report: { type: 'string', default: join('.holdfast', 'chaos') },
     mutant: { type: 'string' },
+    build: { type: 'string' },
   },
 })
 const minutes = Number(values.minutes)
@@ -35,7 +37,8 @@ if (!hasNamespaces) {
 }
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-chaos-'))
 try {
-  const plan: RunPlan = { minutes, seed, hasNamespaces, directory, report, program: mistaken?.program ?? null }
+  const other = values.build === undefined ? null : resolve(values.build, 'build/src/main.js')
+  const plan: RunPlan = { minutes, seed, hasNamespaces, directory, report, program: mistaken?.program ?? other }
   const program = [compiled('test/chaos/run.js'), JSON.stringify(plan)]
   process.exitCode = await runInSandbox(program, { hasNamespaces, signal: stop.signal })
 } finally {

@@ -37,6 +37,15 @@ export const processFaults: readonly Fault[] = [
     },
   },
   {
+    name: 'the leader is stopped for longer than its clients wait',
+    async inject({ leader, describe }) {
+      const member = leader()
+      describe(`${member.id} is stopped`)
+      await member.freeze(5000)
+      await member.node.ready()
+    },
+  },
+  {
     name: 'a machine loses power',
     async inject(context) {
       const member = target(context)

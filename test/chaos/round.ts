@@ -2,6 +2,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createRandom } from '../sim/engine/random.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { clientFaults } from './client-faults.ts'
 import { since } from './clients/records.ts'
 import type { TimedRecord } from './clients/records.ts'
@@ -83,7 +85,11 @@ async function executeRound(plan: RoundPlan, notes: RoundLog): Promise<void> {
   await using network = await createNetwork(plan)
   const { nodes } = network
   await using farSide = await FarSide.of(nodes)
-  const members = nodes.map((node, at) => new Member(node, { httpUrl: farSide.urls[at] ?? node.url, timeline }))
+  const redisPorts = await Promise.all(nodes.map(redisPortsOf))
+  const members = nodes.map(
+    (node, at) =>
+      new Member(node, { httpUrl: farSide.urls[at] ?? node.url, timeline, flags: redisPorts[at]?.flags ?? {} }),
+  )
   using smallDisk = plan.canMount ? new SmallDisk(members) : null
   await using _ends = endOf(members)
   await Promise.race([Promise.all(members.map((member) => member.restart())), timeline.broken])
@@ -92,6 +98,7 @@ async function executeRound(plan: RoundPlan, notes: RoundLog): Promise<void> {
   const endpoints = { near: nodes.map(({ url }) => url), far: farSide.urls }
   await using clientProcesses = new ClientProcesses({
     endpoints,
+    sentinels: redisPorts.map(({ sentinel }) => sentinel),
     directory: plan.directory,
     random: random.fork('clients'),
     records,
@@ -118,6 +125,11 @@ async function executeRound(plan: RoundPlan, notes: RoundLog): Promise<void> {
     writeFileSync(join(plan.directory, 'members.log'), views.map((view) => `${JSON.stringify(view)}\n`).join(''))
     throw error
   }
+}
+
+async function redisPortsOf({ place: { host = '127.0.0.1' } }: ClusterNode) {
+  const [redis, port] = [await freePort(), await freePort()]
+  return { sentinel: { host, port }, flags: { redis: `${host}:${redis}`, sentinel: `${host}:${port}` } }
 }
 
 function statsIn({ timeline, records, injectors }: RoundLog): RoundStats {

@@ -23,6 +23,8 @@ export type ClientRecord =
   | { readonly kind: 'read'; readonly call: string; readonly holder: number | null }
   /** The client asked whether the token is still valid. */
   | { readonly kind: 'checked'; readonly call: string; readonly token: number; readonly valid: boolean }
+  /** A Redis client relied on a key during this time. Its library knows no token. */
+  | { readonly kind: 'heldKey'; readonly key: string; readonly since: number; readonly until: number }
   /** An unexpected response or process exit, which is always a violation. */
   | { readonly kind: 'strange'; readonly what: string }
 
@@ -32,6 +34,7 @@ export type TimedRecord = ClientRecord & { readonly client: string; readonly at:
 /** Returns the record with its times relative to `began`. */
 export function since(began: number, records: TimedRecord): TimedRecord {
   const at = records.at - began
+  if (records.kind === 'heldKey') return { ...records, at, since: records.since - began, until: records.until - began }
   return 'until' in records ? { ...records, at, until: records.until - began } : { ...records, at }
 }
 

@@ -17,7 +17,12 @@ export interface RoundStats {
 }
 
 /** The minimum activity for a round to be conclusive. */
-const atLeast = { grants: { bare: 100, library: 20, run: 3, python: 10 }, leaders: 3, lost: 1, faults: 1 } as const
+const atLeast = {
+  grants: { bare: 100, library: 20, run: 3, python: 10, redis: 20 },
+  leaders: 3,
+  lost: 1,
+  faults: 1,
+} as const
 
 export function statsOf(
   records: readonly TimedRecord[],
@@ -59,7 +64,7 @@ function grantsIn(records: readonly TimedRecord[]): ReadonlyMap<string, number> 
   const grants = new Map<string, number>()
   for (const { kind, client } of records) {
     const [, kindOfClient = ''] = client.split('-')
-    if (kind === 'granted') grants.set(kindOfClient, (grants.get(kindOfClient) ?? 0) + 1)
+    if (kind === 'granted' || kind === 'heldKey') grants.set(kindOfClient, (grants.get(kindOfClient) ?? 0) + 1)
   }
   return grants
 }
