@@ -27,6 +27,15 @@ for (const mode of [{ limit: 5 }, { mode: 'shared' }] as const) {
   })
 }
 
+t.test('close() does not list the lock of hung work that has already lost it', async (t) => {
+  const cluster = await startCluster(t)
+  const client = cluster.client({ timeoutMs: 1000 })
+  for (const name of ['lost', 'held']) void client.withLock(name, () => new Promise(() => {}))
+  await cluster.advance(100)
+  await cluster.loseLock('lost')
+  t.same(await cluster.until(client.close()), { unconfirmed: [{ what: 'lock', name: 'held' }] })
+})
+
 t.test('lead backs off while its work keeps failing, and starts over after a long term', async (t) => {
   const cluster = await startCluster(t)
   const starts: number[] = []
