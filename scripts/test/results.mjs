@@ -62,7 +62,7 @@ export function printSummary(results) {
   for (const { suite, name } of failures) console.log(`not ok ${suite}: ${name}`)
   const commits = results.flatMap(({ commit }) => commit ?? [])
   if (commits.length > 0)
-    console.log(`${commits.length} results are from earlier runs, on ${[...new Set(commits)].join(', ')}.`)
+    console.log(`Results from earlier runs: ${commits.length}, on ${[...new Set(commits)].join(', ')}.`)
   console.log(`This run took ${Math.round(process.uptime())} s, and ${Math.round(cpuSeconds())} s of CPU time.`)
   console.log(`${sum(results, 'passed')} passed, ${sum(results, 'failed')} failed`)
 }

@@ -2,8 +2,8 @@
 // file and no other.
 import t from 'tap'
 import type { Test } from 'tap'
-import { execFile } from 'node:child_process'
-import { join } from 'node:path'
+import { execFile, spawnSync } from 'node:child_process'
+import { join, relative } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from '../support/compiled.ts'
 
@@ -75,4 +75,26 @@ t.test('each way to go wrong fails its own file, and the files after it still ru
   }
   t.same([results['first']?.failed, results['last']?.failed], [0, 0])
   t.match(results['assertion']?.output, /batch\.mjs \S+first\.mjs \S+assertion\.mjs$/, 'the command that repeats it')
+})
+
+t.test('a resumed run repeats only what has not passed, and its summary covers both runs', async (t) => {
+  const directory = t.testdir({ 'check.mjs': 'process.exitCode = Number(process.argv[2])' })
+  const program = `
+    import { openJournal } from './scripts/test/results.mjs'
+    import { runSuites } from './scripts/test/runner.mjs'
+    const [journal, program, exitCode, isResumed] = process.argv.slice(1)
+    const suite = { name: 'checks', program, runs: { sound: ['0'], broken: [exitCode] } }
+    const options = { required: [], coverage: null, journal: openJournal(journal, { isResumed }) }
+    process.exitCode = await runSuites([suite], options)`
+  const paths = [join(directory, 'journal'), relative(join(root, 'build'), join(directory, 'check.mjs'))]
+  const run = (...args: string[]) =>
+    spawnSync(process.execPath, ['--input-type=module', '-e', program, ...paths, ...args], {
+      cwd: root,
+      encoding: 'utf8',
+    })
+  t.match(run('1'), { status: 1, stdout: /^not ok checks: broken\n.*\n1 passed, 1 failed\n$/m })
+  const resumed = run('0', 'resume')
+  t.match(resumed, { status: 0, stdout: /^Results from earlier runs: 1,.*\n.*CPU time\.\n2 passed, 0 failed\n$/m })
+  t.notMatch(resumed.stdout, /checks: sound/)
+  t.match(run('0').stdout, /checks: sound/, 'a run that is not resumed starts over')
 })
