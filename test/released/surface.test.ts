@@ -1,6 +1,6 @@
-// Every public name of each release still exists in the current build. upgrade.test.ts checks those that nodes serve.
+// Every public name of each release still exists in the current build. upgrade.ts checks those that nodes serve.
 import { spawnSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { current, fileOf, releases, startScript } from './builds.ts'
@@ -83,4 +83,9 @@ t.test('a node accepts the flags of every release, and so does `holdfast serve`'
   t.ok(nodeFlags.has('--members'))
   for (const command of [[fileOf(current, 'main.js')], [fileOf(current, 'cli/main.js'), 'serve']])
     t.same(await rejectedFlags(command, [...nodeFlags, '--never-released']), ['--never-released'])
+})
+
+t.test('every release has an upgrade test', async (t) => {
+  for (const { version } of releases)
+    t.ok(existsSync(join(current.directory, `test/released/upgrade-${version}.test.ts`)), version)
 })

@@ -1,9 +1,8 @@
-// Runs one cluster per release through an upgrade: it starts on the release, is killed and restarted on the current
+// Runs the cluster of a release through an upgrade: it starts on the release, is killed and restarted on the current
 // build, rolled back, upgraded again and finalized. Starting nodes is the main cost, so all checks share this cluster,
 // in order.
 import { cpSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import t from 'tap'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { tokenIn } from '../support/processes/http-client.ts'
@@ -21,69 +20,69 @@ import { missingNames, servedNames } from './surface.ts'
 const flags = { 'checkpoint-entries': '40', 'log-tail-bytes': '2000' }
 const finalize = '/v1/cluster/finalize-upgrade'
 
-for (const release of releases) {
-  t.test(`a cluster of ${release.version}`, async (t) => {
-    const cluster = await MixedCluster.start(t, release, flags)
-    if (isAtLeast(release, '0.2.0')) await cluster.replaceFirstMember(release)
-    const first = cluster.member(0)
-    await t.test('serves the current client and CLI', (t) => useCurrentClient(t, cluster, release))
+export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
+  const release = releases.find((build) => build.version === version)
+  if (release === undefined) throw new Error(`${version} is not a release`)
+  const cluster = await MixedCluster.start(t, release, flags)
+  if (isAtLeast(release, '0.2.0')) await cluster.replaceFirstMember(release)
+  const first = cluster.member(0)
+  await t.test('serves the current client and CLI', (t) => useCurrentClient(t, cluster, release))
 
-    const releasedNames = await servedNames(cluster)
-    const records = await storeRecords(cluster, release, 'released')
-    await checkpoint(first)
-    const tombstones = await storeTombstones(cluster, release, 'tombstones')
-    if (isAtLeast(release, '0.2.0')) await completeRun(first)
-    const releasedBackup = await backUp(cluster)
-    await Promise.all(cluster.members.map(({ node }) => node.kill()))
-    await t.test('is recovered by the current build from one of its data directories', (t) =>
-      expectRecovery(t, cluster, { release, backup: releasedBackup }),
-    )
+  const releasedNames = await servedNames(cluster)
+  const records = await storeRecords(cluster, release, 'released')
+  await checkpoint(first)
+  const tombstones = await storeTombstones(cluster, release, 'tombstones')
+  if (isAtLeast(release, '0.2.0')) await completeRun(first)
+  const releasedBackup = await backUp(cluster)
+  await Promise.all(cluster.members.map(({ node }) => node.kill()))
+  await t.test('is recovered by the current build from one of its data directories', (t) =>
+    expectRecovery(t, cluster, { release, backup: releasedBackup }),
+  )
 
-    await t.test('opens with the current build after a crash, with its checkpoints, log and members', async (t) => {
-      await cluster.restartAll(current)
-      for (const set of [tombstones, records]) for (const member of cluster.members) await set.check(t, member)
-      const { members } = (await first.get('/v1/cluster')).body as { members: { id: string }[] }
-      t.equal(members.map(({ id }) => id).join(), cluster.members.map(({ id }) => id).join())
-    })
-    await t.test('keeps its routes, fields and metrics', async (t) => {
-      for (const name of ['field post /v1/locks/{lock}/acquire 200.token', 'label holdfast_peer_connected peer'])
-        t.ok(releasedNames.includes(name), name)
-      t.same(missingNames(releasedNames, await servedNames(cluster)), [])
-    })
-    const unfinalizedBackup = await backUp(cluster)
-
-    await t.test('is rolled back, upgraded and finalized node by node while locks are held', (t) =>
-      underLoad(t, { cluster, release }, async (progress) => {
-        await roll(cluster, release, progress)
-        await records.check(t, first)
-        await roll(cluster, current, progress, async () => {
-          await expectIncomplete(t, first, release)
-          await checkStops(t, cluster)
-        })
-        const revokeEarlierSession = await useUnfinalizedCluster(t, cluster)
-        await finalizeAndCrash(t, cluster, release)
-        await revokeEarlierSession()
-        await progress()
-      }),
-    )
-    await t.test('serves the client and CLI of the release', (t) => useReleasedClient(t, cluster, release))
-    await t.test('cannot be rolled back after finalization', (t) => expectNoRollback(t, cluster, release))
-
-    await t.test('still has its records, and grants a lock to a waiter that the release queued', async (t) => {
-      await records.check(t, first)
-      const holder = async () => ((await first.get(records.path('ttl'))).body['holders'] as [{ token: number }])[0]
-      await first.post(records.path('ttl/release'), { token: (await holder()).token })
-      t.ok((await holder()).token > unfinalizedBackup.token)
-    })
-    await Promise.all(cluster.members.map(({ node }) => node.kill()))
-
-    await t.test('is restored by the current build from its backup', (t) =>
-      expectRestore(t, releasedBackup, { release, build: current }),
-    )
-    await t.test('is restored by the release from a backup that the current build took before finalization', (t) =>
-      expectRestore(t, unfinalizedBackup, { release, build: release }),
-    )
+  await t.test('opens with the current build after a crash, with its checkpoints, log and members', async (t) => {
+    await cluster.restartAll(current)
+    for (const set of [tombstones, records]) for (const member of cluster.members) await set.check(t, member)
+    const { members } = (await first.get('/v1/cluster')).body as { members: { id: string }[] }
+    t.equal(members.map(({ id }) => id).join(), cluster.members.map(({ id }) => id).join())
   })
+  await t.test('keeps its routes, fields and metrics', async (t) => {
+    for (const name of ['field post /v1/locks/{lock}/acquire 200.token', 'label holdfast_peer_connected peer'])
+      t.ok(releasedNames.includes(name), name)
+    t.same(missingNames(releasedNames, await servedNames(cluster)), [])
+  })
+  const unfinalizedBackup = await backUp(cluster)
+
+  await t.test('is rolled back, upgraded and finalized node by node while locks are held', (t) =>
+    underLoad(t, { cluster, release }, async (progress) => {
+      await roll(cluster, release, progress)
+      await records.check(t, first)
+      await roll(cluster, current, progress, async () => {
+        await expectIncomplete(t, first, release)
+        await checkStops(t, cluster)
+      })
+      const revokeEarlierSession = await useUnfinalizedCluster(t, cluster)
+      await finalizeAndCrash(t, cluster, release)
+      await revokeEarlierSession()
+      await progress()
+    }),
+  )
+  await t.test('serves the client and CLI of the release', (t) => useReleasedClient(t, cluster, release))
+  await t.test('cannot be rolled back after finalization', (t) => expectNoRollback(t, cluster, release))
+
+  await t.test('still has its records, and grants a lock to a waiter that the release queued', async (t) => {
+    await records.check(t, first)
+    const holder = async () => ((await first.get(records.path('ttl'))).body['holders'] as [{ token: number }])[0]
+    await first.post(records.path('ttl/release'), { token: (await holder()).token })
+    t.ok((await holder()).token > unfinalizedBackup.token)
+  })
+  await Promise.all(cluster.members.map(({ node }) => node.kill()))
+
+  await t.test('is restored by the current build from its backup', (t) =>
+    expectRestore(t, releasedBackup, { release, build: current }),
+  )
+  await t.test('is restored by the release from a backup that the current build took before finalization', (t) =>
+    expectRestore(t, unfinalizedBackup, { release, build: release }),
+  )
 }
 
 /** Switches the members to `build` one by one. On the way, each of the two builds leads followers of the other. */
