@@ -19,7 +19,8 @@ t.test('H74 the cleanup of a closed session survives a snapshot and the loss of 
   c.stop()
   script.until(() => !c.isUp, 'C has stopped')
   script.ask(a, { kind: 'closeSession', session })
-  t.equal(script.read(b, last), null)
+  t.equal(script.read(b, asLockName('s61')), null)
+  t.equal(script.read(b, last), grantOf(waiter).token, 'the lock that has a waiter is handed over first (L1)')
 
   const closedAt = script.world.lockChecks.index
   script.until(() => script.replicaOf(a).core.raft.log.start.index > closedAt, 'the log that C needs is trimmed')
@@ -28,7 +29,7 @@ t.test('H74 the cleanup of a closed session survives a snapshot and the loss of 
   t.equal(script.replicaOf(c).lock.cleanups.size, 1)
   a.crash(false)
   t.ok(hasBacklog(state))
-  script.until(() => waiter.reply !== null && !hasBacklog(state), 'the next leader has finished the cleanup')
+  script.until(() => !hasBacklog(state), 'the next leader has finished the cleanup')
   t.equal(script.read(c, last), grantOf(waiter).token)
   t.same([state.sessions.size, state.held], [0, 1])
 })
