@@ -15,6 +15,8 @@ import type { CallsEvents } from './rare-events.ts'
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>
   readonly program: Pick<ClientProgram, 'name' | 'process' | 'onLost'>
+  /** Read once, because reading `lock.signal` makes the client check the deadline. */
+  readonly signal: AbortSignal
 }
 
 export class HolderChecks {
@@ -40,8 +42,8 @@ export class HolderChecks {
   }
 
   /** Records that a client was granted a lock. */
-  begins(belief: Belief): void {
-    const { lock } = belief
+  begins({ lock, program }: Omit<Belief, 'signal'>): void {
+    const belief = { lock, program, signal: lock.signal }
     this.grants++
     if (isReliedOn(belief)) {
       const before = this.#highestTokens.get(lock.name) ?? 0
@@ -65,8 +67,8 @@ export class HolderChecks {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
   }
 
-  holds(program: Belief['program']): boolean {
-    return this.#held.some((belief) => belief.program === program && !belief.lock.signal.aborted)
+  holds(process: Belief['program']['process']): boolean {
+    return this.#held.some((belief) => belief.program.process === process && !belief.signal.aborted)
   }
 
   /**
@@ -85,7 +87,7 @@ export class HolderChecks {
       const killers = onLost === 'kill' ? process.threads : onLost === 'exit' ? [process.main] : []
       assert(!killers.some((thread) => process.canReact(thread)), () => lostBy(belief, 'its process lives'))
       if (!process.canReact(process.main)) continue
-      assert(lock.signal.aborted, () => lostBy(belief, 'it was not notified'))
+      assert(belief.signal.aborted, () => lostBy(belief, 'it was not notified'))
       assert(lock.remainingMs() === 0, () => lostBy(belief, 'it has time left'))
     }
   }
@@ -138,12 +140,8 @@ export class HolderChecks {
 }
 
 /** Whether the client relies on the lock right now. A revoked lock stays valid until its deadline. */
-function isReliedOn({ lock, program }: Belief): boolean {
-  return (
-    program.process.main.isRunning &&
-    (!lock.signal.aborted || isRevocation(lock.signal.reason)) &&
-    lock.remainingMs() > 0
-  )
+function isReliedOn({ lock, program, signal }: Belief): boolean {
+  return program.process.main.isRunning && (!signal.aborted || isRevocation(signal.reason)) && lock.remainingMs() > 0
 }
 
 function lostBy({ lock, program }: Belief, what: string): string {

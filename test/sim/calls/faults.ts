@@ -37,6 +37,7 @@ export interface FaultDeps {
   readonly time: VirtualProcess
   readonly locks: readonly string[]
   clients(): readonly ClientProcess[]
+  holdsLock(client: ClientProcess): boolean
   killClient(client: ClientProcess): void
 }
 
@@ -89,8 +90,11 @@ export class CallsFaults {
       case 'handOver':
         host.member.node?.replica?.transfer({ to: null, done: () => {} })
         return
-      default:
+      case 'stopClient':
+      case 'killClient':
         return this.#injectAtClient(kind, random.pick(this.#deps.clients()))
+      default:
+        return this.#injectAtClient(kind, this.#pickHolder())
     }
   }
 
@@ -115,6 +119,12 @@ export class CallsFaults {
         client.swallowedLock = random.pick(locks)
         return this.#after(() => (client.swallowedLock = null))
     }
+  }
+
+  #pickHolder(): ClientProcess {
+    const clients = this.#deps.clients()
+    const holders = clients.filter((client) => this.#deps.holdsLock(client))
+    return this.#deps.random.pick(holders.length > 0 ? holders : clients)
   }
 
   #pickConnection(): ClientNetwork['all'][number] | null {

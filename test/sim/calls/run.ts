@@ -153,6 +153,7 @@ class CallsWorld {
       },
       ...{ kinds: scenario.faults, pauseMs: scenario.faultPauseMs, lastsMs: scenario.faultMs, locks: scenario.locks },
       clients: () => this.#running.map(({ program }) => program.process),
+      holdsLock: (client) => this.beliefs.holds(client),
       killClient: (client) => this.#kill(client),
     })
     faults.start()
@@ -211,7 +212,7 @@ class CallsWorld {
     // S5 lets the clocks of the client and of the leader each drift by 1/1000.
     const rate = scenario.hasRealClocks ? own.fork('clock').between(0.999 / 1.001, 1.001 / 0.999) : 1
     const process = new ClientProcess(name, this.#deps.time, { rate, hasBootClock: scenario.hasRealClocks })
-    process.renewalDelayMs = own.fork('delay').pick(scenario.renewalDelaysMs)
+    if (!this.#isHealed) process.renewalDelayMs = own.fork('delay').pick(scenario.renewalDelaysMs)
     const broken = (error: unknown): void => this.#fail(error)
     const program = new ClientProgram({
       ...{ process, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },
@@ -239,7 +240,7 @@ class CallsWorld {
     const killed = this.#running.find(({ program }) => program.process === process)
     if (killed === undefined) return
     this.#deps.trace.note(`${killed.program.name} ends`)
-    if (this.beliefs.holds(killed.program)) this.events.count('clients that died holding a lock')
+    if (this.beliefs.holds(process)) this.events.count('clients that died holding a lock')
     if (killed.work.waiting > 0) this.events.count('clients that died waiting')
     killed.program.end()
     if (!this.#isFinishing) this.calls += killed.work.calls
@@ -257,6 +258,7 @@ class CallsWorld {
     this.#network.heal()
     await this.#settle()
     this.#isHealed = true
+    for (const { program } of this.#running) program.process.renewalDelayMs = 0
     await this.#advance(calmMs)
   }
 
