@@ -11,6 +11,7 @@ import { eventMutants } from './events.ts'
 import { ownerMutants } from './owners.ts'
 import { holdTimeMutants } from './hold-times.ts'
 import { keyMutants } from './keys.ts'
+import { leaseMutants } from './leases.ts'
 import { lockMutants } from './lockfsm.ts'
 import { memberMutants } from './members.ts'
 import type { Mutant } from './mutant.ts'
@@ -23,6 +24,7 @@ import { redisMutants } from './redis.ts'
 import { revokingMutants } from './revoking.ts'
 import { runMutants } from './runs.ts'
 import { multiLockMutants } from './multi-lock.ts'
+import { serviceMutants } from './service.ts'
 import { sharedModeMutants } from './shared-modes.ts'
 import { storageMutants } from './storage.ts'
 import { timeMutants } from './time.ts'
@@ -48,8 +50,10 @@ export const mutants: readonly Mutant[] = [
   ...commandMutants,
   ...nodeMutants,
   ...eventMutants,
+  ...serviceMutants,
   ...muxMutants,
   ...clientMutants,
+  ...leaseMutants,
   ...capacityMutants,
   ...storageMutants,
   ...recoveryMutants,
