@@ -10,10 +10,11 @@ import type { Random } from '../engine/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 export const previousRelease: ReleaseInfo = { release: '0.2.0', maxVersion: asClusterVersion(4) }
+const release030: ReleaseInfo = { release: '0.3.0', maxVersion: asClusterVersion(5) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
 /** A simulation with mixed releases uses one of these sets besides the newest release. */
-const earlierSets = [[firstRelease], [previousRelease], [firstRelease, previousRelease]]
+const earlierSets = [[firstRelease], [previousRelease], [release030], [firstRelease, previousRelease, release030]]
 
 export class ReleasePicker {
   readonly #timeline: Timeline
