@@ -3,18 +3,18 @@
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { isRevocation } from '../../../src/client/shared/errors.ts'
-import type { Lock } from '../../../src/client/shared/types.ts'
+import type { Lock, OnLost } from '../../../src/client/shared/types.ts'
 import { asLockName } from '../../../src/base/ids.ts'
 import { viewLock } from '../../../src/lockfsm/views/queries.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Cluster } from './cluster.ts'
-import type { ClientProgram } from './client-program.ts'
+import type { ClientProcess } from './client-process.ts'
 import type { CallsEvents } from './rare-events.ts'
 
 interface Belief {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'>
-  readonly program: Pick<ClientProgram, 'name' | 'process' | 'onLost'>
+  readonly program: { readonly name: string; readonly process: ClientProcess; readonly onLost: OnLost }
   /** Read once, because reading `lock.signal` makes the client check the deadline. */
   readonly signal: AbortSignal
 }
@@ -67,7 +67,7 @@ export class HolderChecks {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
   }
 
-  holds(process: Belief['program']['process']): boolean {
+  holds(process: ClientProcess): boolean {
     return this.#held.some((belief) => belief.program.process === process && !belief.signal.aborted)
   }
 
