@@ -1,4 +1,4 @@
-# Lets a drain or rollout.sh evict a ready pod only while all other pods are ready.
+# Lets a drain evict a ready pod only while all other pods are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # Replaces the pods of the StatefulSet that differ from its template, one at a time, and never at the cost of quorum.
-# Run it after `kubectl apply`. It keeps no state, so it can be interrupted, repeated, or run twice at once.
+# It is required only with the update strategy OnDelete. With RollingUpdate, it waits for the controller, and replaces
+# outdated pods that are not running, which the controller may never reach.
+# It keeps no state, so it can be interrupted, repeated, or run twice at once.
 #
 # Usage: [NAMESPACE=holdfast] rollout.sh [SECONDS]
 #

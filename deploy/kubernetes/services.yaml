@@ -7,7 +7,7 @@ metadata:
     app.kubernetes.io/name: holdfast
 spec:
   clusterIP: None
-  # Nodes must resolve each other before they can become ready.
+  # Nodes must resolve each other before they can become ready, and while a terminating pod waits to stop.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: holdfast

@@ -10,12 +10,11 @@ spec:
   serviceName: nodes
   # A node is not ready without a quorum, so pods must start in parallel.
   podManagementPolicy: Parallel
-  # Run rollout.sh after every change. With RollingUpdate, the controller deletes a healthy pod even while a pod with a
-  # lower number is down, and ignores the disruption budget.
+  # The controller deletes a healthy pod even while another is down. HOLDFAST_SAFE_STOP makes that safe.
   updateStrategy:
-    type: OnDelete
-    # Clears the options of an earlier RollingUpdate, which the API server rejects beside OnDelete.
-    rollingUpdate: null
+    type: RollingUpdate
+    # Without this, a pod that you delete in order to repair it could return with its old template.
+    rollingUpdate: { partition: 0 }
   selector:
     matchLabels:
       app.kubernetes.io/name: holdfast
@@ -25,8 +24,8 @@ spec:
         app.kubernetes.io/name: holdfast
     spec:
       automountServiceAccountToken: false
-      # Covers the preStop hook and the graceful shutdown.
-      terminationGracePeriodSeconds: 45
+      # A pod that the quorum needs keeps running for up to a day, so that there is time to repair the others.
+      terminationGracePeriodSeconds: 86400
       # Service links would add environment variables that begin with HOLDFAST_.
       enableServiceLinks: false
       securityContext:
@@ -52,6 +51,7 @@ spec:
       containers:
         - name: holdfast
           image: holdfast
+          imagePullPolicy: IfNotPresent
           env:
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
@@ -68,6 +68,8 @@ spec:
             # Uncomment these if pods have only IPv6 addresses.
             # - { name: HOLDFAST_HTTP, value: '[::]:7100' }
             # - { name: HOLDFAST_PEER_LISTEN, value: '[::]:7200' }
+            # After SIGTERM, the node keeps serving until the cluster keeps its quorum without it.
+            - { name: HOLDFAST_SAFE_STOP, value: 'true' }
             - { name: HOLDFAST_PEER_ADDRESS, value: '$(HOLDFAST_ID).$(DOMAIN):7200' }
             - { name: HOLDFAST_HTTP_URL, value: 'https://$(HOLDFAST_ID).$(DOMAIN):7100' }
             # The addresses of the console behind the service `holdfast`.
@@ -99,11 +101,6 @@ spec:
             httpGet: { scheme: HTTPS, port: https, path: /readyz }
             periodSeconds: 2
             timeoutSeconds: 2
-          # A drain only counts ready pods, which may not be linked to one another yet. A hook can delay the stop until
-          # they are, but cannot prevent it.
-          lifecycle:
-            preStop:
-              exec: { command: [sh, -c, 'holdfast can-stop "$HOLDFAST_ID" --wait 30s --timeout 2s'] }
           # No CPU limit, because a throttled leader misses its heartbeats.
           resources:
             requests: { cpu: 500m, memory: 1Gi }

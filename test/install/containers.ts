@@ -3,7 +3,7 @@
 // ports and host names.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
@@ -22,6 +22,8 @@ export interface ContainerOptions {
   readonly host: string
   /** Gives the container a new IP address, while its host name keeps resolving to the old one. */
   readonly hasMoved?: boolean
+  /** Replaces the image's entry point and command. */
+  readonly command?: readonly string[] | undefined
   readonly variables: Readonly<Record<string, string>>
   /** `source` is relative to the network's directory, and is created if it is missing. */
   readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
@@ -32,6 +34,10 @@ export interface Container {
   /** Runs the words that follow it in the container, from the network's shell. */
   readonly enter: readonly string[]
   readonly shell: Shell
+  /** Resolves to the exit code. */
+  readonly exited: Promise<unknown>
+  /** Returns what the container has written to stdout. */
+  log(): string
   /** Returns the exit code. */
   stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
 }
@@ -47,7 +53,14 @@ export class ContainerNetwork {
   #ports = 0
 
   private constructor(t: Test, directory: string, pid: number | undefined) {
-    const path = [`${directory}/bin`, `${installed.tools}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
+    const path = [
+      `${directory}/bin`,
+      `${installed.tools}/bin`,
+      `${installed.helm}/bin`,
+      dirname(process.execPath),
+      '/usr/sbin',
+      '/usr/bin',
+    ]
     const environment = ['env', '-i', `--chdir=${directory}`, `HOME=${directory}`, `PATH=${path.join(':')}`]
     this.directory = directory
     this.#t = t
@@ -58,7 +71,7 @@ export class ContainerNetwork {
   static async create(t: Test): Promise<ContainerNetwork> {
     const directory = temporaryDirectory(t)
     writeFileSync(join(directory, 'hosts'), '127.0.0.1 localhost\n')
-    await hostShell(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -r deploy compose.yaml '${directory}'
+    await hostShell(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -rL deploy compose.yaml '${directory}'
       mkdir '${directory}/bin'; ln -s ../program/build/src/cli/main.js '${directory}/bin/holdfast'`)
     const setup = `mount -t tmpfs tmpfs /run; mount --bind '${directory}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
@@ -69,8 +82,12 @@ export class ContainerNetwork {
   }
 
   /** Runs a server on the containers' network until the test ends. */
-  serve(command: readonly string[], errors: 'ignore' | 'inherit' = 'ignore'): ChildProcess {
-    const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', 'ignore', errors] })
+  serve(
+    command: readonly string[],
+    errors: 'ignore' | 'inherit' = 'ignore',
+    output: 'ignore' | number = 'ignore',
+  ): ChildProcess {
+    const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', output, errors] })
     const ended = once(child, 'exit')
     this.#t.teardown(async () => {
       child.kill('SIGKILL')
@@ -83,16 +100,21 @@ export class ContainerNetwork {
     const ip = (setup.hasMoved ? undefined : this.#ips.get(setup.host)) ?? (await this.#connect(setup.host))
     for (const { source } of setup.mounts) await this.shell(`install -d -o ${user} -g ${group} '${source}'`)
     const inside = commandToEnter(ip, setup)
-    const child = this.serve([...inside, ...entrypoint], 'inherit')
-    const ended = once(child, 'exit')
+    const logFile = join(this.directory, `${setup.host}.log`)
+    const output = openSync(logFile, 'w')
+    const child = this.serve([...inside, ...(setup.command ?? entrypoint)], 'inherit', output)
+    closeSync(output)
+    const exited = once(child, 'exit').then(([code]) => code)
+    const firstProcess = await childOf(await childOf(child.pid, /^bwrap$/), /./)
     return {
       ip,
       enter: inside,
       shell: shellThrough(...this.#enter, ...inside),
-      stop: async (signal) => {
-        const bubblewrap = await childOf(child.pid, /^bwrap$/)
-        process.kill(await childOf(bubblewrap, /./), signal)
-        return (await ended)[0]
+      exited,
+      log: () => readFileSync(logFile, 'utf8'),
+      stop: (signal) => {
+        if (child.exitCode === null) process.kill(firstProcess, signal)
+        return exited
       },
     }
   }

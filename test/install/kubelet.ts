@@ -1,6 +1,6 @@
 // Simulates the scheduler and the kubelet, which need a container engine. It runs the pods that the real controllers
 // create, reports their status, and terminates those that are deleted. It never decides which pod is replaced.
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Container, ContainerNetwork } from './containers.ts'
@@ -9,33 +9,41 @@ import { installed } from './shell.ts'
 
 type ProbeName = 'startupProbe' | 'livenessProbe' | 'readinessProbe'
 
-interface ContainerSpec extends Record<ProbeName, { httpGet: { scheme: string; port: string; path: string } }> {
+interface ContainerSpec extends Partial<
+  Record<ProbeName, { httpGet: { scheme: string; port: string; path: string } }>
+> {
   readonly name: string
   readonly image: string
+  readonly command?: readonly string[]
   readonly env: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[]
-  readonly ports: readonly { name: string; containerPort: number }[]
+  readonly ports?: readonly { name: string; containerPort: number }[]
   readonly volumeMounts: readonly { name: string; mountPath: string; readOnly?: boolean }[]
-  readonly lifecycle: { preStop: { exec: { command: readonly string[] } } }
+}
+
+interface Volume {
+  readonly name: string
+  readonly secret?: { secretName: string }
+  readonly persistentVolumeClaim?: { claimName: string }
 }
 
 interface PodObject {
+  /** `deletionTimestamp` is the end of the grace period. */
   readonly metadata: { name: string; uid: string; deletionTimestamp?: string }
-  readonly spec: {
-    subdomain: string
-    containers: [ContainerSpec]
-    volumes: readonly { name: string; secret?: { secretName: string }; persistentVolumeClaim?: { claimName: string } }[]
-  }
+  readonly spec: { subdomain?: string; restartPolicy: string; containers: [ContainerSpec]; volumes: readonly Volume[] }
 }
 
 interface Pod {
   object: PodObject
   container: Container | null
+  /** That of its last container; undefined until one has exited. */
+  exitCode?: unknown
   isReady: boolean
+  reported: string
 }
 
 const namespace = 'holdfast'
 const base = `/api/v1/namespaces/${namespace}`
-const pollMs = 200
+const pollMs = 400
 
 export class Kubelet {
   /** The names of pods, and the images, whose containers cannot start. */
@@ -44,8 +52,10 @@ export class Kubelet {
   readonly unreported = new Set<string>()
   /** Pods that get a new IP address at their next start, while DNS keeps the old one. */
   readonly moving = new Set<string>()
-  /** For each pod that was deleted: its name, and how its hook and its process ended. */
+  /** For each pod that was deleted: its name, and how its process ended. */
   readonly terminations: string[] = []
+  /** The smallest number of running containers after any exit since this was last reset. */
+  fewestRunning = Infinity
   readonly #network: ContainerNetwork
   readonly #api: KubernetesApi
   readonly #pods = new Map<string, Pod>()
@@ -58,7 +68,10 @@ export class Kubelet {
     // The API server would pass `kubectl exec` on to the kubelet. This wrapper enters the container directly.
     mkdirSync(join(network.directory, 'exec'))
     const wrapper = `#!/bin/bash
-      [[ " $*" =~ ' exec '([^ ]+).*' -- '(.*) ]] && exec sh "exec/\${BASH_REMATCH[1]}" \${BASH_REMATCH[2]}
+      if [[ " $*" =~ ' exec '(-i' ')?([^ ]+) ]]; then
+        while [[ $1 != -- ]]; do shift; done
+        exec sh "exec/\${BASH_REMATCH[2]}" "\${@:2}"
+      fi
       exec '${installed.tools}/bin/kubectl' --warnings-as-errors "$@"`
     writeFileSync(join(network.directory, 'bin/kubectl'), wrapper, { mode: 0o755 })
     this.#tasks.push(this.#watch())
@@ -85,35 +98,40 @@ export class Kubelet {
 
   /** Kills the pod's process. It is restarted unless it is `broken`. */
   async crash(name: string): Promise<void> {
-    const container = this.container(name)
-    await container.stop('SIGKILL')
-    const pod = this.#pods.get(name)
-    if (pod !== undefined) Object.assign(pod, { container: null, isReady: false })
+    await this.container(name).stop('SIGKILL')
   }
 
   /** Like the kubelet, the API server's proxy sends no key and checks no certificate. */
   async probe(name: string, kind: ProbeName): Promise<boolean> {
     const spec = this.#pods.get(name)?.object.spec.containers[0]
-    if (spec === undefined) return false
+    if (spec?.[kind] === undefined) return spec !== undefined
     const { scheme, port, path } = spec[kind].httpGet
-    const number = spec.ports.find((each) => each.name === port)?.containerPort
+    const number = spec.ports?.find((each) => each.name === port)?.containerPort
     return this.#api('GET', `${base}/pods/${scheme.toLowerCase()}:${name}:${number}/proxy${path}`).then(
       () => true,
       () => false,
     )
   }
 
-  /** Writes the current secrets into the directories that the pods mount. */
+  /** Writes the current secrets into the directories that the pods mount. This also happens when a container starts. */
   async deliverSecrets(): Promise<void> {
     for (const { metadata, data } of JSON.parse(await this.#api('GET', `${base}/secrets`)).items) {
       const directory = join(this.#network.directory, 'volumes', metadata.name)
       mkdirSync(directory, { recursive: true })
-      for (const [file, content] of Object.entries<string>(data))
-        writeFileSync(join(directory, file), content, 'base64')
+      for (const [file, content] of Object.entries<string>(data)) {
+        writeFileSync(join(directory, '.next'), content, 'base64')
+        renameSync(join(directory, '.next'), join(directory, file))
+      }
     }
   }
 
+  /** The directory of a claim's volume, relative to that of the network. A new claim with the same name is empty. */
+  async volumeOf(claimName: string): Promise<string> {
+    return `volumes/${JSON.parse(await this.#api('GET', `${base}/persistentvolumeclaims/${claimName}`)).metadata.uid}`
+  }
+
   async #watch(): Promise<void> {
+    await this.#api('POST', '/api/v1/nodes', { metadata: { name: 'machine' } })
     for (; !this.#isStopped; await pause(pollMs)) {
       const objects: readonly PodObject[] = JSON.parse(await this.#api('GET', `${base}/pods`)).items
       for (const object of objects) {
@@ -122,7 +140,7 @@ export class Kubelet {
           known.object = object
           continue
         }
-        const pod: Pod = { object, container: null, isReady: false }
+        const pod: Pod = { object, container: null, isReady: false, reported: '' }
         this.#pods.set(object.metadata.name, pod)
         this.#tasks.push(this.#run(pod))
       }
@@ -132,66 +150,91 @@ export class Kubelet {
   /** Runs a pod from its creation to its deletion. */
   async #run(pod: Pod): Promise<void> {
     const { metadata, spec } = pod.object
-    const { name } = metadata
-    const [{ name: containerName, image }] = spec.containers
+    const { name, uid } = metadata
     // A pod that is bound to a machine is deleted gracefully: its object stays until the kubelet removes it.
-    await this.#api('POST', `${base}/pods/${name}/binding`, { metadata: { name }, target: { name: 'machine' } })
-    let reported = ''
+    const binding = { metadata: { name, uid }, target: { name: 'machine' } }
+    if ((await this.#api('POST', `${base}/pods/${name}/binding`, binding).catch(ifGone)) === null) return
     for (; pod.object.metadata.deletionTimestamp === undefined; await pause(pollMs)) {
       if (this.#isStopped) return
-      if (!this.broken.has(name) && !this.broken.has(image)) pod.container ??= await this.#start(pod.object)
-      const { container } = pod
-      const ready = container !== null && (await this.probe(name, 'readinessProbe'))
-      const state = container === null ? { waiting: {}, running: null } : { waiting: null, running: { startedAt } }
-      const status = {
-        phase: 'Running',
-        ...(container !== null && { podIP: container.ip, podIPs: [{ ip: container.ip }] }),
-        conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
-        containerStatuses: [{ name: containerName, image, ready, state }],
-      }
-      if (JSON.stringify(status) !== reported && !this.unreported.has(name)) {
-        await this.#api('PATCH', `${base}/pods/${name}/status`, { status })
-        reported = JSON.stringify(status)
-      }
-      pod.isReady = ready && pod.container === container
+      const isBroken = this.broken.has(name) || this.broken.has(spec.containers[0].image)
+      if (pod.container === null && !isBroken && !hasEnded(pod)) await this.#start(pod)
+      await this.#report(pod)
     }
     await this.#terminate(pod)
   }
 
   async #terminate(pod: Pod): Promise<void> {
-    const { container, object } = pod
-    const { name } = object.metadata
-    pod.isReady = false
-    const hook = object.spec.containers[0].lifecycle.preStop.exec.command.map(quoted).join(' ')
-    const hookResult = await container?.shell(hook).catch(String)
-    const exitCode = await container?.stop('SIGTERM')
-    pod.container = null
-    this.terminations.push(container === null ? `${name} was not running` : `${hookResult}; exit ${String(exitCode)}`)
-    await this.#api('DELETE', `${base}/pods/${name}?gracePeriodSeconds=0`)
+    const { name, uid } = pod.object.metadata
+    const exited = pod.container?.stop('SIGTERM')
+    for (; pod.container !== null; await pause(pollMs)) {
+      if (this.#isStopped) return
+      if (Date.now() > Date.parse(pod.object.metadata.deletionTimestamp ?? '')) await pod.container.stop('SIGKILL')
+      await this.#report(pod)
+    }
+    this.terminations.push(
+      `${name} ${exited === undefined ? 'was not running' : `exited with ${String(await exited)}`}`,
+    )
+    await this.#api('DELETE', `${base}/pods/${name}`, { gracePeriodSeconds: 0, preconditions: { uid } }).catch(ifGone)
   }
 
-  async #start({ metadata: { name }, spec }: PodObject): Promise<Container> {
+  async #report(pod: Pod): Promise<void> {
+    const { container, object } = pod
+    const { name } = object.metadata
+    const [{ name: containerName, image }] = object.spec.containers
+    const ready = container !== null && (await this.probe(name, 'readinessProbe'))
+    const started = ready || (container !== null && (await this.probe(name, 'startupProbe')))
+    const state = container === null ? { waiting: {}, running: null } : { waiting: null, running: { startedAt } }
+    const status = {
+      phase: hasEnded(pod) ? (pod.exitCode === 0 ? 'Succeeded' : 'Failed') : 'Running',
+      ...(container !== null && { podIP: container.ip, podIPs: [{ ip: container.ip }] }),
+      conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
+      containerStatuses: [{ name: containerName, image, started, ready, state }],
+    }
+    if (JSON.stringify(status) !== pod.reported && !this.unreported.has(name)) {
+      await this.#api('PATCH', `${base}/pods/${name}/status`, { status }).catch(ifGone)
+      pod.reported = JSON.stringify(status)
+    }
+    pod.isReady = ready && pod.container === container
+  }
+
+  async #start(pod: Pod): Promise<void> {
+    const { metadata, spec } = pod.object
+    const { name } = metadata
     const [containerSpec] = spec.containers
-    const mounts = containerSpec.volumeMounts.map(({ name, mountPath, readOnly = false }) => {
-      const { secret, persistentVolumeClaim } = spec.volumes.find((volume) => volume.name === name) ?? {}
-      return {
-        source: `volumes/${secret?.secretName ?? persistentVolumeClaim?.claimName}`,
-        target: mountPath,
-        readOnly,
-      }
+    await this.deliverSecrets()
+    const mounts = containerSpec.volumeMounts.map(async ({ name, mountPath, readOnly = false }) => {
+      const { secret, persistentVolumeClaim: claim } = spec.volumes.find((volume) => volume.name === name) ?? {}
+      const source = claim === undefined ? `volumes/${secret?.secretName}` : await this.volumeOf(claim.claimName)
+      return { source, target: mountPath, readOnly }
     })
     const container = await this.#network.start({
-      host: `${name}.${spec.subdomain}.${namespace}.svc`,
+      host: spec.subdomain === undefined ? name : `${name}.${spec.subdomain}.${namespace}.svc`,
       hasMoved: this.moving.delete(name),
+      command: containerSpec.command,
       variables: variablesOf(containerSpec, { 'metadata.name': name, 'metadata.namespace': namespace }),
-      mounts,
+      mounts: await Promise.all(mounts),
     })
     writeFileSync(join(this.#network.directory, 'exec', name), `exec ${container.enter.map(quoted).join(' ')} "$@"`)
-    return container
+    pod.container = container
+    void container.exited.then((exitCode) => {
+      Object.assign(pod, { container: null, isReady: false, exitCode })
+      const running = [...this.#pods.values()].filter((each) => each.container !== null)
+      this.fewestRunning = Math.min(this.fewestRunning, running.length)
+    })
   }
 }
 
 const startedAt = '2030-01-01T00:00:00Z'
+
+function hasEnded({ object, exitCode }: Pod): boolean {
+  return object.spec.restartPolicy === 'Never' && exitCode !== undefined
+}
+
+/** The API server removes a deleted pod at once if it is not bound yet, or has ended. */
+function ifGone(error: Error): null {
+  if (/: 40[49] /.test(error.message)) return null
+  throw error
+}
 
 function quoted(word: string): string {
   return `'${word.replaceAll("'", String.raw`'\''`)}'`

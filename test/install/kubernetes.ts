@@ -34,7 +34,9 @@ export async function startControlPlane(network: ContainerNetwork): Promise<Kube
     kubectl config set-context test --cluster=test --user=test; kubectl config use-context test`)
   network.serve([
     ...['kube-controller-manager', '--kubeconfig=.kube/config', '--secure-port=0', '--leader-elect=false'],
-    '--controllers=statefulset,disruption,serviceaccount',
+    '--controllers=statefulset,disruption,serviceaccount,endpointslice,job,namespace,garbagecollector,pvc-protection',
+    // After its first attempt, the controller returns to a deleted namespace only with this period, by default 5m.
+    '--namespace-sync-period=10s',
   ])
   // This process is outside the network namespace, but can reach a Unix socket in it.
   network.serve(['kubectl', 'proxy', '--unix-socket=api.sock'])
@@ -45,7 +47,8 @@ export async function startControlPlane(network: ContainerNetwork): Promise<Kube
 
 function apiAt(socketPath: string): KubernetesApi {
   return async (method, path, body) => {
-    const headers = { 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' }
+    const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json'
+    const headers = { 'content-type': type, ...(body && { 'transfer-encoding': 'chunked' }) }
     const [response] = await once(request({ socketPath, method, path, headers }).end(JSON.stringify(body)), 'response')
     const content = await text(response)
     if (response.statusCode >= 300) throw new Error(`${method} ${path}: ${response.statusCode} ${content}`)

@@ -7,9 +7,10 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
-/** The tools that the `debian` and `deploy` suites install. */
+/** The tools that the `chart`, `debian` and `deploy` suites install. */
 export const installed = {
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
+  helm: join(root, 'node_modules/.cache/holdfast-helm'),
   node: join(root, 'node_modules/.cache/holdfast-node/24'),
   tools: join(root, 'node_modules/.cache/holdfast-deploy'),
 }

@@ -1,0 +1,8 @@
+apiVersion: v2
+name: holdfast
+description: A replicated lock store with fencing tokens
+type: application
+version: 0.4.0
+appVersion: 0.4.0
+# Earlier versions remove a terminating pod from DNS or stop routing to it, although it still serves.
+kubeVersion: '>=1.26.0-0'

@@ -1,0 +1,50 @@
+{{- /* Generates a key for each identity that the chart needs, and adds its hash to the access file. */}}
+{{- if not .Values.access.existingSecret }}
+{{- $name := include "holdfast.name" . }}
+{{- $labels := include "holdfast.labels" . }}
+{{- $file := .Values.access.file | default "{}" | fromJson }}
+{{- if hasKey $file "Error" }}
+{{- fail (print "access.file is not JSON. Pass a file with --set-file access.file=FILE: " $file.Error) }}
+{{- end }}
+{{- $_ := set $file "identities" ($file.identities | default dict) }}
+
+{{- $needed := dict "admin" (dict "administer" true) }}
+{{- if and .Values.monitoring.podMonitor (not .Values.monitoring.keySecret) }}
+{{- $_ := set $needed "prometheus" (dict "read" (list "*")) }}
+{{- end }}
+{{- if and .Values.backup.enabled (not .Values.backup.keySecret) }}
+{{- $_ := set $needed "backup" (dict "administer" true) }}
+{{- end }}
+
+{{- range $role, $identity := $needed }}
+{{- if hasKey $file.identities (print "helm-" $role) }}
+{{- fail (printf "access.file must not define helm-%s, which the chart adds" $role) }}
+{{- end }}
+{{- $secret := printf "%s-%s-key" $name $role }}
+{{- $new := printf "hf_%s_%s" (randBytes 32 | sha256sum | trunc 12) (randBytes 32 | sha256sum) }}
+{{- $key := lookup "v1" "Secret" $.Release.Namespace $secret | dig "data" "key" (b64enc $new) | b64dec }}
+{{- $_ := set $identity "keys" (list (dict "id" (substr 3 15 $key) "sha256" (sha256sum $key))) }}
+{{- $_ := set $file.identities (print "helm-" $role) $identity }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  labels: { {{ $labels }} }
+  annotations: { helm.sh/resource-policy: keep }
+immutable: true
+data:
+  key: {{ b64enc $key }}
+{{- end }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-access
+  labels: { {{ $labels }} }
+data:
+  access.json: {{ toPrettyJson $file | b64enc }}
+  {{- range $fileName, $text := .Values.access.extraFiles }}
+  {{ quote $fileName }}: {{ b64enc $text | quote }}
+  {{- end }}
+{{- end }}

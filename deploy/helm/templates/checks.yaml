@@ -1,0 +1,34 @@
+{{- /* Rejects combinations of values that the schema cannot explain well. This template creates nothing. */}}
+{{- $name := include "holdfast.name" . }}
+{{- with .Values }}
+{{- if gt (len $name) 45 }}
+{{- fail (printf "the name %s is too long for the pods and jobs. Use a release name of at most 36 characters" $name) }}
+{{- end }}
+{{- if regexMatch "[:@][^/]*$" .image.repository }}
+{{- fail "image.repository must not contain a tag. Set image.tag instead" }}
+{{- end }}
+{{- if and .restore .join }}
+{{- fail "restore bootstraps a new cluster, which join prevents. Set join=false until the restore is complete" }}
+{{- end }}
+{{- if and .tls.issuerRef (ne .tls.source "cert-manager") }}
+{{- fail "tls.issuerRef needs tls.source=cert-manager" }}
+{{- end }}
+{{- if and .backup.enabled (not .backup.claim) }}
+{{- fail "backup.enabled needs backup.claim, the name of a PersistentVolumeClaim for the backups" }}
+{{- end }}
+{{- if .access.existingSecret }}
+{{- if or .access.file .access.extraFiles }}
+{{- fail "access.existingSecret replaces access.file and access.extraFiles. Set only one of them" }}
+{{- end }}
+{{- if and .backup.enabled (not .backup.keySecret) }}
+{{- fail "with access.existingSecret, backups need backup.keySecret" }}
+{{- end }}
+{{- if and .monitoring.podMonitor (not .monitoring.keySecret) }}
+{{- fail "with access.existingSecret, scraping needs monitoring.keySecret" }}
+{{- end }}
+{{- end }}
+{{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $name }}
+{{- if and (dig "status" "readyReplicas" 0 $running) (not (or .join .restore .maintenance)) (ne (int (dig "spec" "replicas" 0 $running)) (int .members)) }}
+{{- fail "changing members of a running cluster needs join=true, and `holdfast members add` or `remove` for each member" }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,40 @@
+{{- $name := include "holdfast.name" . }}
+{{- $labels := include "holdfast.labels" . | fromYaml }}
+{{- if .Values.monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: {{ $name }}
+  labels: {{ merge dict $labels .Values.monitoring.labels | toJson }}
+spec:
+  selector:
+    matchLabels: {{ toJson $labels }}
+  podMetricsEndpoints:
+    - port: https
+      scheme: https
+      tlsConfig:
+        {{- /* Prometheus connects to a pod's IP address, which is not in the certificate. */}}
+        serverName: {{ $name }}.{{ .Release.Namespace }}.svc
+        ca:
+          secret: { name: {{ include "holdfast.tlsSecret" (list . "web") | quote }}, key: ca.crt }
+      authorization:
+        credentials: { name: {{ .Values.monitoring.keySecret | default (print $name "-prometheus-key") | quote }}, key: key }
+      relabelings:
+        - { action: replace, targetLabel: job, replacement: {{ $name }} }
+        - { action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
+{{- end }}
+{{- if .Values.monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ $name }}
+  labels: {{ merge dict $labels .Values.monitoring.labels | toJson }}
+spec:
+  {{- $rules := .Files.Get "alerts.yml" }}
+  {{- if not (contains "groups:" $rules) }}
+  {{- fail "this copy of the chart lacks its rules. Copy docs/monitoring/alerts.yml into the chart's directory" }}
+  {{- end }}
+  {{- $rules | replace `job="holdfast"` (printf "job=%q" $name) | nindent 2 }}
+{{- end }}
