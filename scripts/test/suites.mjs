@@ -42,6 +42,7 @@ const oldestPython = conda('holdfast-python/oldest', 'python', [
   ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'python-build', 'flit-core'],
   ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
 ])
+const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
 
 /** @type {Suite[]} */
@@ -212,12 +213,22 @@ export const suites = [
     needs: [debian('prometheus', 'promtool')],
   },
   {
+    name: 'chart',
+    tier: 'long',
+    about: 'the Helm chart: its schema, what it renders, and its agreement with the plain manifests',
+    paths: ['install/chart'],
+    needs: [helm, debian('jq')],
+    coverage: false,
+  },
+  {
     name: 'deploy',
     tier: 'release',
-    about: 'the Kubernetes manifests and the Compose file',
-    paths: ['install/kubernetes', 'install/compose'],
+    about: 'the Kubernetes manifests and the Helm chart under real controllers, and the Compose file',
+    paths: ['install/kubernetes', 'install/helm', 'install/compose'],
+    hoursMax: 1,
     needs: [
       root,
+      helm,
       conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
       ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
       debian('redis-tools', 'redis-cli'),
