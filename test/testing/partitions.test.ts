@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import { Call } from '../../src/client/calls/call.ts'
+import { RetryingCall } from '../../src/client/calls/call.ts'
 import type {
   PartitionList,
   PartitionOptions,
@@ -476,7 +476,7 @@ t.test('keys that are limited to the prefix of the group suffice, and a missing 
 t.test('a settled group sends nothing but renewals', async (t) => {
   const { cluster, join } = await groupOf(t)
   await cluster.untilBalanced([join('a', 8), join('b', 8)])
-  const attempts = t.capture(Call.prototype, 'attempt', Reflect.get(Call.prototype, 'attempt'))
+  const attempts = t.capture(RetryingCall.prototype, 'attempt', Reflect.get(RetryingCall.prototype, 'attempt'))
   await cluster.advance(120_000)
   await cluster.client().inspect('x')
   t.same(

@@ -14,7 +14,7 @@ import type { Check } from './shapes.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { MonitoredExchange, NodeMonitor, OutageReporter } from './node-monitor.ts'
 import { parseRejection } from './responses.ts'
-import type { Rejection } from './responses.ts'
+import type { ErrorResponse } from './responses.ts'
 
 /** The timeout of one attempt. A node without a leader reports that after three seconds, so this is longer. */
 const attemptMaxMs = 4000
@@ -67,7 +67,7 @@ export interface CallAttempt extends Pick<ExchangeRequest, 'method' | 'path' | '
 export type AttemptOutcome =
   | { readonly kind: 'answered'; readonly response: ExchangeResponse; readonly sentAt: Instant }
   /** The node rejected the request. It had no effect, and a retry would not help. */
-  | { readonly kind: 'refused'; readonly error: HoldfastError }
+  | { readonly kind: 'rejected'; readonly error: HoldfastError }
   /** The attempt did not settle the call, which should be retried. */
   | { readonly kind: 'failed' }
   | { readonly kind: 'aborted' }
@@ -86,7 +86,7 @@ interface Causes {
   readonly timeout?: string
 }
 
-export class Call {
+export class RetryingCall {
   /** Whether an attempt was sent whose outcome is unknown. */
   mayBeDone = false
   /** Whether the last response said that the request is still queued. */
@@ -234,10 +234,14 @@ export class Call {
     return this.#onRejection(endpoint, rejection, response)
   }
 
-  #onRejection(endpoint: string, { meaning, error }: Rejection, { retryAfterMs }: ExchangeResponse): AttemptOutcome {
+  #onRejection(
+    endpoint: string,
+    { meaning, error }: ErrorResponse,
+    { retryAfterMs }: ExchangeResponse,
+  ): AttemptOutcome {
     switch (meaning) {
       case 'final':
-        return { kind: 'refused', error }
+        return { kind: 'rejected', error }
       case 'broken':
         this.mayBeDone = true
         throw error
@@ -300,7 +304,7 @@ export async function makeCall<Result>(
   request: SimpleCall<Result>,
   settings: CallSettings,
 ): Promise<CallResult<Result>> {
-  const call = new Call(deps, settings)
+  const call = new RetryingCall(deps, settings)
   try {
     for (;;) {
       const outcome = await call.attempt(request)
@@ -311,7 +315,7 @@ export async function makeCall<Result>(
           call.rejectResponse(outcome)
           break
         }
-        case 'refused':
+        case 'rejected':
           throw outcome.error
         case 'aborted':
           throw aborted(settings.signal)

@@ -310,7 +310,7 @@ export interface Problem {
   readonly reason?: string
 }
 
-export interface Rejection {
+export interface ErrorResponse {
   readonly meaning: RetryClass
   readonly error: HoldfastError
 }
@@ -324,7 +324,7 @@ export function parseProblem({ status, body }: Pick<ExchangeResponse, 'status' |
 }
 
 /** Converts an error response; null if it is not a Holdfast error. `about` is added to the error's details. */
-export function parseRejection(response: ExchangeResponse, about: CommonDetails): Rejection | null {
+export function parseRejection(response: ExchangeResponse, about: CommonDetails): ErrorResponse | null {
   const { status, body } = response
   const code = parseProblem(response)?.code
   if (code === undefined || !isRecord(body)) return null
