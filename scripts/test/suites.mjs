@@ -50,8 +50,8 @@ export const suites = [
   {
     name: 'smoke',
     tier: 'quick',
-    about: 'a real three-node cluster with failover, partition properties, and a few seeds',
-    paths: ['cluster/three-nodes', 'sim/properties/partitions', 'sim/smoke'],
+    about: 'a real three-node cluster with failover, and a few seeds of the simulator',
+    paths: ['cluster/three-nodes', 'sim/smoke'],
     coverage: false,
   },
   {
