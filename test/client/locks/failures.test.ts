@@ -129,3 +129,17 @@ t.test('an error leaves the name of the lock as it is', async (t) => {
       message: new RegExp(`lock ${name} (or is next|did not).*\\(lock ${name}, held`),
     })
 })
+
+t.test('a session that is left to expire is no longer renewed, even if its work was releasing a lock', async (t) => {
+  const cluster = await startCluster(t)
+  const client = cluster.client({ ttlMs: 6000 })
+  const session = await client.session()
+  await session.acquire('other')
+  session.withLock('work', ({ signal }) => once(signal, 'abort')).catch(() => {})
+  await cluster.advance(100)
+  const outage = cluster.partition([client])
+  await t.rejects(cluster.until(session.close({ timeoutMs: 500 })), { code: 'closed' })
+  await outage.heal()
+  await cluster.advance(7000)
+  t.same((await cluster.client().inspect('other')).holders, [])
+})
