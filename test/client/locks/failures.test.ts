@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
+import type { ClientWork } from '../../../src/client/index.ts'
 import type { TestClusterOptions } from '../../../src/testing/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 
@@ -67,18 +68,18 @@ t.test('a denied campaign is a warning by default, and lead rejects if onError t
   await t.rejects(cluster.until(client.lead('primary', () => {}, { onError })), { code: 'forbidden' })
 })
 
-t.test('lead reports work that fails for its own reasons while it is being stopped', async (t) => {
+t.test('work that fails while lead is being stopped causes only a warning', async (t) => {
   const cluster = await startCluster(t)
   const client = cluster.client()
-  const errors: unknown[] = []
+  const warned = once(process, 'warning')
   const work = async ({ signal }: { signal: AbortSignal }) => {
     await once(signal, 'abort')
     throw new Error('the last write failed')
   }
-  const leading = client.lead('scheduler', work, { onError: (error) => errors.push(error) })
+  const leading = client.lead('scheduler', work, { onError: () => t.fail('onError was called') })
   await cluster.advance(100)
   await cluster.until(Promise.all([client.close(), leading]))
-  t.match(errors, [{ message: 'the last write failed' }])
+  t.match(await warned, [{ message: /the last write failed/ }])
 })
 
 t.test('after the quorum returns, lead does not wait for its own lost session to expire', async (t) => {
@@ -142,4 +143,18 @@ t.test('a session that is left to expire is no longer renewed, even if its work 
   await outage.heal()
   await cluster.advance(7000)
   t.same((await cluster.client().inspect('other')).holders, [])
+})
+
+t.test('work that releases its leadership and then needs it has failed, and is not restarted at once', async (t) => {
+  const cluster = await startCluster(t)
+  const errors: unknown[] = []
+  let terms = 0
+  const work: ClientWork<void> = async ({ lock }) => {
+    if (++terms > 5) return
+    await lock.release()
+    lock.assertHeld()
+  }
+  void cluster.client().lead('scheduler', work, { onError: (error) => errors.push(error) })
+  await cluster.advance(400)
+  t.match({ terms, errors }, { terms: 1, errors: [{ code: 'lock_lost' }] })
 })
