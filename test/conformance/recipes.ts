@@ -59,7 +59,9 @@ function electing(row: Row, awaitsWork: boolean): Recipe {
         })
         return awaitsWork ? working : undefined
       }
-      const election = client.elect(name, { ...options, onElected, onLost: tell('onLost'), onError: tell('onError') })
+      // A promise from `onLost` says nothing about the work, because such a callback may only write a log.
+      const onLost = (reason: unknown): unknown => Promise.resolve(tell('onLost')(reason))
+      const election = client.elect(name, { ...options, onElected, onLost, onError: tell('onError') })
     })
   return { row, start }
 }

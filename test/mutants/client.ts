@@ -14,7 +14,7 @@ export const clientMutants: readonly Mutant[] = [
     'failing work is restarted without backoff': ['failures++', '0'],
   }),
   ...mutantsOf('src/client/locks/election.ts', inMatrix, {
-    'a revoked leader hands over although nothing says that its work has stopped': ['work.length > 0', 'true'],
+    'a revoked leader hands over although nothing says that its work has stopped': ['elected !== undefined', 'true'],
   }),
   ...mutantsOf('src/client/locks/election.ts', inFailures, {
     'a leader waits for its own lost session': ['await session?.closeLost(stop)', ''],

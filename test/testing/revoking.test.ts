@@ -130,7 +130,7 @@ t.test('a revoked leader steps down, hands over when its callbacks have finished
   const reasons: unknown[] = []
   const onLost = (reason: unknown) => new Promise<void>((resolve) => void (reasons.push(reason), (finish = resolve)))
   // oxlint-disable-next-line typescript/no-misused-promises
-  const election = client.elect('leader', { onLost })
+  const election = client.elect('leader', { onLost, onElected: ({ signal }) => once(signal, 'abort') })
   const first = await election.elected()
   await revoke('leader')
   await cluster.advance(untilRenewedMs + 500)

@@ -516,8 +516,8 @@ export interface ElectOptions<Value = unknown> extends HoldingOptions, Pick<Acqu
   readonly onElected?: ((lock: Lock) => void) | undefined
   /**
    * Called when leadership is lost or revoked, but not after `resign`. The candidate then campaigns again
-   * automatically. Revoked leadership is kept until it is released or reaches its deadline, unless this callback
-   * returns a promise or that of `onElected` is still pending. It is then released once both have settled.
+   * automatically. Revoked leadership is kept until it is released or reaches its deadline, unless the promise of
+   * `onElected` is still pending. It is then released once that promise, and that of this callback, have settled.
    */
   readonly onLost?: ((reason: HoldfastError) => void) | undefined
   /** Called when the cluster denies or rejects the campaign, which continues. Default: a process warning. */
