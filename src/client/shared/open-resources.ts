@@ -72,7 +72,7 @@ export class OpenResources {
   endInBackground(
     { what, name, ttlMs }: ExpiringResource,
     send: (options: EndOptions) => Promise<unknown>,
-    mustRetry = (): boolean => false,
+    mustRetry: (error: unknown) => boolean = () => false,
   ): void {
     const end = async (options: EndOptions): Promise<void> => {
       await send(options).catch((error: unknown) => {

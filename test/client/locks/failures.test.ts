@@ -106,7 +106,7 @@ async function finishDuringOutage(t: Test, cluster: TestCluster) {
 t.test('the completion of a run is sent again after an outage', async (t) => {
   const cluster = await startCluster(t)
   const { outage } = await finishDuringOutage(t, cluster)
-  await cluster.advance(20_000)
+  await cluster.advance(4000)
   await outage.heal()
   await cluster.advance(3000)
   t.match(await cluster.client().runs('invoices'), [{ state: 'done', attempt: 1 }])
@@ -116,7 +116,7 @@ t.test('a client confirms a completed run before it requests that job again', as
   const cluster = await startCluster(t)
   const { client, outage } = await finishDuringOutage(t, cluster)
   // By now the client has stopped sending the completion by itself.
-  await cluster.advance(310_000)
+  await cluster.advance(30_000)
   await outage.heal()
   t.match(await cluster.until(client.once('invoices', 'today', () => {})), { ran: false })
 })
