@@ -17,8 +17,6 @@ const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
  */
 const flags = ['--v8-pool-size=0']
 const restartBackoff = { firstMs: 200, maxMs: 5000 }
-/** How long the watchdog may leave a ping unanswered. This includes its start on a busy machine. */
-const patienceMs = 5000
 
 export class WatchdogLink {
   readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
@@ -116,7 +114,6 @@ export class WatchdogLink {
       ).unref()
     }
     const liveness = monitorLiveness({
-      patienceMs,
       replacements: this.#replacements,
       ping: () => watchdog.stdin?.write(writeMessage({ kind: 'ping' })),
       progress: () => responses,

@@ -7,7 +7,6 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
 import { systemClock, systemTimers } from '../shared/clock.ts'
-import type { Timer } from '../shared/clock.ts'
 import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
@@ -32,12 +31,6 @@ export interface WorkerData extends ThreadOptions {
   readonly progress: Int32Array
   readonly network: NetworkSettings
 }
-
-/**
- * How long the thread may leave its messages unread. A lease with a TTL of ten seconds survives the replacement. A thread
- * that is still starting gets much longer, because on a starved machine its replacement would start just as slowly.
- */
-const patience = { runningMs: 5000, startingMs: 60_000 }
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
   const sources = threadPrograms()
@@ -156,22 +149,15 @@ function connectToThread(
     events.crashed()
   }
   const replace = (why: string): void => broke(() => warn(`the thread that renews locks ${why}; starting another`))
-  const monitor = (patienceMs: number): Timer =>
-    monitorLiveness({
-      patienceMs,
-      replacements,
-      ping: () => post({ kind: 'ping' }),
-      progress: () => Atomics.load(progress, 0),
-      onSilent: (silentMs) => replace(`has not responded for ${silentMs} ms`),
-    })
-  let liveness = monitor(patience.startingMs)
+  const liveness = monitorLiveness({
+    replacements,
+    ping: () => post({ kind: 'ping' }),
+    progress: () => Atomics.load(progress, 0),
+    onSilent: (silentMs) => replace(`has not responded for ${silentMs} ms`),
+  })
   // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
   // they are inside an archive or a deployment has replaced them.
-  worker.once('message', () => {
-    hasStarted = true
-    liveness.cancel()
-    if (!isOver) liveness = monitor(patience.runningMs)
-  })
+  worker.once('message', () => (hasStarted = true))
   worker.on('error', (error) =>
     hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
   )
