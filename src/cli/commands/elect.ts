@@ -77,6 +77,12 @@ See \`holdfast run --help\` for signals, --grace, environment variables and exit
 codes. If this process loses leadership, it terminates the command and campaigns
 again. If the command exits, this process resigns and exits with the same code.`
 
+/**
+ * The longest wait without a session, after which the candidate queues again. A session would preserve the queue
+ * position, but the command could then no longer renew or adopt the lock by its token.
+ */
+const waitMs = 240_000
+
 async function elect(name: string, command: readonly string[], flags: ElectFlags): Promise<number> {
   const output = new Output(flags)
   using signals = new SignalHandler()
@@ -94,7 +100,7 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
     enter: async () => {
       const term = (prepared ??= await prepareTerm())
       const metadata = { value: flags.value ?? null }
-      return { prepared: term, lock: await client.acquire(name, { waitMs: Infinity, signal: signals.ended, metadata }) }
+      return { prepared: term, lock: await client.acquire(name, { waitMs, signal: signals.ended, metadata }) }
     },
     serve: async (term) => {
       prepared = null
@@ -106,7 +112,9 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
     },
     onError: (error) => {
       // A supervisor sees an exit code, so a denial or another rejection ends the command.
-      if (categoryOf(error) !== 'outage') throw error
+      const category = categoryOf(error)
+      if (category === 'busy') return
+      if (category !== 'outage' && category !== 'ended') throw error
       output.remark(`${failureOf(error).message} (still campaigning)`)
     },
   }
