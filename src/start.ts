@@ -2,7 +2,7 @@
 // and the HTTP server. The client port opens before the node contacts its peers, and reports that it is not ready until
 // then. Unless the process is stopped gracefully, it exits with one explanatory line on stderr and an exit code from
 // server/exit-codes.ts.
-import { existsSync, writeSync } from 'node:fs'
+import { writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { AccessFileError } from './access/access-file.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
@@ -114,9 +114,6 @@ export function start(): void {
 
 async function assemble(): Promise<Process> {
   const config = readConfig(process.argv.slice(2), process.env)
-  // An unexpanded `~` is a mistake, unless such a directory already exists and may hold data.
-  if (/^~(\/|$)/.test(config.dataDirectory) && !existsSync(config.dataDirectory))
-    throw new ConfigError(`--data: ${config.dataDirectory} would create a directory named ~. Use the full path`)
   const log = createLog(config.id, config.logLevel, config.logFormat)
   for (const warning of unknownVariableWarnings(process.env)) log.warn(warning)
   const memory = createMemory(tableBytes(config))

@@ -7,6 +7,7 @@ import { formatAddress, isWildcard, readAddress } from '../base/address.ts'
 import type { Address } from '../base/address.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
+import { pathMistake } from '../base/typed-path.ts'
 import type { RestorePolicy } from '../node/membership/restore.ts'
 import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
@@ -96,6 +97,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   }
   const given = (flag: string): string | null =>
     flags[flag] ?? variable(knownOptions.find((known) => known.flag === flag)?.variable ?? '') ?? null
+  checkPaths(given)
   const { id, own, members, join } = readMembers(text, given)
   const http = parseAddress('http', text('http', '127.0.0.1:7100'))
   const electionTimeoutMinMs = parseCount('election-timeout-min-ms', text('election-timeout-min-ms', '500'), 50, 60_000)
@@ -126,10 +128,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     httpUrl,
     redis: readRedisPorts({ address: optionalAddress, http, httpUrl, error: configError }),
     requiresKeyTtl: parseSwitch('redis-require-ttl', text('redis-require-ttl', 'false')),
-    allowedOrigins: (flags['allow-origins'] ?? variable('HOLDFAST_ALLOW_ORIGINS') ?? '')
-      .split(',')
-      .filter((part) => part.trim() !== '')
-      .map((part) => parseUrl('allow-origins', part.trim())),
+    allowedOrigins: parseOrigins(given('allow-origins') ?? ''),
     dataDirectory: text('data', `.holdfast/${id}`),
     heartbeatMs,
     electionTimeoutMinMs,
@@ -153,6 +152,14 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     fullStopAfterMs: parseCount('full-stop-after-ms', text('full-stop-after-ms', '120000'), 0, 2 ** 31 - 1),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),
     logFormat: parseEnum('log-format', text('log-format', 'json'), logFormats),
+  }
+}
+
+function checkPaths(given: (flag: string) => string | null): void {
+  for (const { flag, value } of knownOptions) {
+    const path = value === 'file' || value === 'dir' ? given(flag) : null
+    const mistake = path === null ? null : pathMistake(path)
+    if (mistake !== null) throw new ConfigError(`--${flag}: ${mistake}`)
   }
 }
 
@@ -228,6 +235,11 @@ function parseFlags(args: readonly string[]): Readonly<Record<string, string | u
   } catch (error) {
     throw new ConfigError(error instanceof Error ? error.message : String(error))
   }
+}
+
+function parseOrigins(text: string): readonly string[] {
+  const parts = text.split(',').map((part) => part.trim())
+  return parts.filter((part) => part !== '').map((part) => parseUrl('allow-origins', part))
 }
 
 function parseMembers(text: string): ReadonlyMap<NodeId, Address> {

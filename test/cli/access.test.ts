@@ -25,6 +25,7 @@ t.test(
     t.match((await key('ls')).out, /\nann +\w{12} \(revoked\) .* 7 +hold a\/ b +- +-\nann +\w{12} +\d{4}-/)
     t.match(await key('add anne'), { code: 112, err: /this identity is not in .* yet/ })
     t.match(await key('add ann --hold c*/'), { code: 112, out: /^$/, err: /is not a valid pattern/ })
+    t.match(await key(`add ann --hold c/ --file ${file}"`), { code: 112, err: /Remove the quotes/ })
     writeFileSync(`${file}.new`, '')
     t.match(await key('remove ann'), { code: 112, err: /another command is changing it/ })
     t.equal(readFileSync(file, 'utf8'), written)

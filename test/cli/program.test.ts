@@ -157,10 +157,11 @@ t.test('a mistyped command or flag gets a suggestion on the same line', async (t
 t.test('an empty HOLDFAST_ENDPOINTS counts as unset', async (t) => {
   t.intercept(process, 'env', { value: { ...process.env, HOLDFAST_ENDPOINTS: '' } })
   const program = await createProgram()
-  let endpoints: unknown = null
-  program.commands.find((command) => command.name() === 'ls')?.action((_prefix, flags) => (endpoints = flags.endpoints))
-  await program.parseAsync(['ls'], { from: 'user' })
-  t.same(endpoints, ['http://127.0.0.1:7101', 'http://127.0.0.1:7102', 'http://127.0.0.1:7103'])
+  // The error ends the command before it looks for nodes on the default ports.
+  program.hook('preAction', (_program, command) => {
+    throw new Error(`source: ${command.getOptionValueSource('endpoints')}`)
+  })
+  await t.rejects(program.parseAsync(['ls'], { from: 'user' }), { message: 'source: default' })
 })
 
 t.test('with --json, errors and remarks are JSON as well, each on one line', async (t) => {

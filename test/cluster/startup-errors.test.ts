@@ -58,7 +58,7 @@ t.test('invalid flags end the process at once', async (t) => {
   const home = duplicateOf(n1, 'home')
   home.start({ data: '~/data' })
   await exitsWith(t, home, 'config')
-  t.match(home.log, /--data: ~\/data would create a directory named ~/)
+  t.match(home.log, /--data: ~\/data is in a directory named ~/)
 })
 
 t.test('the last log line of a node reaches a slow reader', async (t) => {

@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import t from 'tap'
 import { formatAddress } from '../../src/base/address.ts'
 import { ConfigError, readConfig } from '../../src/server/config.ts'
@@ -207,4 +208,12 @@ t.test('a joining node needs its own address, and accepts member addresses in se
   t.throws(() => read('--join', 'a:1', '--peer-address', '0.0.0.0:4'), /Use it with --peer-listen/)
   t.throws(() => read('--join', 'a:1', '--restore', 'file'), /only one of them/)
   t.throws(() => read('--join', 'a:1', '--id', 'n 4'), /--id: "n 4" is not/)
+})
+
+t.test('a path with quotes from an env file is an error, unless it already exists', async (t) => {
+  for (const { flag, variable } of options.filter(({ value }) => value === 'file' || value === 'dir'))
+    for (const path of ['"/var/lib/holdfast"', "'data'"])
+      t.throws(() => readConfig(least, { [variable]: path }), new RegExp(`--${flag}: ${path} .* Remove the quotes`))
+  const existing = join(t.testdir({ 'data"': {} }), 'data"')
+  t.equal(readConfig(least, { HOLDFAST_DATA: existing }).dataDirectory, existing)
 })

@@ -21,6 +21,7 @@ import { parseDuration } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
 import { printable, tableLines } from '../output/table.ts'
 import type { Cell } from '../output/table.ts'
+import { pathMistake } from '../../base/typed-path.ts'
 import { readText, replaceFile } from '../common/files.ts'
 
 interface FileFlags {
@@ -223,6 +224,8 @@ function change(file: string, how: { readonly mayBeNew: boolean }, edit: (identi
 }
 
 function read(file: string, { mayBeNew }: { readonly mayBeNew: boolean }): AccessFile {
+  const mistake = pathMistake(file)
+  if (mistake !== null) throw new Failure('usage', `--file: ${mistake}`)
   const text = readText(file)
   if (mayBeNew && (text ?? '').trim() === '') return { identities: {} }
   if (text === null) throw new Failure('usage', `access file ${file} does not exist. Specify its path with --file`)

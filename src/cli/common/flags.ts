@@ -4,9 +4,7 @@ import type { Command } from 'commander'
 import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
 import { isHoldfastError } from '../../client/shared/errors.ts'
 import { parseDuration } from '../output/durations.ts'
-
-/** The endpoints of a local cluster (cluster.sh). */
-const localEndpoints = 'http://127.0.0.1:7101,http://127.0.0.1:7102,http://127.0.0.1:7103'
+import { findLocalEndpoints } from './local-endpoints.ts'
 
 export interface ConnectionFlags {
   readonly endpoints: readonly string[]
@@ -21,7 +19,13 @@ export function withConnection(command: Command): Command {
   // Treat an empty variable as unset, because docker compose passes unset variables as empty strings.
   if (process.env['HOLDFAST_ENDPOINTS']?.trim() !== '') endpoints.env('HOLDFAST_ENDPOINTS')
   return command
-    .addOption(endpoints.default(parseEndpoints(localEndpoints), localEndpoints).argParser(parseEndpoints))
+    .addOption(
+      endpoints.default([], 'ports 7101 to 7103 of 127.0.0.1, or 7100 if only that is open').argParser(parseEndpoints),
+    )
+    .hook('preAction', async () => {
+      if (command.getOptionValueSource('endpoints') === 'default')
+        command.setOptionValueWithSource('endpoints', await findLocalEndpoints(), 'default')
+    })
     .addOption(
       new Option(
         '--timeout <duration>',

@@ -1,0 +1,13 @@
+// Detects shell syntax in a path that no shell has interpreted. `docker run --env-file` keeps quotes, and nothing expands
+// `~` in a variable or a unit file. Such a path is valid, so a node would bootstrap in a new directory outside its volume.
+import { existsSync } from 'node:fs'
+
+/** Returns what is wrong with the path, or null. A path that exists is always accepted, because it may hold data. */
+export function pathMistake(path: string): string | null {
+  if (existsSync(path)) return null
+  if (/^~(\/|$)/.test(path))
+    return `${path} is in a directory named ~, because no shell has expanded it. Use the full path`
+  if (/^["']|["']$/.test(path))
+    return `${path} starts or ends with a quote. Remove the quotes: an env file passes them on as part of the path`
+  return null
+}
