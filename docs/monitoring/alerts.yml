@@ -123,11 +123,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} cannot use its current {{ $labels.source }}: changes have no effect, and a restart may fail'
+      # The delay covers the distribution of a new file, which takes a minute or two for a Kubernetes secret.
+      - alert: HoldfastConfigDiffers
+        expr: count by (setting) (count by (setting, value) (holdfast_config_info)) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.setting }} differs between the nodes, so some may accept a revoked key: run holdfast status'
       - alert: HoldfastKeyExpiring
         expr: min(holdfast_key_expires_timestamp_seconds) - time() < 7 * 86400
         labels: { severity: warning }
         annotations:
-          summary: 'an API key expires in {{ $value | humanizeDuration }}: rotate it, then revoke it'
+          summary: 'an API key has expired or expires within a week: rotate it, then revoke it'
       # The delay lets a restarted process join a run that its predecessor left unfinished.
       - alert: HoldfastJobFailed
         expr: max by (lock) (holdfast_job_failing) == 1 or max(holdfast_jobs_failing_unlisted) > 0

@@ -54,9 +54,9 @@ export class Access {
     return this.#policy.digest
   }
 
-  /** When the next active key expires, in milliseconds since 1970; Infinity if none will. */
-  get nextKeyExpiry(): number {
-    return this.#policy.nextKeyExpiry(this.#now())
+  /** In milliseconds since 1970. An expired key counts until it is revoked, because its clients may still be using it. */
+  get earliestKeyExpiry(): number {
+    return this.#policy.earliestKeyExpiry
   }
 
   /** The identity's limit of sessions and requests; null if it is not in the access file. */

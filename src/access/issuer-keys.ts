@@ -99,6 +99,13 @@ export class IssuerKeys {
     return `this node has not been able to read the keys of the issuer ${this.name}, so it cannot check its tokens`
   }
 
+  /** Downloaded keys are not compared: they differ after every rotation, until each node has refreshed them. */
+  #publishDigest(): void {
+    if (this.#file === null || this.#set === null) return
+    const value = hash('sha256', [...this.#set.fingerprints].sort().join()).slice(0, 12)
+    this.source.sharedSettings = [{ setting: this.source.name, value }]
+  }
+
   async #load(): Promise<void> {
     try {
       const text = await this.#read()
@@ -112,6 +119,7 @@ export class IssuerKeys {
         }
       }
       this.source.accept()
+      this.#publishDigest()
     } catch (error) {
       const then = this.#set === null ? 'its tokens cannot be checked' : 'the old ones stay in use'
       this.source.reject(`the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`)

@@ -61,12 +61,12 @@ export class Policy {
     return this.#subjects.get(`${issuerName} ${subject}`) ?? null
   }
 
-  /** When the first active key after `nowMs` expires; Infinity if none does. */
-  nextKeyExpiry(nowMs: number): number {
-    let next = Infinity
+  /** The earliest expiry, past or future, of a key that is not revoked; Infinity if there is none. */
+  get earliestKeyExpiry(): number {
+    let earliest = Infinity
     for (const { entry, expiresAt } of this.#keys.values())
-      if (entry.revoked !== true && expiresAt > nowMs) next = Math.min(next, expiresAt)
-    return next
+      if (entry.revoked !== true) earliest = Math.min(earliest, expiresAt)
+    return earliest
   }
 
   /** The names of the identities and issuers that the policy `next` adds, changes or removes. */

@@ -2,7 +2,7 @@
 // mtime or inode. If the file is unreadable or invalid, the previous policy stays in force.
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { ConfigSource } from '../base/config-source.ts'
+import { accessSettings, ConfigSource } from '../base/config-source.ts'
 import { AccessFileError, parseAccessFile, scopeWarnings } from './access-file.ts'
 import type { AccessFile } from './access-file.ts'
 import { Access } from './access.ts'
@@ -36,6 +36,7 @@ export class ReloadingAccess {
       )
     const parsed = this.#parse(text, isUpgrading ? reportDuplicate : undefined)
     this.access = new Access(mode, parsed, { directory: dirname(file), ...options })
+    this.#source.sharedSettings = accessSettings(this.access)
   }
 
   /** The access file, and the keys of its issuers. */
@@ -70,6 +71,7 @@ export class ReloadingAccess {
       if (this.#text === before) return
       this.access.update(this.#parse(this.#text))
       this.#source.accept()
+      this.#source.sharedSettings = accessSettings(this.access)
       report('info', `the access file ${file} was read again and is in use; its digest is ${this.access.digest}`)
     } catch (error) {
       if (!(error instanceof AccessFileError)) throw error

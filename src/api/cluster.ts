@@ -67,12 +67,19 @@ const ConfigError = Type.Object(
   },
   { title: 'ConfigError' },
 )
+const SharedSetting = Type.Object(
+  {
+    setting: Type.String({ description: '`access_file`, `access_mode` or `issuer_keys:ALIAS`' }),
+    value: Type.String({ description: 'the mode, or a digest of the content that is in force' }),
+  },
+  { title: 'SharedSetting' },
+)
 export const ClusterQuery = Type.Object(
   {
     details: Type.Optional(
       oneOf(['true', 'false'], {
         description:
-          'Also ask the other members, to add `lagEntries`, `certificates` and `configErrors`. An unresponsive member delays the response by up to a second.',
+          'Also ask the other members, to add `lagEntries`, `certificates`, `configErrors` and `sharedSettings`. An unresponsive member delays the response by up to a second.',
       }),
     ),
   },
@@ -138,6 +145,11 @@ export const ClusterView = Type.Object({
         ),
         configErrors: Type.Optional(
           Type.Array(ConfigError, { description: "With `details`: the member's configuration that is not in force." }),
+        ),
+        sharedSettings: Type.Optional(
+          Type.Array(SharedSetting, {
+            description: 'With `details`: the settings that must be the same on all members.',
+          }),
         ),
       },
       { title: 'Member' },

@@ -1,12 +1,16 @@
 // Tracks whether configuration that a node reloads while it runs is in force. A node that cannot use a changed file
 // keeps the previous content, so without a report a failed key revocation would go unnoticed until the next restart
 // fails. Every source appears in `/v1/cluster`, `holdfast status`, the console and `holdfast_config_in_force`.
+//
+// A file that never reached a node causes no error there, so a source also reports values that the nodes can compare.
 
 export class ConfigSource {
   /** `access_file`, `issuer_keys:ALIAS`, `http_tls` or `peer_tls`. */
   readonly name: string
   /** Why the node cannot serve its clients for lack of this source, or null. Such a node is not ready. */
   readonly obstacle: () => string | null
+  /** The settings from this source that are in force and must be the same on all nodes. */
+  sharedSettings: readonly SharedSetting[] = []
   readonly #warn: (message: string) => void
   #error: string | null = null
 
@@ -30,6 +34,28 @@ export class ConfigSource {
   accept(): void {
     this.#error = null
   }
+}
+
+export interface SharedSetting {
+  /** `access_file`, `access_mode` or `issuer_keys:ALIAS`. */
+  readonly setting: string
+  /** An enum value or a digest. It is not secret. */
+  readonly value: string
+}
+
+/** Keeps the settings of one node within the limits of a status frame. */
+export const sharedSettingsMax = 64
+
+export function sharedSettingsOf(sources: readonly ConfigSource[]): readonly SharedSetting[] {
+  return sources.flatMap(({ sharedSettings }) => sharedSettings).slice(0, sharedSettingsMax)
+}
+
+/** The settings of a node's access control. `digest` is null without an access file. */
+export function accessSettings({ mode, digest }: { mode: string; digest: string | null }): readonly SharedSetting[] {
+  return [
+    { setting: 'access_file', value: digest ?? 'none' },
+    { setting: 'access_mode', value: mode },
+  ]
 }
 
 export interface ConfigSourceError {

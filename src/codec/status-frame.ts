@@ -1,8 +1,8 @@
 // Frames with which a node asks a peer for its status on behalf of an operator. They are sent only to members that
 // support cluster version 5, and have no effect on consensus.
 import type { Address } from '../base/address.ts'
-import { configErrorLimits } from '../base/config-source.ts'
-import type { ConfigSourceError } from '../base/config-source.ts'
+import { configErrorLimits, sharedSettingsMax } from '../base/config-source.ts'
+import type { ConfigSourceError, SharedSetting } from '../base/config-source.ts'
 import { asClusterVersion } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, flag, node, nodes, text } from './fields.ts'
@@ -38,6 +38,7 @@ export interface DetailedStatus extends MemberStatus {
   readonly canVote: boolean
   /** Whether the sender was told to stop, and waits until that is safe. */
   readonly isStopPending: boolean
+  readonly sharedSettings: readonly SharedSetting[]
 }
 
 export interface MemberStatus {
@@ -78,6 +79,8 @@ const date: Field<number> = { take: (reader) => Math.min(reader.count(), 8.64e15
 
 const advertised = noneOrOne(layoutOf<Address>({ host: text(1100), port: count }))
 
+const sharedSettings = rowsOf(layoutOf<SharedSetting>({ setting: text(100), value: text(64) }), sharedSettingsMax)
+
 const reportFields = {
   id: count,
   certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
@@ -94,5 +97,5 @@ const reportFields = {
 export const statusFrames: Kinds<StatusFrame> = {
   statusRequest: [34, { id: count }],
   statusReport: [35, reportFields],
-  statusDetails: [36, { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag }],
+  statusDetails: [36, { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag, sharedSettings }],
 }

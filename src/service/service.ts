@@ -93,8 +93,8 @@ export class Service implements Backend {
     )
     this.metrics.gauge(
       'key_expires_timestamp_seconds',
-      'When the next access key expires, as a Unix timestamp; +Inf if none will.',
-      () => (access?.nextKeyExpiry ?? Infinity) / 1000,
+      'Earliest expiry of an access key that is not revoked, as a Unix timestamp, which may be in the past; +Inf if there is none.',
+      () => (access?.earliestKeyExpiry ?? Infinity) / 1000,
     )
     this.#keys = {
       backend: this,

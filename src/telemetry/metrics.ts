@@ -2,6 +2,7 @@
 // values from the node's state, when the metrics are scraped.
 import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import type { ErrorCode } from '../api/errors.ts'
+import { sharedSettingsOf } from '../base/config-source.ts'
 import type { NodeId } from '../base/ids.ts'
 import { LatencyBuckets, latencyBounds } from '../node/host/latency.ts'
 import type { ServedNode, ServedReplica } from '../node/node-interface.ts'
@@ -167,6 +168,12 @@ export class Metrics {
         'if the node cannot use it and keeps the previous content.',
       () => node.configSources().map(({ name, error }) => [{ source: name }, Number(error === null)]),
       ['source'],
+    )
+    this.gauge(
+      'config_info',
+      'Always 1; the labels are a setting that must be the same on all nodes, and its value or digest on this node.',
+      () => sharedSettingsOf(node.configSources()).map((labels) => [{ ...labels }, 1]),
+      ['setting', 'value'],
     )
     this.gauge(
       'build_info',

@@ -4,8 +4,8 @@ import { spawnSync } from 'node:child_process'
 import { X509Certificate } from 'node:crypto'
 import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { accessRemarks } from '../../src/cli/commands/status.ts'
-import type { NodeStatus } from '../../src/cli/output/node-status.ts'
+import { accessSettings } from '../../src/base/config-source.ts'
+import { differenceRemarks } from '../../src/cli/common/member-configs.ts'
 import { openCredentials } from '../support/tls/test-certificates.ts'
 import { holdfast, program, temporaryDirectory } from './command-line.ts'
 
@@ -66,10 +66,12 @@ t.test(
 )
 
 t.test('status names the nodes whose access files differ', async (t) => {
-  const node = (self: string, digest: string | null, mode = 'require') =>
-    ({ kind: 'answered', url: self, view: { self, version: 4, access: { mode, digest } } }) as NodeStatus
-  t.same(accessRemarks([node('n1', 'aa'), node('n2', 'aa')]), [])
-  t.same(accessRemarks([node('n1', 'aa'), node('n2', null, 'open'), node('n3', 'aa')]), [
+  const node = (id: string, digest: string | null, mode = 'require') => ({
+    id,
+    sharedSettings: accessSettings({ mode, digest }),
+  })
+  t.same(differenceRemarks([node('n1', 'aa'), node('n2', 'aa'), { id: 'down' }]), [])
+  t.same(differenceRemarks([node('n1', 'aa'), node('n2', null, 'open'), node('n3', 'aa')]), [
     'the access files differ (n1, n3: aa; n2: none)',
     'the --access modes differ (n1, n3: require; n2: open)',
   ])

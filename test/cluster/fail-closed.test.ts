@@ -86,6 +86,29 @@ t.test('with --access open it serves all callers', async (t) => {
   n3.start({ ...tls, access: 'open' })
   await n3.ready()
   t.equal((await get(`${n3.url}/v1/locks/secret`)).status, 200)
+  await until('status reports the difference', async () => /modes differ .*n3: open/.test((await status()).err))
+})
+
+t.test('a key that is removed on only two nodes fails status, and shows in the metrics', async (t) => {
+  const forgotten = { hold: ['x'], keys: keysOf(createKey()) }
+  const staleFile = `${accessFile}.stale`
+  writeFileSync(staleFile, JSON.stringify({ identities: { ...identities, forgotten } }))
+  await n3.kill()
+  // The CLI cannot reach the advertised URL, as from outside a container, so only the peer links can reveal it.
+  const closedUrl = 'http://127.0.0.1:0'
+  n3.start({ ...tls, 'access-file': staleFile, 'http-url': closedUrl })
+  await n3.ready()
+  const difference = /the access files differ \(n1, n2: \w{12}; n3: \w{12}\)/
+  await until('status reports the difference', async () => {
+    const { code, err } = await status()
+    return code === 120 && difference.test(err)
+  })
+  const digestOf = async (url: string) =>
+    /config_info\{setting="access_file",value="(\w+)"\} 1/.exec((await get(`${url}/metrics`, reader.key)).text)?.[1]
+  t.not(await digestOf(n1.url), await digestOf(n3.url))
+  writeFileSync(staleFile, readFileSync(accessFile))
+  await until('status succeeds', async () => (await status()).code === 0)
+  t.equal(await digestOf(n1.url), await digestOf(n3.url))
 })
 
 t.test('files that are not in force show in the API, status and the metrics until they are corrected', async (t) => {

@@ -223,6 +223,7 @@ export const frames: Variants<LinkFrame> = {
   statusDetails: [true, false].map((flag) => ({
     ...{ id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [member] },
     ...{ redisAddresses: { redis: null, sentinel: null }, servesClients: flag, canVote: !flag, isStopPending: flag },
+    sharedSettings: flag ? [{ setting: 'access_mode', value: 'open' }] : [],
   })),
   statusReport: [
     {

@@ -127,17 +127,34 @@ tests:
           - exp_labels: { severity: warning, instance: n1, source: access_file }
             exp_annotations:
               summary: 'n1 cannot use its current access_file: changes have no effect, and a restart may fail'
-  - name: an API key expires in a week
+  - name: a new access file reaches only two nodes; a rolling change of the access mode fires no alert
     interval: 1m
     input_series:
-      - { series: 'holdfast_key_expires_timestamp_seconds{instance="n1"}', values: '604860x5' }
+      - { series: 'holdfast_config_info{instance="n1", setting="access_file", value="new"}', values: '1x10' }
+      - { series: 'holdfast_config_info{instance="n2", setting="access_file", value="new"}', values: '1x10' }
+      - { series: 'holdfast_config_info{instance="n3", setting="access_file", value="old"}', values: '1x10' }
+      - { series: 'holdfast_config_info{instance="n1", setting="access_mode", value="require"}', values: '1x10' }
+      - { series: 'holdfast_config_info{instance="n2", setting="access_mode", value="report"}', values: '1x2 stale' }
+    alert_rule_test:
+      - { eval_time: 4m, alertname: HoldfastConfigDiffers, exp_alerts: [] }
+      - eval_time: 6m
+        alertname: HoldfastConfigDiffers
+        exp_alerts:
+          - exp_labels: { severity: warning, setting: access_file }
+            exp_annotations:
+              summary: 'access_file differs between the nodes, so some may accept a revoked key: run holdfast status'
+  - name: an API key expires in a week, and another has expired
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_key_expires_timestamp_seconds{instance="n1"}', values: '604860x4 0x5' }
     alert_rule_test:
       - { eval_time: 1m, alertname: HoldfastKeyExpiring, exp_alerts: [] }
       - eval_time: 2m
         alertname: HoldfastKeyExpiring
-        exp_alerts:
+        exp_alerts: &keyExpiring
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: 'an API key expires in 6d 23h 59m 0s: rotate it, then revoke it' }
+            exp_annotations: { summary: 'an API key has expired or expires within a week: rotate it, then revoke it' }
+      - { eval_time: 8m, alertname: HoldfastKeyExpiring, exp_alerts: *keyExpiring }
   - name: every write takes half a second
     interval: 15s
     input_series:

@@ -1,14 +1,15 @@
 // `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
-// and reports in its exit code whether the cluster has a quorum and its configuration is in force.
+// and reports in its exit code whether the cluster has a quorum and the same configuration is in force on all nodes.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
-import { isRecord, isString, listOf, orAbsent, processEnvironment, shapeOf } from '../../client/internal.ts'
-import type { ClusterStatus, Environment } from '../../client/internal.ts'
+import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
+import type { Environment } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure } from '../common/failures.ts'
 import { withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
+import { configErrorRemarks, differenceRemarks, readMemberConfigs } from '../common/member-configs.ts'
+import { groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
 import { Output } from '../output/output.ts'
@@ -18,22 +19,22 @@ const responseMaxMs = 2000
 
 const notInForce =
   'some configuration is not in force. Correct it before you restart a node, which may not start with it'
+const notTheSame =
+  'the configuration differs between the nodes, so some may accept a key that others have revoked. Give all nodes the same files and flags'
 
 export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, and the access file and certificates on disk are in force.',
+      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, and the access file and certificates on disk are in force, and all nodes have the same access configuration.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
     const timeoutMs = Math.min(responseMaxMs, flags.timeout)
     const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
-    const configErrors = [
-      ...nodes.flatMap(configRemarks),
-      ...(await configRemarksOfSilent(environment, nodes, timeoutMs)),
-    ]
+    const configs = await readMemberConfigs(environment, nodes, timeoutMs)
+    const [configErrors, differences] = [configErrorRemarks(configs), differenceRemarks(configs)]
     environment.close()
     const leader = leaderOf(nodes)
     const output = new Output(flags)
@@ -43,10 +44,11 @@ export function addStatus(program: Command): void {
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
-    for (const remark of configErrors) output.remark(remark)
+    for (const remark of [...differences, ...configErrors]) output.remark(remark)
     checkOneCluster(nodes)
     const isClosed = nodes.some((node) => node.kind === 'silent' && node.why === 'no access file')
     if (leader !== null && (isClosed || configErrors.length > 0)) throw new Failure('misconfigured', notInForce)
+    if (leader !== null && differences.length > 0) throw new Failure('misconfigured', notTheSame)
     if (leader !== null) return
     checkAdmitted(nodes)
     for (const remark of notJoinedReasons.flat()) output.remark(remark)
@@ -84,40 +86,6 @@ function memoryText(node: NodeStatus | undefined): string | null {
   if (node?.kind !== 'answered' || node.view.memory === undefined) return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
-}
-
-function configRemarks(node: NodeStatus): readonly string[] {
-  if (node.kind === 'silent') return []
-  return notInForceRemarks(node.view.self, node.view.configErrors)
-}
-
-const hasConfigErrors = shapeOf({
-  members: listOf(
-    shapeOf({ id: isString, configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))) }),
-  ),
-})
-
-/** Asks one node about the members that did not respond themselves, which it may reach over its peer links. */
-async function configRemarksOfSilent(
-  environment: Environment,
-  nodes: readonly NodeStatus[],
-  timeoutMs: number,
-): Promise<readonly string[]> {
-  const answered = nodes.filter((node) => node.kind === 'answered')
-  const [first] = answered
-  if (first === undefined || answered.length === nodes.length) return []
-  const response = await environment
-    .exchange({ endpoint: first.url, method: 'GET', path: '/v1/cluster?details=true', timeoutMs })
-    .catch(() => null)
-  const body = response?.body
-  if (!hasConfigErrors(body)) return []
-  return body.members
-    .filter(({ id }) => !answered.some(({ view }) => view.self === id))
-    .flatMap(({ id, configErrors }) => notInForceRemarks(id, configErrors))
-}
-
-function notInForceRemarks(member: string, errors: ClusterStatus['configErrors'] = []): readonly string[] {
-  return errors.map(({ source, detail }) => printable(`${member}: ${source} is not in force: ${detail}`))
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {
@@ -160,13 +128,11 @@ function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
 /** The first cluster version in which locks and sessions have owners. */
 const ownersSince = 4
 
-export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
+function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const denials = groupByMessage(
     nodes.flatMap((node) => (node.kind === 'silent' && node.detail ? [[node.url, node.detail]] : [])),
   )
-  const files = groupByMessage(views.map(({ self, access }) => [self, access?.digest ?? 'none']))
-  const modes = groupByMessage(views.map(({ self, access }) => [self, access?.mode ?? 'open']))
   const lacksOwners = views.some(
     ({ access, leader, version = 1 }) => access?.mode === 'require' && leader !== null && version < ownersSince,
   )
@@ -175,8 +141,6 @@ export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
     views.some(({ access, upgrade }) => upgrade && access?.mode === 'open')
   return [
     ...denials,
-    ...(files.length > 1 ? [`the access files differ (${files.join('; ')})`] : []),
-    ...(modes.length > 1 ? [`the --access modes differ (${modes.join('; ')})`] : []),
     ...(willClose
       ? ['once the upgrade is finalized, a node without an access file serves no clients unless it has --access open']
       : []),
@@ -186,11 +150,4 @@ export function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
         ]
       : []),
   ].map(printable)
-}
-
-/** Groups the nodes by message and returns one text per message: `n1, n2: message`. */
-function groupByMessage(messages: readonly (readonly [who: string, what: string])[]): readonly string[] {
-  const groups = new Map<string, Set<string>>()
-  for (const [who, what] of messages) groups.set(what, (groups.get(what) ?? new Set<string>()).add(who))
-  return [...groups].map(([what, who]) => `${[...who].join(', ')}: ${what}`)
 }

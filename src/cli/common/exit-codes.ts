@@ -31,7 +31,10 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
   },
   bad_file: { code: 118, meaning: 'a backup file or data directory cannot be written or read, or is corrupt' },
   bug: { code: 119, meaning: 'internal error (a bug in Holdfast); please report it' },
-  misconfigured: { code: 120, meaning: 'the cluster has a quorum, but the configuration of a node is not in force' },
+  misconfigured: {
+    code: 120,
+    meaning: 'the cluster has a quorum, but the configuration of a node is not in force or differs from the others',
+  },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },
 }

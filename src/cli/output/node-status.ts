@@ -53,3 +53,10 @@ function viewRow({ url, view }: Extract<NodeStatus, { kind: 'answered' }>): read
   const program = own?.program
   return [self, role, term, leader, commitIndex, appliedIndex, bytesText(log.bytes), url, program ?? null]
 }
+
+/** Groups the nodes by message and returns one text per message: `n1, n2: message`. */
+export function groupByMessage(messages: readonly (readonly [who: string, what: string])[]): readonly string[] {
+  const groups = new Map<string, Set<string>>()
+  for (const [who, what] of messages) groups.set(what, (groups.get(what) ?? new Set<string>()).add(who))
+  return [...groups].map(([what, who]) => `${[...who].join(', ')}: ${what}`)
+}

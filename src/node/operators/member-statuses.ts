@@ -1,7 +1,7 @@
 // Collects facts that only other members know: whether they are ready, which peers they reach, when their certificates
 // expire, which configuration they could not apply and, from the leader, how far each member lags. Peers are asked only
 // on demand, so an unobserved cluster sends no extra frames. Concurrent callers share one round of requests.
-import { configErrorsOf } from '../../base/config-source.ts'
+import { configErrorsOf, sharedSettingsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { statusDetailsSince } from '../../codec/status-frame.ts'
@@ -86,7 +86,8 @@ export class MemberStatuses {
     }
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
-    round.statuses.set(from, { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, ...frame })
+    const assumed = { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, sharedSettings: [] }
+    round.statuses.set(from, { ...assumed, ...frame })
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -121,6 +122,7 @@ export class MemberStatuses {
     return {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),
+      sharedSettings: sharedSettingsOf(this.#deps.configSources()),
       lags: lagsOf(raft),
       redisAddresses: this.#deps.redisAddresses,
       isReady: servesClients && canVote,

@@ -3,7 +3,7 @@
 // lock table, for good. From then on, a node without an access file serves no clients unless it runs with
 // `--access open`. It still votes and replicates, so the mistake does not cost the cluster its quorum.
 import type { ProblemDetails } from '../../api/problem.ts'
-import { ConfigSource } from '../../base/config-source.ts'
+import { accessSettings, ConfigSource } from '../../base/config-source.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
@@ -41,6 +41,7 @@ export class Enforcement {
       (message) => log.error(message),
       () => (this.isClosed ? closedReason : null),
     )
+    this.source.sharedSettings = accessSettings({ mode: 'open', digest: null })
   }
 
   get isClosed(): boolean {

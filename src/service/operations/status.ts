@@ -138,7 +138,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
   }
 }
 
-/** Adds what the members have reported: their certificates and configuration errors and, from the leader, their replication lag. */
+/** Adds what the members have reported: their certificates and configuration and, from the leader, their replication lag. */
 function detailedClusterView(backend: Backend, auth: AuthContext, statuses: Statuses) {
   const view = clusterView(backend, auth)
   const lags = view.leader === null ? undefined : statuses.get(view.leader)?.lags
@@ -150,6 +150,7 @@ function detailedClusterView(backend: Backend, auth: AuthContext, statuses: Stat
       expiresAt: new Date(expiresAt).toISOString(),
       expiresInMs: Math.floor(expiresAt - backend.wallClock()),
     })),
+    sharedSettings: statuses.get(member.id)?.sharedSettings,
     configErrors: statuses.get(member.id)?.configErrors.map((error) => configErrorView(error, auth)),
   }))
   return { ...view, members }

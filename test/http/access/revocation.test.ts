@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { createKey } from '../../../src/access/access-keys.ts'
+import { sharedSettingsOf } from '../../../src/base/config-source.ts'
 import { acquire, eventually, isProblem, openSession, tokenOf } from '../calling.ts'
 import { LineClient } from '../mux/line-client.ts'
 import { serve, startOneMember } from '../one-member.ts'
@@ -26,6 +27,8 @@ t.test('a key that expires counts as revoked: its waits end, and it can only rel
   isProblem(t, await waiting, 'unauthenticated', { detail: /expired at 2030-01-31T00:00:00/ })
   isProblem(t, await using(key).lock('renew', 'a', { token }), 'unauthenticated')
   t.equal((await using(key).lock('release', 'a', { token })).status, 200)
+  t.equal(await expiry(), String(now / 1000), 'the alert keeps firing')
+  change('ann', { keys: [{ ...hashed, expires: '2030-01-31', revoked: true }] })
   t.equal(await expiry(), '+Inf')
 })
 
@@ -42,10 +45,13 @@ t.test('the wait of a token ends when its signing key is withdrawn', async (t) =
   await as('root').lock('acquire', 'a')
   const waiting = using(jwt).lock('acquire', 'a', { waitMs: 60_000 })
   await untilWaiting(1)
+  const before = sharedSettingsOf(access.jwts.sources)
+  t.match(before, [{ setting: 'issuer_keys:own' }])
   writeFileSync(keys, '{"keys": []}')
   now += 1000
   await access.jwts.refreshKeys()
   isProblem(t, await waiting, 'unauthenticated', { detail: /no longer trusted/ })
+  t.notSame(sharedSettingsOf(access.jwts.sources), before, 'a node with the old file would report another digest')
 })
 
 t.test('a backup is audited from its start, and aborted when its key is revoked', async (t) => {
