@@ -17,7 +17,7 @@ import type { App } from './http/server.ts'
 import { defaultLimits } from './lockfsm/state/state.ts'
 import { newestClusterVersion, since } from './lockfsm/state/version.ts'
 import { createProcessHost, createVolume } from './node/host/process-host.ts'
-import { createMemory, tableBytesMax } from './node/host/process-memory.ts'
+import { connectionsMaxByMemory, createMemory, tableBytesMax } from './node/host/process-memory.ts'
 import { createTcpWire } from './node/links/tcp.ts'
 import type { TcpWire } from './node/links/tcp.ts'
 import type { Restorable } from './node/membership/restore.ts'
@@ -32,7 +32,7 @@ import { exitCodes } from './server/exit-codes.ts'
 import type { ExitReason } from './server/exit-codes.ts'
 import { usage } from './server/flags.ts'
 import {
-  connectionsMax,
+  connectionsMaxByFiles,
   disablePretenuring,
   expectRecords,
   limitHeapGrowth,
@@ -117,7 +117,7 @@ async function assemble(): Promise<Process> {
   const log = createLog(config.id, config.logLevel, config.logFormat)
   for (const warning of unknownVariableWarnings(process.env)) log.warn(warning)
   const memory = createMemory(tableBytes(config))
-  const clientsMax = connectionsMax()
+  const clientsMax = Math.min(connectionsMaxByFiles(), connectionsMaxByMemory({ usesTls: config.httpTls !== null }))
   const bootstrapStore = new BootstrapFile(join(config.dataDirectory, 'founding'))
   // The backup is read before anything is written, so that a wrong file leaves the data directory unchanged.
   const record = bootstrapStore.read()

@@ -103,7 +103,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: raise its open file limit'
+          summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: look for a leak, or raise its open file limit and memory'
       # Open connections outlive a certificate, so without these alerts an expiry would show only at the next restart.
       # Three weeks is less than the 30 days that remain when ACME clients and cert-manager renew a 90-day certificate.
       - alert: HoldfastCertificateExpiring

@@ -4,6 +4,7 @@ import { fastify, LogController } from 'fastify'
 import type { FastifyInstance } from 'fastify'
 import { limits } from '../api/limits.ts'
 import { Problem } from '../api/problem.ts'
+import { AuthContext } from '../service/auth/authorizer.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { HttpServer } from './connections/http-server.ts'
@@ -99,8 +100,9 @@ function addRoute(app: App, service: Service, connections: ConnectionLimit, rout
       identify(service, request.raw, (caller) => {
         const overQuota = connections.assign(request.raw.socket, caller)
         if (overQuota !== null) reply.header('connection', 'close')
-        if (overQuota === null || isAlwaysServed) service.run(operation, caller, input, responder)
-        else service.reject(responder, overQuota)
+        if (overQuota === null || isAlwaysServed) return service.run(operation, caller, input, responder)
+        new AuthContext(service.authorizer, caller, operation, input).recordDenial(overQuota)
+        service.reject(responder, overQuota)
       })
     },
   })

@@ -126,8 +126,9 @@ export class RedisServer {
     const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveProbeMs }
     const server = createServer(options, (socket) => {
       if (port.watch !== null) windows.set(socket, port.watch.accept())
-      if (connections.add(socket)) accept(socket)
-      else reject(socket, 'ERR max number of clients reached', 0)
+      if (connections.add(socket)) return accept(socket)
+      connections.rejected++
+      reject(socket, 'ERR max number of clients reached', 0)
     })
     await once(server.listen({ backlog: acceptBacklog, ...address }), 'listening')
     server.on('error', (error) => log.warn({ err: error }, 'failed to accept a connection'))

@@ -235,7 +235,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, instance: n1 }
             exp_annotations:
-              summary: 'n1 has 650 client connections and is near its maximum: raise its open file limit'
+              summary: 'n1 has 650 client connections and is near its maximum: look for a leak, or raise its open file limit and memory'
   - name: the leader changes every two minutes, while others see only a restart
     interval: 15s
     input_series:

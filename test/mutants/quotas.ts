@@ -17,6 +17,13 @@ export const quotaMutants: readonly Mutant[] = [
     edits: [{ file: 'src/base/quota.ts', find: '* 9) / 10', put: '* 10) / 10' }],
   },
   {
+    name: 'quotas: a waiter moves to plain HTTP beyond its share of memory',
+    ...quotas,
+    edits: [
+      { file: 'src/lockfsm/rules/requests.ts', find: '!mayKeepPlainCall(state, command, attempt)', put: 'false' },
+    ],
+  },
+  {
     name: 'quotas: shares are enforced before cluster version 5',
     ...quotas,
     breaks: 'S7',

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { connect } from 'node:net'
 import type { AddressInfo } from 'node:net'
+import { PassThrough } from 'node:stream'
 import { createKey } from '../../src/access/access-keys.ts'
 import { Access } from '../../src/access/access.ts'
 import type { AccessMode } from '../../src/access/flags.ts'
@@ -129,7 +130,21 @@ async function start(
     const pool = service.quotas.pools[resource]
     while (pool.total < pool.max - free) pool.add('third', 1)
   }
-  return { node, service, prefill, transact, port, audited, warnings, run, http, otherWorks, exhaust, disconnectAll }
+  return {
+    node,
+    service,
+    callers,
+    prefill,
+    transact,
+    port,
+    audited,
+    warnings,
+    run,
+    http,
+    otherWorks,
+    exhaust,
+    disconnectAll,
+  }
 }
 
 const acquire = (lock: string, body: object = {}) => [operations.acquireLock, { params: { lock }, body }] as const
@@ -285,7 +300,7 @@ t.test('audit lines', async (t) => {
 })
 
 t.test('connections, with and without a key', async (t) => {
-  const { service, port, http } = await start(t)
+  const { service, port, http, audited } = await start(t)
   const { token } = (await http('hog', 'POST', lockPath('hog/x', 'acquire'), {})).body
   /** Sends a request on a new connection, which stays open. */
   const post = async (name: Name, path: string, body: object) => {
@@ -300,6 +315,8 @@ t.test('connections, with and without a key', async (t) => {
   for (let count = 0; count < 36; count++) t.equal(await renew(), '200 keep-alive')
   t.equal(await post('hog', lockPath('hog/y', 'acquire'), {}), '503 close')
   t.equal(await renew(), '200 close', 'a renewal is still served')
+  t.match(audited, [{ identity: 'hog', act: 'acquireLock', outcome: 'overloaded' }])
+  t.equal(service.connections.rejected, 2)
   await eventually(() => service.connections.count === 36 || null)
 
   const silent = Array.from({ length: 30 }, () =>
@@ -309,6 +326,25 @@ t.test('connections, with and without a key', async (t) => {
   )
   await eventually(() => silent.filter(({ destroyed }) => destroyed).length >= 26 || null)
   t.equal(await post('other', lockPath('other/x', 'acquire'), {}), '200 keep-alive')
+})
+
+t.test('clients that reconnect in a loop displace only each other, and reduce no quota', async (t) => {
+  const { service, callers } = await start(t)
+  const open = (remoteAddress: string) => {
+    const socket = Object.assign(new PassThrough(), { remoteAddress })
+    t.ok(service.connections.add(socket))
+    return socket
+  }
+  const logIn = (socket: PassThrough, name: Name) => service.connections.assign(socket, callers.get(name) as Caller)
+  for (let count = 0; count < 36; count++) logIn(open('hog'), 'hog')
+  const [probe, slow] = [open('kubelet'), open('other')]
+  for (let count = 0; count < 10; count++) t.match(logIn(open(`hog-${count}`), 'hog'), overloaded('connections'))
+  t.same([probe.destroyed, slow.destroyed], [false, false], 'connections beyond the quota are closed first')
+  t.equal(logIn(slow, 'other'), null)
+  for (let count = 0; count < 10; count++) open('hog')
+  t.notOk(probe.destroyed, 'unfinished handshakes displace those of their own address')
+  t.same([logIn(open('other'), 'other'), logIn(open('other'), 'other')], [null, null])
+  t.equal(service.connections.count, 40)
 })
 
 t.test('while quotas are not enforced, the node warns once and rejects nothing', async (t) => {

@@ -1,16 +1,17 @@
-// Limits the number of client connections, because each takes a file descriptor and LevelDB needs some, too. Beyond the
-// limit, a few spare connections are accepted for a single request each. Monitoring therefore still reaches the node, and
-// other clients are told to use another node.
+// Limits the number of client connections, because each takes memory and a file descriptor, and LevelDB needs some, too.
+// Beyond the limit, a few spare connections are accepted for a single request each. Monitoring therefore still reaches the
+// node, and other clients are told to use another node.
 import type { Duplex } from 'node:stream'
 import type { FastifyInstance } from 'fastify'
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { Caller } from '../../service/auth/authorizer.ts'
 import type { Connections } from '../../service/auth/connections.ts'
+import { EvictionQueue } from '../../service/core/eviction-queue.ts'
 import type { Service } from '../../service/service.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { sendProblem } from '../response.ts'
 
-/** A new spare connection replaces the oldest, so that silent connections cannot occupy all of them. */
+/** A new spare connection replaces another, so that one source cannot occupy all of them. */
 const spareMax = 16
 /** The maximum lifetime of a spare connection. */
 const spareMs = 5000
@@ -20,10 +21,9 @@ const rearmFraction = 0.9
 const served = /^\/(?:healthz|readyz|metrics)(?:\?|$)/
 
 export class ConnectionLimit {
-  #rejected = 0
   readonly #log: Log
   readonly #ordinary: Connections
-  readonly #spare = new Set<Duplex>()
+  readonly #spare = new EvictionQueue()
   /** Maps each TLS socket to the TCP socket that was counted. */
   readonly #encrypted = new WeakMap<Duplex, Duplex>()
   #isFull = false
@@ -34,13 +34,13 @@ export class ConnectionLimit {
     metrics.gauge('connections', 'Open client connections.', () => connections.count)
     metrics.gauge(
       'connections_max',
-      'Maximum number of client connections, derived from the open file limit.',
+      'Maximum number of client connections, derived from the open file limit and the memory of the process.',
       () => connections.max,
     )
     metrics.counter(
       'connections_refused_total',
-      'Client connections rejected because the maximum was reached.',
-      () => this.#rejected,
+      'Client connections rejected or closed because the maximum or the quota of their identity was reached.',
+      () => connections.rejected,
     )
   }
 
@@ -50,8 +50,8 @@ export class ConnectionLimit {
       if (!this.isSpare(request.raw.socket)) return done()
       reply.header('connection', 'close')
       if (served.test(request.url)) return done()
-      this.#rejected++
-      const detail = `nothing was done: this node has reached the ${this.#ordinary.max} client connections that its open file limit allows`
+      this.#ordinary.rejected++
+      const detail = `nothing was done: this node has reached the ${this.#ordinary.max} client connections that its open file limit and memory allow`
       sendProblem(reply, { code: 'overloaded', detail })
     })
   }
@@ -80,15 +80,13 @@ export class ConnectionLimit {
   #addSpare(socket: Duplex): void {
     if (!this.#isFull) {
       const clientsMax = this.#ordinary.max
-      this.#log.warn({ clientsMax }, 'too many clients for the open file limit: new connections are rejected')
+      this.#log.warn(
+        { clientsMax },
+        'too many clients for the open file limit or the memory: new connections are rejected',
+      )
     }
     this.#isFull = true
-    const [oldest] = this.#spare
-    if (this.#spare.size >= spareMax && oldest !== undefined) {
-      this.#rejected++
-      oldest.destroy()
-      this.#spare.delete(oldest)
-    }
+    if (this.#spare.size >= spareMax && this.#spare.evict()) this.#ordinary.rejected++
     this.#spare.add(socket)
     const timer = setTimeout(() => socket.destroy(), spareMs)
     socket.once('close', () => {

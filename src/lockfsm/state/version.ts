@@ -17,6 +17,7 @@
 //                     jobs: schedules, and the runs that operators request
 //                     the cleanup of a large session ends the grants that have waiters first
 //                     an operator's cancellation spares the grants of other identities
+//                     a waiter moves to plain HTTP only if there is memory for its call
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -51,4 +52,5 @@ export const since = {
   schedules: asClusterVersion(6),
   awaitedGrantsFirst: asClusterVersion(6),
   cancelSparesGrants: asClusterVersion(6),
+  checkedTransportChange: asClusterVersion(6),
 } as const

@@ -1,5 +1,5 @@
-// Computes the lock table's memory budget and measures the free memory of the process. It considers three limits: the
-// V8 heap, the container and the machine.
+// Divides the memory of the process between the lock table and the client connections, and measures how much is free. It
+// considers three limits: the V8 heap, the container and the machine.
 import { freemem, totalmem } from 'node:os'
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -29,6 +29,20 @@ export function tableBytesFor({ heapBytes, machineBytes }: { heapBytes: number; 
 /** The largest lock table budget that this process can support. */
 export function tableBytesMax(): number {
   return tableBytesFor({ heapBytes: heapLimits().totalBytes, machineBytes: machineBytes() })
+}
+
+/** What an idle connection takes, rounded up from the most expensive transport. OpenSSL's buffers are outside the heap. */
+const connectionBytes = { heap: 8 * 1024, plain: 16 * 1024, encrypted: 48 * 1024 }
+
+/** Connections get a third of the machine's memory and a quarter of the heap, which the lock table leaves free. */
+export function connectionsFor(sizes: { heapBytes: number; machineBytes: number }, usesTls: boolean): number {
+  const byMachine = sizes.machineBytes / 3 / (usesTls ? connectionBytes.encrypted : connectionBytes.plain)
+  return Math.floor(Math.min(byMachine, sizes.heapBytes / 4 / connectionBytes.heap))
+}
+
+/** The most client connections that this process has memory for. */
+export function connectionsMaxByMemory({ usesTls }: { usesTls: boolean }): number {
+  return connectionsFor({ heapBytes: heapLimits().totalBytes, machineBytes: machineBytes() }, usesTls)
 }
 
 /**

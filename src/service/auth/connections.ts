@@ -1,25 +1,27 @@
-// Counts the client connections of all transports, because they share the file descriptors of the process. A connection
-// is anonymous until a caller authenticates on it. It then counts toward the quota of the last identity that used it,
-// which matters if a proxy sends the requests of several identities over one connection.
+// Counts the client connections of all transports, because they share the file descriptors and the memory of the
+// process. A connection is anonymous until a caller authenticates on it. It then counts toward the quota of the last
+// identity that used it, which matters if a proxy sends the requests of several identities over one connection.
+//
+// Anonymous connections and those beyond a quota only borrow the room that is free. They reduce no identity's quota, and
+// are closed when a new connection needs the room: first those beyond a quota, because any anonymous one may be a
+// well-behaved client that is about to log in.
 import type { ProblemDetails } from '../../api/problem.ts'
-import { isAtQuota } from '../../base/quota.ts'
+import { EvictionQueue } from '../core/eviction-queue.ts'
+import type { ClientSocket } from '../core/eviction-queue.ts'
 import type { Pool } from '../core/pool.ts'
 import type { Authorizer, Caller } from './authorizer.ts'
 import type { Quotas } from './quotas.ts'
 
-/** The part of a socket that the count needs. */
-export interface ClientSocket {
-  once(event: 'close', listener: () => void): unknown
-  destroy(): unknown
-}
-
 export class Connections {
+  /** The connections that were rejected or closed because of the maximum or a quota. Transports add their own. */
+  rejected = 0
   readonly #authorizer: Authorizer
   readonly #quotas: Quotas
   readonly #pool: Pool
-  readonly #identities = new Map<ClientSocket, string | null>()
-  /** Oldest first. */
-  readonly #anonymous = new Set<ClientSocket>()
+  // Each counted connection is in exactly one of these three.
+  readonly #identities = new Map<ClientSocket, string>()
+  readonly #anonymous = new EvictionQueue()
+  readonly #overQuota = new EvictionQueue()
 
   constructor(authorizer: Authorizer, quotas: Quotas) {
     this.#authorizer = authorizer
@@ -28,7 +30,7 @@ export class Connections {
   }
 
   get count(): number {
-    return this.#pool.total
+    return this.#identities.size + this.#anonymous.size + this.#overQuota.size
   }
 
   /** Infinity if there is no limit. */
@@ -36,16 +38,10 @@ export class Connections {
     return this.#pool.max
   }
 
-  /**
-   * Counts a new connection until it closes. Returns false, and does not count it, if the node has no room.
-   *
-   * Every caller begins without an identity, so the quota of anonymous connections cannot reject new ones. The oldest is
-   * closed instead.
-   */
+  /** Counts a new connection until it closes. Returns false, and does not count it, if the node has no room. */
   add(socket: ClientSocket): boolean {
-    if (this.#quotas.isEnforced && isAtQuota(this.#pool.usageOf(null))) this.#closeOldestAnonymous()
-    if (this.count >= this.max) return false
-    this.#enter(socket, null)
+    if (this.count >= this.max && !this.#makeRoom()) return false
+    this.#anonymous.add(socket)
     socket.once('close', () => this.#leave(socket))
     return true
   }
@@ -56,33 +52,35 @@ export class Connections {
    */
   assign(socket: ClientSocket, caller: Caller): ProblemDetails | null {
     const identity = this.#authorizer.authenticate(caller).identity?.name
-    if (identity === undefined) return null
-    const previous = this.#identities.get(socket)
-    if (previous === identity || previous === undefined) return null
+    if (identity === undefined || this.#identities.get(socket) === identity) return null
+    const wasOverQuota = this.#overQuota.has(socket)
+    if (!wasOverQuota && !this.#anonymous.has(socket) && !this.#identities.has(socket)) return null
     this.#leave(socket)
     const problem = this.#quotas.rejectionFor(identity, 'connections')
-    this.#enter(socket, problem === null ? identity : null)
+    if (problem === null) {
+      this.#identities.set(socket, identity)
+      this.#pool.add(identity, 1)
+    } else {
+      this.#overQuota.add(socket)
+      if (!wasOverQuota) this.rejected++
+    }
     return problem
   }
 
-  #closeOldestAnonymous(): void {
-    const [oldest] = this.#anonymous
-    if (oldest === undefined) return
-    this.#leave(oldest)
-    oldest.destroy()
-  }
-
-  #enter(socket: ClientSocket, identity: string | null): void {
-    this.#identities.set(socket, identity)
-    if (identity === null) this.#anonymous.add(socket)
-    this.#pool.add(identity, 1)
+  /** While quotas are not enforced, an anonymous connection may belong to any client, and is kept. */
+  #makeRoom(): boolean {
+    if (this.#overQuota.evict()) return true
+    if (!this.#quotas.isEnforced || !this.#anonymous.evict()) return false
+    this.rejected++
+    return true
   }
 
   #leave(socket: ClientSocket): void {
+    this.#anonymous.delete(socket)
+    this.#overQuota.delete(socket)
     const identity = this.#identities.get(socket)
     if (identity === undefined) return
     this.#identities.delete(socket)
-    this.#anonymous.delete(socket)
     this.#pool.add(identity, -1)
   }
 }
