@@ -40,7 +40,7 @@ import {
 } from './server/process-setup.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
-import { readRestorable, resumeRestore, summaryOf } from './server/restore-file.ts'
+import { readRestorable, resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
@@ -324,11 +324,11 @@ async function emptyState(directory: string): Promise<StateStore> {
 }
 
 /** Reads the backup for a new cluster, and logs what the cluster takes over from it. */
-async function readRestore({ restore, restorePolicy }: Config, log: Log): Promise<Restorable | null> {
+async function readRestore({ restore, restorePolicy, access }: Config, log: Log): Promise<Restorable | null> {
   if (restore === null) return null
-  const restored = await readRestorable(restore, restorePolicy)
-  const { keptRuns, quarantineMs, warnings } = summaryOf(restored)
-  log.info({ keptRuns, quarantineMs }, `restoring a backup of cluster ${restored.from}`)
+  const restored = await readRestorable(restore, await withPermissions(restorePolicy, access?.file))
+  const { keptRuns, quarantineMs, quarantinedScopes, warnings } = summaryOf(restored)
+  log.info({ keptRuns, quarantineMs, quarantinedScopes }, `restoring a backup of cluster ${restored.from}`)
   for (const warning of warnings) log.warn(warning)
   return restored
 }

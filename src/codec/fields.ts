@@ -60,6 +60,8 @@ export const digest: Field<Digest> = { take: (reader) => asDigest(reader.count()
 export const time: Field<ClusterTime> = { take: (reader) => asClusterTime(reader.count()) }
 
 export const lock: Field<LockName> = { take: (reader) => asLockName(reader.text(512)) }
+/** The fields of a `NameScope`. */
+export const nameScope = { name: text(512), isPrefix: flag }
 export const otherLocks = orNull(listOf(lock))
 export const session: Field<SessionId> = { take: (reader) => asSessionId(reader.text(idMax)) }
 export const requestId: Field<RequestId> = { take: (reader) => asRequestId(reader.text(idMax)) }

@@ -31,10 +31,16 @@ function noLeaderNotice(cluster) {
 function quarantineNotice(cluster) {
   const quarantine = cluster?.quarantine ?? null
   if (quarantine === null) return null
+  const { remainingMs, allLocksMs = remainingMs, scopes = [] } = quarantine
+  const names = scopes.map(({ scope }) => scope).join(', ') || 'some locks'
+  const effect =
+    allLocksMs > 0
+      ? `grants no lock for another ${duration(allLocksMs)}`
+      : `does not grant ${names} for up to ${duration(remainingMs)}`
   return html`<section class="notice warn">
-    <h2>The cluster is in quarantine</h2>
+    <h2>${allLocksMs > 0 ? 'The cluster is in quarantine' : 'Some locks are in quarantine'}</h2>
     <p>
-      ${`It was recovered, and grants no lock for another ${duration(quarantine.remainingMs)}, while the leases of the lost cluster expire. If their holders have stopped, an administrator can end it with `}
+      ${`It was recovered, and ${effect}, while the leases of the lost cluster expire. If their holders have stopped, an administrator can end it with `}
       <code>holdfast quarantine --shorten-to 0</code>.
     </p>
   </section>`

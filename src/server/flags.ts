@@ -58,7 +58,7 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       variable: 'HOLDFAST_RESTORE_QUARANTINE_MS',
       value: 'ms',
       meaning:
-        'with `--restore`: how long the new cluster grants nothing, so that old leases expire; `auto` for the largest TTL plus lock delay in the backup, and at least 30 s',
+        'with `--restore`: how long the new cluster grants nothing, so that old leases expire; `auto` for the largest TTL plus lock delay of the identities that may hold a lock, and at least 30 s',
       byDefault: '0',
     },
     {

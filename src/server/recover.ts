@@ -20,7 +20,7 @@ import type { BootstrapRecord } from '../storage/bootstrap-store.ts'
 import { syncDirectory, syncFile, writeDurably } from '../storage/durable-file.ts'
 import { exists } from '../storage/level-directory.ts'
 import { openLevelLogStore } from '../storage/level-log-store.ts'
-import { readRestorable, summaryOf } from './restore-file.ts'
+import { readRestorable, summaryOf, withPermissions } from './restore-file.ts'
 import type { RestoreSummary } from './restore-file.ts'
 import { DataDirectoryError, readBootstrapRecord, StoppedNode } from './stopped-node.ts'
 
@@ -45,6 +45,8 @@ export interface Recovery extends RecoveryPlan {
 export interface RecoverOptions extends RestorePolicy {
   /** The members that the operator has confirmed to be lost for good. */
   readonly lost: readonly string[]
+  /** The access file of the old cluster. */
+  readonly accessFile?: string | undefined
 }
 
 /** Recovers the node, or only returns the plan if `lost` does not name exactly the other members. */
@@ -54,7 +56,10 @@ export async function recover(directory: string, options: RecoverOptions): Promi
   if (isInterrupted) {
     await readBootstrapRecord(directory)
   } else {
-    const plan = await prepare(directory, staging, options)
+    const plan = await prepare(directory, staging, {
+      ...options,
+      ...(await withPermissions(options, options.accessFile)),
+    })
     if (plan !== null) return plan
     await moveDurably({ from: directory, to: staging }, 'log')
   }

@@ -1,6 +1,11 @@
 // Reads a backup file for `--restore`, `holdfast recover` and `holdfast verify-backup`: checks the file, loads its
 // records and applies its entries.
 import { existsSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { AccessFileError, parseAccessFile } from '../access/access-file.ts'
+import { permissionsOf } from '../access/policy.ts'
+import { asError } from '../base/assert.ts'
+import { scopeText } from '../lockfsm/state/quarantine.ts'
 import { defaultLimits } from '../lockfsm/state/state.ts'
 import { keysWithoutTtlWarning } from '../node/membership/old-leases.ts'
 import type { LeaseSummary } from '../node/membership/old-leases.ts'
@@ -25,7 +30,10 @@ export interface VerifiedBackup {
 /** What the operator needs to know about a restore. */
 export interface RestoreSummary {
   readonly keptRuns: number
+  /** How long no lock is granted. */
   readonly quarantineMs: number
+  /** The locks that stay in quarantine for longer. */
+  readonly quarantinedScopes: readonly { readonly scope: string; readonly durationMs: number }[]
   readonly leases: LeaseSummary
   /** Risks that the quarantine does not remove. */
   readonly warnings: readonly string[]
@@ -36,14 +44,31 @@ export async function readRestorable(path: string, policy: RestorePolicy): Promi
   return restore({ path, sha256: await hashBackup(path), parts: readBackup(path), limits: defaultLimits, policy })
 }
 
-export function summaryOf({ runs, quarantineMs, leases }: Restorable): RestoreSummary {
+/** Adds the permissions of the access file to a policy whose quarantine depends on them. Throws AccessFileError. */
+export async function withPermissions(policy: RestorePolicy, accessFile: string | undefined): Promise<RestorePolicy> {
+  if (accessFile === undefined || policy.quarantine !== 'auto') return policy
+  try {
+    const { identities } = parseAccessFile(await readFile(accessFile, 'utf8'))
+    const permissions = new Map(Object.entries(identities).map(([name, entry]) => [name, permissionsOf(entry)]))
+    return { ...policy, permissions }
+  } catch (error) {
+    throw new AccessFileError(`the access file ${accessFile} cannot be used: ${asError(error).message}`)
+  }
+}
+
+export function summaryOf({ runs, quarantineMs, quarantinedScopes, leases }: Restorable): RestoreSummary {
   const coverage =
-    quarantineMs < leases.quarantineMs
+    (quarantinedScopes[0]?.durationMs ?? quarantineMs) < leases.quarantineMs
       ? `holders of the old cluster may rely on their leases for ${Math.ceil(leases.quarantineMs / 1000)} s after it stopped, ` +
         `and the new cluster grants the same locks ${quarantineMs === 0 ? 'at once' : 'earlier'}`
       : 'the quarantine cannot cover a longer lease that is missing from this data. If your applications may hold one, stop them'
-  const warnings = [coverage, keysWithoutTtlWarning(leases)].filter((warning) => warning !== null)
-  return { keptRuns: runs.length, quarantineMs, leases, warnings }
+  const unscoped =
+    leases.unscopedIdentities.length > 0 && quarantineMs === leases.allLocksMs
+      ? `the leases of ${leases.unscopedIdentities.join(', ')} quarantine all locks, because it is unknown which locks these identities could hold. To limit that, use --access-file with the access file of the old cluster`
+      : null
+  const scopes = quarantinedScopes.map((each) => ({ scope: scopeText(each), durationMs: each.durationMs }))
+  const warnings = [coverage, unscoped, keysWithoutTtlWarning(leases)].filter((warning) => warning !== null)
+  return { keptRuns: runs.length, quarantineMs, quarantinedScopes: scopes, leases, warnings }
 }
 
 /**
@@ -51,16 +76,16 @@ export function summaryOf({ runs, quarantineMs, leases }: Restorable): RestoreSu
  * complete the bootstrap. Afterwards the flag may stay, even if the file is gone. Throws ConfigError.
  */
 export async function resumeRestore(
-  { restore: path, restorePolicy }: Pick<Config, 'restore' | 'restorePolicy'>,
+  { restore: path, restorePolicy, access }: Pick<Config, 'restore' | 'restorePolicy'> & Partial<Pick<Config, 'access'>>,
   { clusterId, restored, members }: BootstrapRecord,
   meta: LogMeta | null,
 ): Promise<Restorable | null> {
   const isUnfinished = meta?.bootstrapped === false && members.some(({ diskId }) => diskId === meta.diskId)
   if (restored !== null && isUnfinished) {
-    const backup = path === null ? null : await readRestorable(path, restorePolicy)
+    const backup = path === null ? null : await readRestorable(path, await withPermissions(restorePolicy, access?.file))
     if (backup?.sha256 === restored.sha256) return backup
     throw new ConfigError(
-      '--restore: this node was stopped in the middle of a restore. Start it with the same backup and --restore flags, or empty the data directories of all nodes and start again',
+      '--restore: this node was stopped in the middle of a restore. Start it with the same backup, access file and --restore flags, or empty the data directories of all nodes and start again',
     )
   }
   if (path === null || (restored !== null && (!existsSync(path) || isRestoredFrom(restored, await hashBackup(path)))))

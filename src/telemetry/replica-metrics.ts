@@ -33,7 +33,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
   },
   {
     name: 'quarantine_remaining_seconds',
-    help: 'Time until a recovered cluster grants locks; 0 if it is not in quarantine.',
+    help: 'Time until a recovered cluster grants all locks; 0 if it is not in quarantine.',
     read: ({ lock }) => (viewQuarantine(lock)?.remainingMs ?? 0) / 1000,
   },
   { name: 'term', help: 'Raft term.', read: ({ core }) => core.raft.currentTerm },

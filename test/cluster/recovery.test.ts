@@ -2,9 +2,12 @@
 // whole runbook of `holdfast recover`.
 import { join } from 'node:path'
 import t from 'tap'
+import { createKey } from '../../src/access/access-keys.ts'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import { holdfast } from '../cli/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 
 const old = await ProcessCluster.start(t, 1)
 const survivor = old.node('n1')
@@ -45,4 +48,46 @@ t.test('an operator sees the quarantine and ends it, and the waiters get their l
   t.match(await holdfast(t, ['quarantine', '--shorten-to', '0'], here), { code: 0, out: /not in quarantine/ })
   t.ok(tokenIn(await waiting) > oldToken)
   t.has((await call(`${n2.url}/v1/cluster`, { method: 'GET' })).body, { quarantine: null })
+})
+
+t.test("after `recover`, one team's long lease blocks only the locks that it may hold", async (t) => {
+  const keys = { ann: createKey(), bob: createKey() }
+  const identities = Object.fromEntries(
+    Object.entries(keys).map(([name, { id, sha256 }]) => [name, { hold: [`${name}/`], keys: [{ id, sha256 }] }]),
+  )
+  const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }) }), 'access.json')
+  const ca = await authority()
+  const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2']), ca.certificate)
+  const tls = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
+  const flags = { ...tls, 'access-file': accessFile }
+  const shared = await ProcessCluster.prepare(t, 2)
+  const node = shared.node('n1')
+  const acquireAs = (name: keyof typeof keys, lock: string, body: object) =>
+    call(lockUrl(node.url, lock, 'acquire'), { body, headers: { authorization: `Bearer ${keys[name].key}` } })
+  for (const member of shared.nodes) member.start(flags)
+  // With its first call after the upgrade, a node records in the log that the cluster enforces permissions.
+  await until('the cluster has its version', async () => {
+    const headers = { authorization: `Bearer ${keys.ann.key}` }
+    return (await call(`${node.url}/v1/cluster`, { method: 'GET', headers })).body['version'] === newestClusterVersion
+  })
+  await until('a lock is granted', async () => tokenIn(await acquireAs('ann', 'ann/first', { ttlMs: 1000 })))
+  await until('the lease is granted', async () => tokenIn(await acquireAs('ann', 'ann/long', { ttlMs: 86_400_000 })))
+  await Promise.all(shared.nodes.map((member) => member.kill()))
+
+  const recover = (...words: string[]) => holdfast(t, ['recover', '--data', node.directory, ...words])
+  t.match(await recover(), { out: /quarantine: +(1d|24h)/, err: /the leases of ann quarantine all locks/ })
+  t.match(await recover('--access-file', `${accessFile}.missing`), { code: 112, err: /cannot be used/ })
+  t.match(await recover('--access-file', accessFile, '--confirm-lost', 'n2'), {
+    code: 0,
+    out: /quarantine: +30s\n +\w+ for ann\/\n/,
+  })
+  node.start({ ...flags, members: shared.members.split(',')[0] ?? '' })
+  await node.ready()
+  const heldBackMs = async (name: keyof typeof keys) =>
+    Number((await acquireAs(name, `${name}/other`, {})).body['quarantineMs'] ?? 0)
+  t.ok((await heldBackMs('ann')) > 80_000_000)
+  t.ok((await heldBackMs('bob')) <= 30_000)
+  const list = (key: string) => holdfast(t, ['quarantine'], { HOLDFAST_ENDPOINTS: node.url, HOLDFAST_KEY: key })
+  t.match((await list(keys.ann.key)).out, /\n {2}ann\/ for /)
+  t.match((await list(keys.bob.key)).out, /\n {2}locks that you may not read/)
 })

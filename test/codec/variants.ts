@@ -50,7 +50,10 @@ export const commands: Variants<Command> = {
   closeSession: [{ session }, { session, by: { identity: 'ann', mayOperate: true, limit: 5 } }],
   requireAccess: [{}],
   endWaits: [{ identity: 'ann' }],
-  startQuarantine: [{ durationMs: 30_000 }],
+  startQuarantine: [
+    { durationMs: 30_000, scopes: null },
+    { durationMs: 30_000, scopes: [{ name: 'a/', isPrefix: true, durationMs: 60_000 }] },
+  ],
   shortenQuarantine: [{ remainingMs: 0 }],
   restoreRuns: [{ runs: [] }],
   acquire: [
@@ -353,6 +356,7 @@ export const records: Readonly<Record<string, StateRecord>> = {
     requiresAccess: false,
     breaks: [{ lock, below: token, reason: 'stuck' }],
     quarantineUntil: null,
+    quarantinedScopes: null,
     tombstoneCharges: null,
     sweep: {
       session: 3,
@@ -364,7 +368,16 @@ export const records: Readonly<Record<string, StateRecord>> = {
   countersInQuarantine: {
     ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
     ...{ version: asClusterVersion(5), sweep: null, breaks: null, quarantineUntil: time },
-    ...{ requiresAccess: false, tombstoneCharges: null },
+    ...{ requiresAccess: false, tombstoneCharges: null, quarantinedScopes: null },
+  },
+  countersWithQuarantinedScope: {
+    ...{ kind: 'counters', time, nextSequence: living.sequence, nextToken: token, nextEnding: 1 },
+    ...{ version: asClusterVersion(6), sweep: null, breaks: null, quarantineUntil: null },
+    ...{
+      requiresAccess: true,
+      tombstoneCharges: null,
+      quarantinedScopes: [{ name: 'a/', isPrefix: true, until: time }],
+    },
   },
   revokedGrant: {
     ...{ ...request, lock, session, owner: null, askedTtlMs: null, ttlMs: null, attempts: [] },

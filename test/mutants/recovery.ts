@@ -14,16 +14,34 @@ export const recoveryMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'a checkpoint does not restore the scopes of the quarantine',
+    breaks: 'S1',
+    tests: quarantine,
+    edits: [{ file: 'src/lockfsm/checkpoint/load.ts', find: 'record.quarantinedScopes ?? []', put: '[]' }],
+  },
+  {
+    name: 'an access file that does not cover the locks of an identity still limits its quarantine',
+    breaks: 'S1',
+    tests: restore,
+    edits: [{ file: 'src/node/membership/old-leases.ts', find: 'holder.permissions = null', put: 'void 0' }],
+  },
+  {
     name: 'a Redis key ignores the quarantine',
     breaks: 'S1',
     tests: quarantine,
-    edits: [{ file: 'src/lockfsm/rules/key-conditions.ts', find: 'isQuarantined(state)', put: 'false' }],
+    edits: [{ file: 'src/lockfsm/rules/key-conditions.ts', find: 'isQuarantined(state, name)', put: 'false' }],
   },
   {
     name: 'a retry of the command that shortens a quarantine extends it',
     breaks: 'L1',
     tests: quarantine,
-    edits: [{ file: 'src/lockfsm/rules/quarantine.ts', find: 'remainingMs < quarantineLeftMs(state)', put: 'true' }],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/quarantine.ts',
+        find: 'Math.min(until, state.time + remainingMs)',
+        put: 'state.time + remainingMs',
+      },
+    ],
   },
   {
     name: 'the quarantine of an idle cluster never ends',
@@ -35,13 +53,15 @@ export const recoveryMutants: readonly Mutant[] = [
     name: 'the quarantine omits the lock delay',
     breaks: 'a time guarantee',
     tests: restore,
-    edits: [{ file: 'src/node/membership/old-leases.ts', find: 'this.#ttlMs + this.#lockDelayMs', put: 'this.#ttlMs' }],
+    edits: [{ file: 'src/node/membership/old-leases.ts', find: 'return ttlMs + lockDelayMs', put: 'return ttlMs' }],
   },
   {
     name: "the quarantine omits the leases in the survivor's log",
     breaks: 'S1',
     tests: restore,
-    edits: [{ file: 'src/node/membership/restore.ts', find: 'this.leases.addCommand(command)', put: 'void command' }],
+    edits: [
+      { file: 'src/node/membership/restore.ts', find: 'this.leases.addCommand(state, command)', put: 'void command' },
+    ],
   },
   {
     name: 'members with different quarantines bootstrap one cluster',

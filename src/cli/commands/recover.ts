@@ -1,7 +1,10 @@
 // Recovery from permanent quorum loss: `recover` makes a surviving node the only member of a new cluster, and
 // `quarantine` shows or shortens the period in which that cluster grants nothing.
+import { existsSync } from 'node:fs'
 import { Option } from 'commander'
 import type { Command } from 'commander'
+import type { ClusterStatus } from '../../client/internal.ts'
+import { AccessFileError } from '../../access/access-file.ts'
 import type { Recovery, RecoveryPlan } from '../../server/recover.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -18,6 +21,7 @@ interface RecoverFlags {
   readonly data: string
   readonly confirmLost?: readonly string[]
   readonly quarantine?: number
+  readonly accessFile?: string
   readonly dropRuns: boolean
   readonly json: boolean
 }
@@ -43,8 +47,12 @@ export function addRecover(program: Command): void {
     )
     .option(
       '--quarantine <duration>',
-      'how long to grant nothing (default: the largest TTL plus lock delay in the data, and at least 30s)',
+      'how long to grant nothing (default: for each lock, the largest TTL plus lock delay of the identities that may hold it, and at least 30s)',
       duration({ maxMs: 365 * 86_400_000 }),
+    )
+    .option(
+      '--access-file <path>',
+      'access file of the cluster, which tells the locks that each identity may hold (default: HOLDFAST_ACCESS_FILE, or access.json if it exists)',
     )
     .option('--drop-runs', 'do not keep completed job runs, so that they can run again', false)
     .option('--json', 'print results and errors as JSON', false)
@@ -54,10 +62,17 @@ export function addRecover(program: Command): void {
 async function recover(flags: RecoverFlags): Promise<void> {
   const server = (await ifInstalled(import('../../server/recover.ts'))) ?? failWithoutServer()
   const { data, confirmLost: lost = [], quarantine = 'auto', dropRuns } = flags
-  const result = await server.recover(data, { lost, quarantine, keepsRuns: !dropRuns }).catch(rethrowAsFileFailure)
+  const accessFile = flags.accessFile ?? defaultAccessFile()
+  const options = { lost, quarantine, accessFile, keepsRuns: !dropRuns } as const
+  const result = await server.recover(data, options).catch((error: unknown) => {
+    if (error instanceof AccessFileError) throw new Failure('usage', `nothing was changed: ${error.message}`)
+    return rethrowAsFileFailure(error)
+  })
   const output = new Output(flags)
   output.result(result, () =>
-    [...planLines(result), ...('clusterId' in result ? doneLines(result) : [])].map(printable),
+    [...planLines(result), ...scopeLines(result, accessFile), ...('clusterId' in result ? doneLines(result) : [])].map(
+      printable,
+    ),
   )
   for (const warning of result.warnings) output.remark(printable(warning))
   if ('clusterId' in result) return
@@ -81,6 +96,21 @@ function planLines({ node, oldClusterId, lastEntry, otherMembers, ...plan }: Rec
     `largest TTL:    ${largest}`,
     `lock delay:     ${lockDelayMs === 0 ? 'none' : `up to ${durationText(lockDelayMs)}`}`,
     `quarantine:     ${plan.quarantineMs === 0 ? 'none' : durationText(plan.quarantineMs)}`,
+  ]
+}
+
+/** The same default as for `holdfast key`. */
+function defaultAccessFile(): string | undefined {
+  return process.env['HOLDFAST_ACCESS_FILE']?.trim() || (existsSync('access.json') ? 'access.json' : undefined)
+}
+
+function scopeLines(
+  { quarantinedScopes = [] }: Partial<RecoveryPlan>,
+  accessFile: string | undefined,
+): readonly string[] {
+  return [
+    ...quarantinedScopes.map(({ scope, durationMs }) => `                ${durationText(durationMs)} for ${scope}`),
+    ...(accessFile === undefined ? [] : [`access file:    ${accessFile}`]),
   ]
 }
 
@@ -112,20 +142,31 @@ export function addQuarantine(program: Command): void {
     .option('--shorten-to <duration>', 'end the quarantine after at most this time', duration({}))
   withConnection(command).action(async (flags: QuarantineFlags) => {
     await requireOneCluster(flags)
-    const remainingMs = await (flags.shortenTo === undefined ? readRemainingMs(flags) : shorten(flags))
-    new Output(flags).result({ remainingMs }, () => [
-      remainingMs === 0 ? 'the cluster is not in quarantine' : `the quarantine ends in ${durationText(remainingMs)}`,
-    ])
+    const quarantine = await (flags.shortenTo === undefined ? readQuarantine(flags) : shorten(flags))
+    new Output(flags).result(quarantine, () => quarantineLines(quarantine).map(printable))
   })
 }
 
-async function readRemainingMs(flags: ConnectionFlags): Promise<number> {
-  await requireLeader(flags)
-  await using store = openConnection(flags)
-  return (await store.operations.cluster()).quarantine?.remainingMs ?? 0
+type Quarantine = NonNullable<ClusterStatus['quarantine']>
+
+function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }: Quarantine): readonly string[] {
+  if (remainingMs === 0) return ['the cluster is not in quarantine']
+  if (allLocksMs === remainingMs) return [`the quarantine ends in ${durationText(remainingMs)}`]
+  return [
+    `the quarantine ends in ${durationText(remainingMs)}, and covers:`,
+    ...(allLocksMs > 0 ? [`  all locks for ${durationText(allLocksMs)}`] : []),
+    ...scopes.map((each) => `  ${each.scope} for ${durationText(each.remainingMs)}`),
+    ...(scopes.at(-1)?.remainingMs === remainingMs ? [] : ['  locks that you may not read']),
+  ]
 }
 
-async function shorten(flags: QuarantineFlags): Promise<number> {
+async function readQuarantine(flags: ConnectionFlags): Promise<Quarantine> {
+  await requireLeader(flags)
+  await using store = openConnection(flags)
+  return (await store.operations.cluster()).quarantine ?? { remainingMs: 0 }
+}
+
+async function shorten(flags: QuarantineFlags): Promise<Quarantine> {
   const response = await sendAdminRequest(flags, '/v1/cluster/quarantine/shorten', { remainingMs: flags.shortenTo })
-  return Number(response['remainingMs'])
+  return { remainingMs: Number(response['remainingMs']) }
 }

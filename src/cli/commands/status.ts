@@ -26,7 +26,7 @@ export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, and the access file and certificates on disk are in force, and all nodes have the same access configuration.',
+      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, the access file and certificates on disk are in force, and all nodes have the same access configuration.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)
@@ -102,8 +102,11 @@ function quarantineRemarks(nodes: readonly NodeStatus[], leader: string | null):
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const quarantine = (views.find(({ self }) => self === leader) ?? views.find((view) => view.quarantine))?.quarantine
   if (!quarantine) return []
+  const { remainingMs, allLocksMs = remainingMs } = quarantine
   return [
-    `the cluster is in quarantine after a recovery, and grants no lock for another ${durationText(quarantine.remainingMs)}. See \`holdfast quarantine --help\``,
+    allLocksMs > 0
+      ? `the cluster is in quarantine after a recovery, and grants no lock for another ${durationText(allLocksMs)}. See \`holdfast quarantine --help\``
+      : `some locks are in quarantine after a recovery, for up to ${durationText(remainingMs)}. \`holdfast quarantine\` lists them`,
   ]
 }
 

@@ -263,7 +263,15 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     log: shapeOf({ bytes: isCount }),
     memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
     version: orAbsent(isCount),
-    quarantine: orAbsent(orNull(shapeOf({ remainingMs: isCount }))),
+    quarantine: orAbsent(
+      orNull(
+        shapeOf({
+          remainingMs: isCount,
+          allLocksMs: orAbsent(isCount),
+          scopes: orAbsent(listOf(shapeOf({ scope: isString, remainingMs: isCount }))),
+        }),
+      ),
+    ),
     access: orAbsent(shapeOf({ mode: isString, digest: orNull(isString) })),
     configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))),
     upgrade: orAbsent(orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) }))),

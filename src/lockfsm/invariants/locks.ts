@@ -10,6 +10,7 @@ import { isBounded } from '../rules/work-budget.ts'
 import { breakOf, hasRequestEnded } from '../state/deadlines.ts'
 import type { HolderGroup, Lock, LockState, Request } from '../state/state.ts'
 import { checkOrdered } from './indexes.ts'
+import { isInQuarantinedScope } from '../state/quarantine.ts'
 
 /** Checks mutual exclusion (S1) and the queue's order and progress (L2). */
 export function checkLock(state: LockState, lock: Lock): void {
@@ -33,7 +34,9 @@ export function checkLock(state: LockState, lock: Lock): void {
   const next = nextInQueue(state, lock)
   const isServed = next === undefined || hasRequestEnded(next, state.time) || !isCompatible(lock, next.options)
   assert(
-    isServed || ((group !== null || isBounded(state)) && isUnserved(state, lock)),
+    isServed ||
+      isInQuarantinedScope(state, lock.name) ||
+      ((group !== null || isBounded(state)) && isUnserved(state, lock)),
     'an available lock has no waiter, unless that has expired or is in the backlog',
   )
 }
@@ -57,7 +60,11 @@ function checkHolderGroup(group: HolderGroup): void {
   assert(permits === group.permits && permits <= limit, 'no more permits are held than there are')
 }
 
-export function checkQuarantine({ quarantineUntil, time, held }: LockState): void {
+export function checkQuarantine(state: LockState): void {
+  const { quarantineUntil, quarantinedScopes, time, held } = state
+  for (const { until } of quarantinedScopes) assert(until > time, 'the quarantine of a scope ends when it is due')
+  for (const { name, holder, group } of quarantinedScopes.length === 0 ? [] : state.locks.values())
+    assert((holder ?? group) === null || !isInQuarantinedScope(state, name), 'no lock of a quarantined scope is held')
   assert(quarantineUntil === null || quarantineUntil > time, 'a quarantine ends when it is due')
   assert(quarantineUntil === null || held === 0, 'nothing is held during a quarantine')
 }
@@ -77,7 +84,7 @@ export function checkMultiLockWaits(state: LockState, requests: readonly Request
   }
   assert(count === awaited && listed.length === awaited, 'every listed multi-lock request is waiting')
   for (const { request, locks, busy } of new Set(listed))
-    assert(busy === locks.filter((lock) => !isFreeFor(lock, request.sequence)).length, 'busy locks are counted')
+    assert(busy === locks.filter((lock) => !isFreeFor(state, lock, request.sequence)).length, 'busy locks are counted')
   assert(ready === new Set(listed.filter(({ busy }) => busy === 0)).size, 'waits without a busy lock are counted')
   for (const [lock, { waits }] of byLock) {
     const isInOrder = waits.every(({ request }, index) => (waits[index - 1]?.request.sequence ?? 0) < request.sequence)

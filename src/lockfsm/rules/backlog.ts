@@ -11,6 +11,7 @@ import { nextInQueue, waitsForSettledRuns } from './runs.ts'
 import { recountBusyLocks } from './multi-lock.ts'
 import { isCompatible, holdersIn } from './holders.ts'
 import { hasBacklog, isBounded } from './work-budget.ts'
+import { isInQuarantinedScope } from '../state/quarantine.ts'
 
 /** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
 export const deferred: Rejection = rejected({ code: 'deferred' })
@@ -26,14 +27,14 @@ export function updateBacklog(state: LockState, lock: Lock): void {
 }
 
 /**
- * Whether serving the lock would change its queue. This may depend on time only through the backoff of job runs, or the
- * index would go stale.
+ * Whether serving the lock would change its queue. This may depend on time only through the backoff of job runs and the
+ * scopes of the quarantine, or the index would go stale.
  */
 export function isUnserved(state: LockState, lock: Lock): boolean {
   if (lock.queue.length === 0) return false
   if (waitsForSettledRuns(state, lock.name) !== null) return true
   const next = lock.holder === null ? nextInQueue(state, lock) : undefined
-  return next !== undefined && isCompatible(lock, next.options)
+  return next !== undefined && isCompatible(lock, next.options) && !isInQuarantinedScope(state, lock.name)
 }
 
 /**

@@ -1,6 +1,6 @@
 // The table of commands: for each kind, its rule and everything that a node must know about it before it is applied.
 // No field has a default, so a new command does not compile until it has declared all of them.
-import type { ClusterTime } from '../../base/ids.ts'
+import type { ClusterTime, SessionId } from '../../base/ids.ts'
 import type {
   Actor,
   Command,
@@ -66,6 +66,10 @@ export interface RequestedLease {
   /** Null if the command keeps the current TTL. */
   readonly ttlMs: number | null
   readonly lockDelayMs?: number
+  /** The locks that the command names. */
+  readonly locks?: readonly string[]
+  /** The session that the command renews. */
+  readonly session?: SessionId
 }
 
 /** The cost of looking up the 64 parts that a multi-lock request may have. */
@@ -89,7 +93,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     owner: null,
     role: 'renewsOrReleases',
     consumesSpace: false,
-    leases: ({ renewals }) => renewals.map(({ session, ttlMs }) => ({ of: `session ${session}`, ttlMs })),
+    leases: ({ renewals }) => renewals.map(({ session, ttlMs }) => ({ of: `session ${session}`, ttlMs, session })),
   },
   closeSession: {
     apply: alwaysDone(closeSession),
@@ -162,7 +166,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     owner: ownerOfGrant,
     role: 'renewsOrReleases',
     consumesSpace: false,
-    leases: ({ lock, ttlMs }) => [{ of: `lock ${lock}`, ttlMs }],
+    leases: ({ lock, ttlMs }) => [{ of: `lock ${lock}`, ttlMs, locks: [lock] }],
   },
   confirmRun: { apply: confirmRun, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: false, leases: null },
   // A schedule has no owner, like the runs of its job: any caller that may hold the lock may be its scheduler.
@@ -343,17 +347,18 @@ export function leasesOf(command: Command): readonly RequestedLease[] {
 /** A minimum hold time keeps a lock from others just as a TTL does. */
 export function leaseOfRequest(request: {
   lock: string
+  others: readonly string[] | null
   ttlMs: number | null
   minHoldMs: number
   lockDelayMs: number
 }): RequestedLease {
-  const { lock, ttlMs, minHoldMs, lockDelayMs } = request
-  return { of: `lock ${lock}`, ttlMs: Math.max(ttlMs ?? 0, minHoldMs), lockDelayMs }
+  const { lock, others, ttlMs, minHoldMs, lockDelayMs } = request
+  return { of: `lock ${lock}`, ttlMs: Math.max(ttlMs ?? 0, minHoldMs), lockDelayMs, locks: [lock, ...(others ?? [])] }
 }
 
 function leaseOfKey({ lock, change }: KeyStep): readonly RequestedLease[] {
   if (change === null || change.kind === 'delete' || typeof change.ttlMs !== 'number') return []
-  return [{ of: `key ${lock}`, ttlMs: leaseForMs(change.ttlMs) }]
+  return [{ of: `key ${lock}`, ttlMs: leaseForMs(change.ttlMs), locks: [lock] }]
 }
 
 function alwaysDone<C>(rule: Rule<C, void>): Rule<C, Result> {

@@ -30,7 +30,7 @@ import {
   addRequestTombstone,
 } from '../dedup/tombstones.ts'
 import type { Tombstone, RequestKey } from '../dedup/tombstones.ts'
-import { isQuarantined, requestsOf } from '../state/state.ts'
+import { requestsOf } from '../state/state.ts'
 import type { LockState, Request, Session } from '../state/state.ts'
 import { chargeTombstone } from '../state/usage.ts'
 import { removeWait } from '../state/waiter-index.ts'
@@ -41,8 +41,9 @@ import { startCooldown } from './cooldown.ts'
 import { removeHolder } from './holders.ts'
 import { removeFromJob } from '../state/jobs.ts'
 import { endRunAttempt, settledRunRejection } from './runs.ts'
-import { awaitedLocks, isFreeFor, removeMultiLockWait } from './multi-lock.ts'
+import { awaitedLocks, isFreeFor, namesOf, removeMultiLockWait } from './multi-lock.ts'
 import { unlistRevoked, notifySession } from './taken-grants.ts'
+import { quarantineLeftMs } from '../state/quarantine.ts'
 
 /** Removes a waiter from its queue and rejects each of its attempts. It writes no tombstone. */
 export function endWait(
@@ -205,9 +206,10 @@ function waiterRejection(
 ): Rejection {
   switch (code) {
     case 'wait_timeout': {
-      if (isQuarantined(state)) return quarantineRejection(state, code, wait.id, wait.lock)
+      const quarantineMs = quarantineLeftMs(state, namesOf(wait))
+      if (quarantineMs > 0) return quarantineRejection(quarantineMs, code, wait.id, wait.lock)
       if (wait.options.others !== null) {
-        const busy = awaitedLocks(state, wait).find((lock) => !isFreeFor(lock, wait.sequence))
+        const busy = awaitedLocks(state, wait).find((lock) => !isFreeFor(state, lock, wait.sequence))
         return notAllGranted(state, code, busy ?? wait.lock, wait.id)
       }
       // A waiter for a job run also ends this way when the run is settled (queue.ts).

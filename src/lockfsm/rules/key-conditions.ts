@@ -4,9 +4,9 @@
 import type { LockName } from '../../base/ids.ts'
 import type { KeyCondition, KeyState } from '../state/command.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
-import { isQuarantined } from '../state/state.ts'
 import type { LockState, Request } from '../state/state.ts'
 import { holdersScannedMax, liveHolders, tokenOf } from './results.ts'
+import { isQuarantined } from '../state/quarantine.ts'
 
 /** Returns the grant that holds the lock as a key, or null if there is none or it has expired. */
 export function liveKey({ locks, time }: LockState, name: LockName): Request | null {
@@ -16,8 +16,8 @@ export function liveKey({ locks, time }: LockState, name: LockName): Request | n
 
 /** During a backlog, a lock without a live holder is free even if it has waiters. `changeLocks` serves those first. */
 export function keyStateOf(state: LockState, name: LockName): KeyState {
-  // A client of the lost cluster may still hold any lock.
-  if (isQuarantined(state)) return 'native'
+  // A client of the lost cluster may still hold the lock.
+  if (isQuarantined(state, name)) return 'native'
   const lock = state.locks.get(name)
   if (lock === undefined) return 'free'
   const key = liveKey(state, name)

@@ -15,6 +15,7 @@ import { hasRequestEnded } from '../state/deadlines.ts'
 import { requestsOf, takeSequence } from '../state/state.ts'
 import type { Lock, LockState, Request, Session, MultiLockWait } from '../state/state.ts'
 import { storedOptions } from '../state/lock-options.ts'
+import { isInQuarantinedScope } from '../state/quarantine.ts'
 
 /** These limits affect the outcome of `apply`, so changing one requires a new cluster version. */
 export const multiLockLimits = {
@@ -47,10 +48,11 @@ export function multiLockWaitsFor({ multiLockWaits }: LockState, lock: Lock): re
 }
 
 /** Inserts the waiter in sequence order, because a checkpoint may load waiters in any order. */
-export function addMultiLockWait({ multiLockWaits }: LockState, request: Request, locks: readonly Lock[]): void {
+export function addMultiLockWait(state: LockState, request: Request, locks: readonly Lock[]): void {
+  const { multiLockWaits } = state
   const wait: MultiLockWait = { request, locks, busy: 0 }
   for (const lock of locks) {
-    const list = multiLockWaits.byLock.get(lock) ?? { waits: [], freeBelow: freeBelow(lock) }
+    const list = multiLockWaits.byLock.get(lock) ?? { waits: [], freeBelow: freeBelow(state, lock) }
     list.waits.splice(list.waits.findLastIndex((other) => other.request.sequence < request.sequence) + 1, 0, wait)
     multiLockWaits.byLock.set(lock, list)
     if (request.sequence >= list.freeBelow) wait.busy += 1
@@ -79,10 +81,11 @@ export function removeMultiLockWait(state: LockState, request: Request): void {
  * Updates each multi-lock waiter's count of busy locks after this lock changed. Rechecking all locks of every waiter
  * instead would cost 1.5 ms per release when 1,000 requests wait for 48 locks.
  */
-export function recountBusyLocks({ multiLockWaits }: LockState, lock: Lock): void {
+export function recountBusyLocks(state: LockState, lock: Lock): void {
+  const { multiLockWaits } = state
   const list = multiLockWaits.count === 0 ? undefined : multiLockWaits.byLock.get(lock)
   if (list === undefined) return
-  const [before, now] = [list.freeBelow, freeBelow(lock)]
+  const [before, now] = [list.freeBelow, freeBelow(state, lock)]
   if (before === now) return
   list.freeBelow = now
   for (const wait of list.waits) {
@@ -94,12 +97,13 @@ export function recountBusyLocks({ multiLockWaits }: LockState, lock: Lock): voi
   }
 }
 
-/** Whether the lock has no holder, and no request in its queue came before `sequence`. */
-export function isFreeFor(lock: Lock, sequence: number): boolean {
-  return sequence < freeBelow(lock)
+/** Whether the lock has no holder, is in no quarantined scope, and no request in its queue came before `sequence`. */
+export function isFreeFor(state: LockState, lock: Lock, sequence: number): boolean {
+  return sequence < freeBelow(state, lock)
 }
 
-function freeBelow({ holder, group, queue }: Lock): number {
+function freeBelow(state: LockState, { name, holder, group, queue }: Lock): number {
+  if (isInQuarantinedScope(state, name)) return 0
   return holder === null && group === null ? (queue.at(0)?.sequence ?? Infinity) : 0
 }
 

@@ -1,29 +1,61 @@
-// The quarantine of a restored cluster: a period in which nothing is granted, because clients of the lost cluster may
+// The quarantine of a restored cluster: a period in which locks are not granted, because clients of the lost cluster may
 // still rely on their leases. It starts with the first log entry and is measured in cluster time, so a restart or an
-// election can only prolong it.
+// election can only prolong it. A lock in quarantine behaves as if it were held: requests queue or are rejected, and
+// sessions work as usual.
 //
-// Every lock behaves as if it were held: requests queue or are rejected, and sessions work as usual. The queues are a
-// backlog (backlog.ts) that is suspended until the quarantine ends, and is then served in bounded steps like any other.
+// At first the quarantine covers all locks. The queues are a backlog (backlog.ts) that is suspended until that period
+// ends, and is then served in bounded steps like any other. Scopes of names can stay in quarantine for longer, so that
+// one identity's long leases do not block the locks of others. Their queues join the backlog when their scope ends.
+import { asClusterTime } from '../../base/ids.ts'
 import type { ShortenQuarantine, StartQuarantine } from '../state/command.ts'
 import type { QuarantineShortened, Result } from '../state/outcome.ts'
-import { later, quarantineLeftMs } from '../state/state.ts'
+import { isInScope, quarantineLeftMs } from '../state/quarantine.ts'
+import type { NameScope } from '../state/quarantine.ts'
+import { later } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
+import { since } from '../state/version.ts'
+import { updateBacklog } from './backlog.ts'
 import { done } from './results.ts'
 import { isBounded } from './work-budget.ts'
 
 /** Has no effect on a table that is in use, which only a faulty log could ask for. */
-export function startQuarantine(state: LockState, { durationMs }: StartQuarantine): Result {
-  if (isBounded(state) && state.locks.size === 0 && durationMs > 0) state.quarantineUntil = later(state, durationMs)
+export function startQuarantine(state: LockState, { durationMs, scopes }: StartQuarantine): Result {
+  if (!isBounded(state) || state.locks.size > 0) return done
+  if (durationMs > 0) state.quarantineUntil = later(state, durationMs)
+  if (scopes !== null && state.version >= since.scopedQuarantine)
+    state.quarantinedScopes = scopes
+      .filter((scope) => scope.durationMs > 0)
+      .map((scope) => ({ name: scope.name, isPrefix: scope.isPrefix, until: later(state, scope.durationMs) }))
+      .sort((a, b) => a.until - b.until)
   return done
 }
 
-/** The end never moves later, so a retry is harmless, and no command can quarantine a cluster that has holders. */
+/** No end ever moves later, so a retry is harmless, and no command can quarantine a lock that has holders. */
 export function shortenQuarantine(state: LockState, { remainingMs }: ShortenQuarantine): QuarantineShortened {
-  if (remainingMs < quarantineLeftMs(state)) state.quarantineUntil = later(state, remainingMs)
+  const capped = (until: number) => asClusterTime(Math.min(until, state.time + remainingMs))
+  if (state.quarantineUntil !== null) state.quarantineUntil = capped(state.quarantineUntil)
+  if (state.quarantinedScopes.length > 0)
+    state.quarantinedScopes = state.quarantinedScopes.map((scope) => ({ ...scope, until: capped(scope.until) }))
   endQuarantineIfDue(state)
   return { kind: 'quarantineShortened', remainingMs: quarantineLeftMs(state) }
 }
 
 export function endQuarantineIfDue(state: LockState): void {
-  if (state.quarantineUntil !== null && state.quarantineUntil <= state.time) state.quarantineUntil = null
+  const { quarantineUntil, quarantinedScopes: scopes, time } = state
+  if (quarantineUntil !== null && quarantineUntil <= time) state.quarantineUntil = null
+  if ((scopes[0]?.until ?? Infinity) > time) return
+  state.quarantinedScopes = scopes.filter(({ until }) => until > time)
+  reindexScopes(
+    state,
+    scopes.filter(({ until }) => until <= time),
+  )
+}
+
+/** Updates the backlog for the locks of scopes that have begun or ended. It changes no record, so it has no budget. */
+export function reindexScopes(state: LockState, scopes: readonly NameScope[]): void {
+  if (scopes.length === 0) return
+  for (const lock of state.locks.values()) {
+    const isFree = lock.holder === null && lock.group === null
+    if (isFree && scopes.some((scope) => isInScope(scope, lock.name))) updateBacklog(state, lock)
+  }
 }

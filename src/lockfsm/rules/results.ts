@@ -18,7 +18,7 @@ import type {
   StillWaiting,
 } from '../state/outcome.ts'
 import { earlier, hasRequestEnded, hasSessionEnded, revocationOf } from '../state/deadlines.ts'
-import { grantedAttemptsOf, quarantineLeftMs, requestsOf } from '../state/state.ts'
+import { grantedAttemptsOf, requestsOf } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { lostPartIndex, partsOf } from './multi-lock.ts'
 import { assert } from '../../base/assert.ts'
@@ -151,13 +151,13 @@ export function notAllGranted(
 
 /** Rejects a request that the quarantine holds back. It looks like a busy lock, which every client can handle. */
 export function quarantineRejection(
-  state: LockState,
+  quarantineMs: number,
   code: 'lock_held' | 'wait_timeout',
   requestId: RequestId,
   lock: Lock | null,
 ): Rejection {
   const queueLength = lock?.queue.length ?? 0
-  return rejected({ code, requestId, holders: [], queueLength, quarantineMs: quarantineLeftMs(state) })
+  return rejected({ code, requestId, holders: [], queueLength, quarantineMs })
 }
 
 /** The most holders included in a rejection or a lock summary. Each may have 4 KiB of metadata. */

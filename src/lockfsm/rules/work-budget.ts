@@ -7,10 +7,10 @@
 // once.
 import type { Term } from '../../base/ids.ts'
 import { firstDue } from '../collections/deadline-heap.ts'
-import { isQuarantined } from '../state/state.ts'
 import type { LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import type { Outcome } from '../state/outcome.ts'
+import { isAllQuarantined } from '../state/quarantine.ts'
 
 /** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
 export interface ApplyContext {
@@ -54,7 +54,7 @@ export function spend(step: ApplyContext, cost: number): boolean {
 /** Whether any work is overdue, so that another entry is needed at once. */
 export function hasBacklog(state: LockState): boolean {
   const { unserved, multiLockWaits, sweep, breaks, deadlines, time } = state
-  const hasUnserved = (unserved.size > 0 || multiLockWaits.ready > 0) && !isQuarantined(state)
+  const hasUnserved = (unserved.size > 0 || multiLockWaits.ready > 0) && !isAllQuarantined(state)
   if (hasUnserved || sweep !== null || breaks.length > 0) return true
   return firstDue(deadlines, time) !== null
 }

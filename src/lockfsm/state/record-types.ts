@@ -18,6 +18,7 @@ import type { Tombstone } from '../dedup/tombstones.ts'
 import type { RunRecord, ScheduleRecord } from './run-record.ts'
 import type { StoredOptions, Revocation } from './lock-options.ts'
 import type { TakenReason } from '../../base/enums.ts'
+import type { QuarantinedScope } from './quarantine.ts'
 
 export type StateRecord =
   | CountersRecord
@@ -43,6 +44,7 @@ export interface CountersRecord {
   /** Unfinished lock breaks; null if there are none. */
   readonly breaks: readonly Break[] | null
   readonly quarantineUntil: ClusterTime | null
+  readonly quarantinedScopes: readonly QuarantinedScope[] | null
   readonly requiresAccess: boolean
   /** Sorted by bucket and identity; null if there are none. */
   readonly tombstoneCharges: readonly TombstoneCharge[] | null

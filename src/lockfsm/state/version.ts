@@ -18,6 +18,7 @@
 //                     the cleanup of a large session ends the grants that have waiters first
 //                     an operator's cancellation spares the grants of other identities
 //                     a waiter moves to plain HTTP only if there is memory for its call
+//                     the quarantine can last longer for some lock names
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
@@ -53,4 +54,5 @@ export const since = {
   awaitedGrantsFirst: asClusterVersion(6),
   cancelSparesGrants: asClusterVersion(6),
   checkedTransportChange: asClusterVersion(6),
+  scopedQuarantine: asClusterVersion(6),
 } as const

@@ -27,9 +27,10 @@ import { liveSession } from '../rules/sessions.ts'
 import { grantOf, visitHolders } from '../rules/holders.ts'
 import { sortedFrom } from '../collections/ordered-set.ts'
 import { visibleRequestId } from '../rules/request-scope.ts'
-import { quarantineLeftMs, requestsOf } from '../state/state.ts'
+import { requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
+import { quarantineLeftMs, scopeText } from '../state/quarantine.ts'
 
 export { withStoredRequestId } from '../rules/request-scope.ts'
 export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
@@ -418,8 +419,18 @@ export function listLocks(
   return { locks, next: range.next }
 }
 
-/** Returns the quarantine of a restored cluster, or null if there is none or it has ended. */
-export function viewQuarantine(state: LockState): { readonly remainingMs: number } | null {
+export interface QuarantineView {
+  readonly remainingMs: number
+  readonly allLocksMs: number
+  readonly scopes: readonly { readonly scope: string; readonly remainingMs: number }[]
+}
+
+/** Returns the quarantine of a restored cluster, or null if there is none. `mayRead` selects the scopes to list. */
+export function viewQuarantine(state: LockState, mayRead = (_name: string) => true): QuarantineView | null {
   const remainingMs = quarantineLeftMs(state)
-  return remainingMs === 0 ? null : { remainingMs }
+  if (remainingMs === 0) return null
+  const scopes = state.quarantinedScopes
+    .filter(({ name }) => mayRead(name))
+    .map((each) => ({ scope: scopeText(each), remainingMs: each.until - state.time }))
+  return { remainingMs, allLocksMs: quarantineLeftMs(state, []), scopes }
 }

@@ -18,8 +18,8 @@ import { isCompatible, isCooldown } from '../rules/holders.ts'
 import { waitsForBackoff } from '../rules/runs.ts'
 import { revocationOf } from '../state/deadlines.ts'
 import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
-import { isQuarantined } from '../state/state.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
+import { isQuarantined } from '../state/quarantine.ts'
 
 interface HolderLiveness {
   /** The time since the grant or its last renewal. Absent if the grant ends at `endsInMs` regardless of renewals. */
@@ -139,12 +139,14 @@ export function blockingLocks(state: LockState, wait: Request): readonly Blockin
 }
 
 function busyLocks(state: LockState, wait: Request): readonly Lock[] {
-  return awaitedLocks(state, wait).filter((lock) => isQuarantined(state) || !isFreeFor(lock, wait.sequence))
+  return awaitedLocks(state, wait).filter(
+    (lock) => isQuarantined(state, lock.name) || !isFreeFor(state, lock, wait.sequence),
+  )
 }
 
 function waitReason(state: LockState, lock: Lock, { sequence, options }: Request): WaitsFor {
-  if (isQuarantined(state) || waitsForBackoff(state, lock.name, options)) return 'rest'
-  if (isFreeFor(lock, sequence)) return 'other_lock'
+  if (isQuarantined(state, lock.name) || waitsForBackoff(state, lock.name, options)) return 'rest'
+  if (isFreeFor(state, lock, sequence)) return 'other_lock'
   if (isCompatible(lock, options)) return 'queue'
   const { holder, group } = lock
   if (group === null) return holder === null || isCooldown(holder) ? 'rest' : 'holder'

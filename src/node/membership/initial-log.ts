@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto'
 import { asClusterTime, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../base/ids.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { encodeCommand } from '../../codec/command.ts'
-import type { Command } from '../../lockfsm/state/command.ts'
+import type { Command, ScopeDuration } from '../../lockfsm/state/command.ts'
 import type { RunRecord } from '../../lockfsm/state/run-record.ts'
 import { newestClusterVersion } from '../../lockfsm/state/version.ts'
 import type { Entry, HardState } from '../../raft/entry.ts'
@@ -18,6 +18,8 @@ import type { StoredLog } from '../../storage/log-store.ts'
 export interface CarriedState {
   /** 0 for no quarantine. */
   readonly quarantineMs: number
+  /** The locks that stay in quarantine for longer than `quarantineMs`. */
+  readonly quarantinedScopes: readonly ScopeDuration[]
   /** The runs of each job, oldest first. */
   readonly runs: readonly RunRecord[]
   /** The old cluster's memory limit. It applies until the members announce theirs, or runs would be evicted at once. */
@@ -43,8 +45,9 @@ export function isEmpty({ quarantineMs, runs, requiresAccess }: CarriedState): b
 
 /** The commands are attributed to epoch 0 of the member `sender`, which precedes all of its processes. */
 export function initialLog(carried: CarriedState, sender: NodeId): InitialLog {
-  const { quarantineMs, runs, memoryLimit, requiresAccess } = carried
-  const commands: Command[] = [{ kind: 'startQuarantine', durationMs: quarantineMs }]
+  const { quarantineMs, quarantinedScopes, runs, memoryLimit, requiresAccess } = carried
+  const scopes = quarantinedScopes.length === 0 ? null : quarantinedScopes
+  const commands: Command[] = [{ kind: 'startQuarantine', durationMs: quarantineMs, scopes }]
   if (requiresAccess) commands.push({ kind: 'requireAccess' })
   if (runs.length > 0) commands.push({ kind: 'nodeCapacity', memoryBytes: memoryLimit, shortage: null })
   for (let first = 0; first < runs.length; first += runsPerEntry)

@@ -280,7 +280,7 @@ function notFree(
   call: Call,
 ): ProblemDetails {
   if (quarantineMs !== undefined) {
-    const detail = `the cluster was recovered and is in quarantine: it grants no lock for another ${Math.ceil(quarantineMs / 1000)} s`
+    const detail = `the cluster was recovered and is in quarantine: it does not grant this request for another ${Math.ceil(quarantineMs / 1000)} s`
     return { code, detail, requestId, holders: [], queueLength, quarantineMs }
   }
   const which = lock === undefined ? 'the lock' : `lock ${lock}`

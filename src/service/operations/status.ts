@@ -128,7 +128,8 @@ function clusterView(backend: Backend, auth: AuthContext) {
     clusterTimeMs: replica?.clusterTime ?? 0,
     version,
     upgrade: upgradeView(backend, version),
-    quarantine: replica?.hasState === true ? viewQuarantine(replica.lock) : null,
+    quarantine:
+      replica?.hasState === true ? viewQuarantine(replica.lock, (name) => auth.permissions.on('read', name)) : null,
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
     configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
     totals: totalsView(replica),

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
+import { fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { keyStateOf } from '../../../src/lockfsm/rules/key-conditions.ts'
 import { hasBacklog } from '../../../src/lockfsm/rules/work-budget.ts'
@@ -18,7 +19,7 @@ function newest(limits: Partial<Limits> = {}): Table {
 
 function quarantined(limits: Partial<Limits> = {}): Table {
   const table = newest(limits)
-  table.send({ kind: 'startQuarantine', durationMs: 10_000 })
+  table.send({ kind: 'startQuarantine', durationMs: 10_000, scopes: null })
   return table
 }
 
@@ -115,4 +116,64 @@ t.test('a restored run is reported as done, also during the quarantine', async (
     code: 'already_done',
     run: { name: 'schema-42', owner: 'migrator' },
   })
+})
+
+/** All locks are in quarantine for 1 s, the lock `a` for 5 s, and those that start with `x` for 10 s. */
+function scoped(): Table {
+  const table = newest()
+  const scopes = [
+    { name: 'x', isPrefix: true, durationMs: 10_000 },
+    { name: 'a', isPrefix: false, durationMs: 5000 },
+  ]
+  table.send({ kind: 'startQuarantine', durationMs: 1000, scopes })
+  return table
+}
+
+const withScopedPart = {
+  ...kinds,
+  'multi-lock with only its last lock in the scope': { lock: 'b', others: ['c', 'x1'] },
+}
+
+for (const [kind, options] of Object.entries(withScopedPart)) {
+  t.test(`a scope holds back a request until its last millisecond, and no other lock: ${kind}`, async (t) => {
+    const table = scoped()
+    const impatient = table.acquire({ ...options, waitMs: 4000 })
+    const first = table.acquire({ ...options, session: table.open(), waitMs: 60_000 })
+    const outside = table.acquire({ lock: 'a1', waitMs: 60_000 })
+    table.at(1000)
+    t.match(table.lastResult(outside), { kind: 'granted' })
+    t.match(table.acquire(options).result, { code: 'lock_held', quarantineMs: 9000 })
+    t.notOk(hasBacklog(table.state))
+    table.at(4000)
+    t.match(table.lastResult(impatient), { code: 'wait_timeout', quarantineMs: 6000 })
+    table.state = fromRecords([...toRecords(table.state)].reverse(), table.state.limits)
+    t.notOk(hasBacklog(table.state), 'also if the scopes are loaded after the waiters')
+    table.at(9999)
+    t.same(table.results(first), [{ kind: 'queued' }])
+    table.at(10_000)
+    t.match(table.lastResult(first), { kind: 'granted' })
+  })
+}
+
+t.test('each scope ends at its own time, holds back Redis keys, and can be shortened', async (t) => {
+  const table = scoped()
+  const keyStates = () => ['a', 'x1', 'b'].map((name) => keyStateOf(table.state, asLockName(name)))
+  table.at(1000)
+  t.same(keyStates(), ['native', 'native', 'free'])
+  t.equal(nextDeadline(table.state), 5000)
+  t.same(
+    viewQuarantine(table.state, (name) => name === 'x'),
+    {
+      remainingMs: 9000,
+      allLocksMs: 0,
+      scopes: [{ scope: 'x*', remainingMs: 9000 }],
+    },
+  )
+  t.match(shorten(table, 6000), { remainingMs: 6000 })
+  table.at(5000)
+  t.same(keyStates(), ['free', 'native', 'free'])
+  const waiter = table.acquire({ waitMs: 60_000 })
+  t.match(shorten(table, 0), { remainingMs: 0 })
+  table.at(5000)
+  t.match(table.lastResult(waiter), { kind: 'granted' })
 })

@@ -223,7 +223,7 @@ t.test('waiters without `keep` cannot enlarge a kept record beyond the share', a
 
 t.test('multi-lock requests that wait only for a quarantine count toward their share', async (t) => {
   const table = createTable()
-  table.send({ kind: 'startQuarantine', durationMs: 10_000 })
+  table.send({ kind: 'startQuarantine', durationMs: 10_000, scopes: null })
   const by = { identity: 'ann', mayOperate: false, limit }
   const waits = Array.from({ length: 705 }, (_, count) => {
     const others = Array.from({ length: 63 }, (_, at) => `a${count}/${at}`)

@@ -2,8 +2,18 @@
 export const onlyCounters = {
   ahead: null,
   quarantineMs: 0,
+  quarantinedScopes: [],
   runs: [],
   memoryLimit: null,
   requiresAccess: false,
-  leases: { quarantineMs: 30_000, ttlMs: 0, ttlOf: null, lockDelayMs: 0, keysWithoutTtl: { count: 0, names: [] } },
+  leases: {
+    quarantineMs: 30_000,
+    allLocksMs: 30_000,
+    scopes: [],
+    unscopedIdentities: [],
+    ttlMs: 0,
+    ttlOf: null,
+    lockDelayMs: 0,
+    keysWithoutTtl: { count: 0, names: [] },
+  },
 }

@@ -1,7 +1,8 @@
 // Tests what a restore takes over from a backup besides the counters, which checkpoints/backup.test.ts covers.
 import t from 'tap'
+import { Permissions } from '../../../src/access/permissions.ts'
 import { limits } from '../../../src/api/limits.ts'
-import { asClusterTime, asIndex, asLockName, asNodeId, asTerm, asToken } from '../../../src/base/ids.ts'
+import { asClusterTime, asIndex, asLockName, asNodeId, asSessionId, asTerm, asToken } from '../../../src/base/ids.ts'
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { encodeRecord } from '../../../src/codec/record.ts'
 import { apply } from '../../../src/lockfsm/apply.ts'
@@ -35,8 +36,8 @@ function restored(
   tail: readonly Command[] = [],
   options: Partial<RestorePolicy> & { afterMs?: number } = {},
 ) {
-  const { afterMs = 0, keepsRuns = true, quarantine = 'auto' } = options
-  const rebuilder = new StateRebuilder(defaultLimits)
+  const { afterMs = 0, keepsRuns = true, quarantine = 'auto', permissions } = options
+  const rebuilder = new StateRebuilder(defaultLimits, permissions)
   const checkpoint = { time: table.state.time } as Checkpoint
   rebuilder.take({ kind: 'header', ...someBootstrapRecord, checkpoint, version: newestClusterVersion })
   rebuilder.take({ kind: 'records', records: [...toRecords(table.state)].map(encodeRecord) })
@@ -94,9 +95,76 @@ t.test('the quarantine covers the leases that were requested in the log', async 
   t.ok(restored(table, [setKey(table, 'key', hour)]).quarantineMs > hour, 'a key, with the allowance for clock drift')
 })
 
+const permissions = new Map([
+  ['ann', new Permissions({ hold: ['a/', 'shared'], read: ['*'] })],
+  ['bob', new Permissions({ hold: ['b/', 'shared'] })],
+  ['operator', new Permissions({ operate: ['o/'] })],
+  ['root', Permissions.all],
+])
+const by = (identity: string, mayOperate = false) => ({ by: { identity, mayOperate, limit: 100 } })
+
+function sharedTable(): Table {
+  const table = newTable()
+  table.send({ kind: 'requireAccess' })
+  return table
+}
+
+t.test("an identity's leases quarantine every lock that it may hold, and no other", async (t) => {
+  const table = sharedTable()
+  table.as('bob').hold({ lock: 'b/1', ttlMs: 60_000, lockDelayMs: 1000 })
+  const tail = [{ ...table.acquireCommand({ lock: 'a/1', ttlMs: hour }), ...by('ann') }]
+  const result = restored(table, tail, { permissions })
+  t.has(result, { quarantineMs: 30_000, leases: { quarantineMs: hour } })
+  t.same(result.quarantinedScopes, [
+    { name: 'a/', isPrefix: true, durationMs: hour },
+    { name: 'shared', isPrefix: false, durationMs: hour },
+    { name: 'b/', isPrefix: true, durationMs: 61_000 },
+  ])
+  t.not(result.sha256, restored(table, [], { permissions }).sha256, 'members with other scopes reject each other')
+  t.same(restored(table, tail, { permissions, quarantine: 5000 }).quarantinedScopes, [])
+
+  const young = new Table()
+  for (const entry of initialLog(result, asNodeId('old')).entries) apply(young.state, tableEntry(young.state, entry))
+  t.same(restored(young).quarantinedScopes, result.quarantinedScopes, 'a second recovery keeps the scopes')
+})
+
+t.test('leases quarantine all locks unless it is known which locks their holder could take', async (t) => {
+  const longKey = (table: Table, name: string, actor: object) => [{ ...setKey(table, name, hour), ...actor }]
+  const [table, open] = [sharedTable(), newTable()]
+  const cases = {
+    'no access file': [restored(table, longKey(table, 'a/1', by('ann'))), ['ann']],
+    'an identity that is not in the file': [restored(table, longKey(table, 'a/1', by('cy')), { permissions }), ['cy']],
+    'a lock outside the scopes': [restored(table, longKey(table, 'c/1', by('ann')), { permissions }), ['ann']],
+    'no identity': [restored(table, longKey(table, 'a/1', {}), { permissions }), []],
+    'permission for all locks': [restored(table, longKey(table, 'a/1', by('root')), { permissions }), []],
+    'permissions were not enforced': [restored(open, longKey(open, 'a/1', by('ann')), { permissions }), []],
+  } as const
+  for (const [name, [{ quarantineMs, quarantinedScopes, leases }, warnedOf]] of Object.entries(cases))
+    t.same([quarantineMs > hour, quarantinedScopes, leases.unscopedIdentities], [true, [], warnedOf], name)
+})
+
+t.test("only an operator's renewal counts for the owner of the session", async (t) => {
+  const table = sharedTable()
+  const renewal = {
+    kind: 'renewSessions',
+    renewals: [{ session: asSessionId(table.as('bob').open(1000)), ttlMs: hour }],
+  } as const
+  const scopesAfter = (actor: object) =>
+    restored(table, [{ ...renewal, ...actor }], { permissions }).quarantinedScopes.map(({ name }) => name)
+  t.same(scopesAfter(by('operator', true)), ['b/', 'o/', 'shared'])
+  t.same(scopesAfter(by('ann')), ['a/', 'shared'])
+})
+
+t.test('scopes beyond the limit prolong the quarantine of all locks', async (t) => {
+  const table = sharedTable()
+  const many = new Map([['ann', new Permissions({ hold: Array.from({ length: 257 }, (_, at) => `a${at}`) })]])
+  table.as('ann').hold({ lock: 'a0', ttlMs: hour })
+  t.has(restored(table, [], { permissions: many }), { quarantineMs: hour, quarantinedScopes: { length: 0 } })
+})
+
 t.test('the quarantine covers the rest of the quarantine of a cluster that is lost again', async (t) => {
   const table = newTable()
-  table.send({ kind: 'startQuarantine', durationMs: hour })
+  table.send({ kind: 'startQuarantine', durationMs: hour, scopes: null })
   t.equal(restored(table, [], { afterMs: 1000 }).quarantineMs, hour - 1000)
 })
 
