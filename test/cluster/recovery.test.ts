@@ -76,7 +76,7 @@ t.test("after `recover`, one team's long lease blocks only the locks that it may
 
   const recover = (...words: string[]) => holdfast(t, ['recover', '--data', node.directory, ...words])
   t.match(await recover(), { out: /quarantine: +(1d|24h)/, err: /the leases of ann quarantine all locks/ })
-  t.match(await recover('--access-file', `${accessFile}.missing`), { code: 112, err: /cannot be used/ })
+  t.match(await recover('--access-file', `${accessFile}.missing`), { code: 118, err: /cannot be used/ })
   t.match(await recover('--access-file', accessFile, '--confirm-lost', 'n2'), {
     code: 0,
     out: /quarantine: +30s\n +\w+ for ann\/\n/,

@@ -4,7 +4,6 @@ import { existsSync } from 'node:fs'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import type { ClusterStatus } from '../../client/internal.ts'
-import { AccessFileError } from '../../access/access-file.ts'
 import type { Recovery, RecoveryPlan } from '../../server/recover.ts'
 import { openConnection } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -64,10 +63,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const { data, confirmLost: lost = [], quarantine = 'auto', dropRuns } = flags
   const accessFile = flags.accessFile ?? defaultAccessFile()
   const options = { lost, quarantine, accessFile, keepsRuns: !dropRuns } as const
-  const result = await server.recover(data, options).catch((error: unknown) => {
-    if (error instanceof AccessFileError) throw new Failure('usage', `nothing was changed: ${error.message}`)
-    return rethrowAsFileFailure(error)
-  })
+  const result = await server.recover(data, options).catch(rethrowAsFileFailure)
   const output = new Output(flags)
   output.result(result, () =>
     [...planLines(result), ...scopeLines(result, accessFile), ...('clusterId' in result ? doneLines(result) : [])].map(

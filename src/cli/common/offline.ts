@@ -14,7 +14,7 @@ export function failWithoutServer(): never {
   throw new Failure('usage', 'only the client is installed. To read a data directory, install the package holdfast')
 }
 
-/** Reports errors of the file system, the databases and the backup format as failures. Any other error is a bug. */
+/** Reports errors of the file system, the databases, the backup format and the access file as failures. Any other error is a bug. */
 export function rethrowAsFileFailure(error: unknown): never {
   if (!(error instanceof Error)) throw error
   const code = String(codeOf(error))
@@ -22,7 +22,8 @@ export function rethrowAsFileFailure(error: unknown): never {
   // The advice in the message is for a cluster that still has a quorum.
   if ('finding' in error) throw fail(`${String(error.finding)}. Use another surviving node, or restore a backup`)
   const isAboutFiles = /^(backup_damaged|data_directory|locked|newer_format|older_format|LEVEL_\w+)$/.test(code)
-  throw isAboutFiles || 'syscall' in error ? fail(error.message) : error
+  // The CLI is bundled apart from the server's modules, so `instanceof` would not recognize their errors.
+  throw isAboutFiles || 'syscall' in error || error.name === 'AccessFileError' ? fail(error.message) : error
 }
 
 export function codeOf(error: unknown): unknown {
