@@ -188,7 +188,6 @@ t.test('idle connections of all transports stop at the quota before the node is 
   while (!(await isHogAtQuota('connections')) && sockets.size < 4000) await Promise.all(leak())
   t.ok(await isHogAtQuota('connections'))
   const metrics = await monitor.send(get('hog', '/metrics'), /process_resident_memory_bytes \d+\n/)
-  monitor.socket.destroy()
   const residentBytes = Number(/process_resident_memory_bytes (\d+)/.exec(metrics)?.[1])
   t.ok(residentBytes < containerBytes, `${Math.round(residentBytes / 2 ** 20)} MiB are resident`)
   await checkOthers(t)
