@@ -370,7 +370,10 @@ tests:
     interval: 1m
     input_series:
       - { series: 'holdfast_group_partitions_not_running{instance="n1", group="idle"}', values: '2x12' }
-      - { series: 'holdfast_group_partitions_not_running{instance="n1", group="failing"}', values: '1 1 1 0 1 1 1 0 1 1 1 0 1' }
+      - {
+          series: 'holdfast_group_partitions_not_running{instance="n1", group="failing"}',
+          values: '1 1 1 0 1 1 1 0 1 1 1 0 1',
+        }
       - { series: 'holdfast_group_partitions_not_running{instance="n1", group="moving"}', values: '0x5 9 9 0x5' }
     alert_rule_test:
       - { eval_time: 4m, alertname: HoldfastPartitionsNotRunning, exp_alerts: [] }
