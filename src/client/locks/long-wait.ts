@@ -18,11 +18,14 @@ export function acquireLock(context: ClientContext, name: string, options: Inter
   return (waitMs > callMaxMs ? acquireInDedicatedSession : acquireWithoutSession)(context, name, options)
 }
 
-/** `onOpened` receives each session as soon as it exists. */
+/**
+ * `onOpened` receives each session as soon as it exists. `openTimeoutMs` limits the call that opens one, which by default
+ * is retried through an outage for as long as the caller is willing to wait.
+ */
 export function acquireInDedicatedSession(
   context: ClientContext,
   name: string,
-  options: Nested<InternalAcquireOptions>,
+  options: Nested<InternalAcquireOptions> & { readonly openTimeoutMs?: number | undefined },
   onOpened?: (session: HeldSession) => void,
 ): Promise<HeldLock> {
   const { ttlMs, timeoutMs = context.options.timeoutMs } = options
@@ -30,13 +33,13 @@ export function acquireInDedicatedSession(
   return context.scope.run(options.signal, (signal) => {
     const shouldRetry = (error: unknown): boolean => categoryOf(error) === 'ended' && wait.leftMs > 0
     return retry(context.environment, { backoff, signal, shouldRetry }, async () => {
-      // Keep retrying through an outage for as long as the caller is willing to wait. Losing the session before the
-      // grant is no reason to end the process.
+      const { openTimeoutMs = wait.leftMs + timeoutMs } = options
+      // Losing the session before the grant is no reason to end the process.
       const settings = {
         onLost: 'abort',
         isDedicated: true,
         ttlMs,
-        timeoutMs: wait.leftMs + timeoutMs,
+        timeoutMs: openTimeoutMs,
         signal,
       } as const
       const session = await HeldSession.open(context, settings, onOpened)

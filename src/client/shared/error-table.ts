@@ -4,9 +4,9 @@ import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 
 /** Codes that only the client uses. */
 export type ClientErrorCode =
-  /** No endpoint could be reached, or none gave a usable answer in time. Nothing was done. */
+  /** No endpoint could be reached, or none gave a usable response in time. Nothing was done. */
   | 'unreachable'
-  /** The answer did not come from Holdfast but, for example, from a proxy. Nothing was done. */
+  /** The response did not come from Holdfast but, for example, from a proxy. Nothing was done. */
   | 'bad_answer'
   /** The caller's `AbortSignal` fired. */
   | 'aborted'
