@@ -74,7 +74,10 @@ t.test('a bundled serverless handler survives a freeze, reports a busy lock or a
     t.equal(await invoke('17'), '204')
   }
   await cluster.stop()
-  t.same(await Promise.all(runtimes.map(({ invoke }) => invoke('17'))), ['unreachable', 'unreachable'])
+  const invokeAll = () => Promise.all(runtimes.map(({ invoke }) => invoke('17')))
+  // A process may send its first request before it has read the close of its connection.
+  for (const code of await invokeAll()) t.match(code, /^(unreachable|outcome_unknown)$/)
+  t.same(await invokeAll(), ['unreachable', 'unreachable'])
   for (const { child, exit } of runtimes) {
     child.stdin.end()
     t.has(await exit, { code: 0 })
