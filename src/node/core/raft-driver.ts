@@ -34,7 +34,6 @@ export interface RaftDriverEvents {
   send(to: NodeId, voter: VoterProof | null, message: Message): void
   apply(entries: readonly Entry[]): void
   readReady(id: number, index: Index): void
-  readRejected(id: number): void
   transferRejected(reason: RejectTransfer['reason']): void
   roleChanged(change: RoleChanged): void
   sendSnapshot(to: NodeId): void
@@ -168,7 +167,8 @@ export class RaftDriver {
       case 'readReady':
         return this.#events.readReady(effect.id, effect.index)
       case 'rejectRead':
-        return this.#events.readRejected(effect.id)
+        // The round is retried when the next leader is known (calls/read-rounds.ts).
+        return
       case 'rejectProposal':
         // A leadership transfer also counts as `no_leader`: the next leader accepts the commands, or this one does
         // afterwards.

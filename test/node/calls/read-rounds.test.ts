@@ -71,11 +71,11 @@ t.test('B71 a response to another round, or a duplicate response, is ignored', a
   t.same(harness.results, ['a'])
 })
 
-t.test('the reads of a refused round join the next one', async (t) => {
+t.test('the reads of a round that is retried join the next one', async (t) => {
   const harness = new Harness()
   harness.read('a')
   harness.rounds.flush(0)
-  harness.rounds.rejected(1000)
+  harness.rounds.retry()
   harness.read('b')
   harness.rounds.flush(0)
   t.same(harness.requested, [1000, 1001])
@@ -83,14 +83,11 @@ t.test('the reads of a refused round join the next one', async (t) => {
   t.same(harness.results.sort(), ['a', 'b'])
 })
 
-t.test('a rejection of another round is ignored, but a new leader ends the round', async (t) => {
+t.test('a new leader ends the round', async (t) => {
   const harness = new Harness()
   harness.read('a')
   harness.rounds.flush(0)
-  harness.rounds.rejected(77)
-  harness.rounds.flush(0)
-  t.same(harness.requested, [1000])
-  harness.rounds.rejected(null)
+  harness.rounds.retry()
   harness.rounds.flush(0)
   t.same(harness.requested, [1000, 1001])
   harness.confirm(1000, 5, 5)

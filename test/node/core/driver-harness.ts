@@ -71,7 +71,6 @@ export const noopEvents: RaftDriverEvents = {
   send: () => {},
   apply: () => {},
   readReady: () => {},
-  readRejected: () => {},
   transferRejected: () => {},
   roleChanged: () => {},
   sendSnapshot: () => {},

@@ -255,6 +255,26 @@ t.test('a leader that hands over its leadership closes its idle connections', as
   t.notOk(wire.isOpen)
 })
 
+t.test('a follower does not flood a leader that has stepped down with retries of a read', async (t) => {
+  const { cluster, time, leader, follower } = await start(t)
+  // The leader hears no one and steps down. Its followers heard its heartbeats until then, and still rely on it.
+  const deliver = cluster.hold(null, leader)
+  await time.until(() => cluster.leader === null, 'the leader has stepped down')
+  deliver()
+  const { replica } = follower.member.node ?? {}
+  assert(replica?.leader === leader.member.id, 'the follower does not know yet')
+  const step = replica.core.step.bind(replica.core)
+  let rounds = 0
+  // A flood would stop virtual time, so it is cut off.
+  replica.core.step = (input) => void ((input.kind === 'read' && ++rounds > 100) || step(input))
+  let result = 'waiting'
+  replica.read({ ready: () => (result = 'ready'), noLeader: () => (result = 'no leader') })
+  await time.advance(100)
+  t.equal(rounds, 1)
+  await time.until(() => result !== 'waiting', 'the read has ended')
+  t.equal(result, 'ready', 'the next leader confirms it')
+})
+
 /** The node still answers heartbeats, but stores no entry. Returns a function that lets it continue. */
 function stallDisk({ member }: RedisNode, isStalled = () => true): () => void {
   const disk = member.node?.replica?.core.disk
