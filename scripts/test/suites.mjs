@@ -294,9 +294,9 @@ export const suites = [
   {
     name: 'seeds',
     tier: 'release',
-    about: '2,000 seeds of the simulator that no earlier run has tried',
+    about: '2,000 new seeds each for the simulation of clusters and that of Redis clients',
     program: 'test/sim/main.js',
-    runs: freshSeeds({ parts: 8, each: 250 }),
+    runs: { ...freshSeeds('clusters', []), ...freshSeeds('Redis clients', ['--redis']) },
     usesAllCores: true,
     hoursMax: 1,
     coverage: false,
@@ -325,9 +325,10 @@ export const suites = [
 ]
 
 /** The seeds are split into parts, so that an interrupted run loses little. */
-function freshSeeds({ parts, each }) {
-  const flags = () => ['--quiet', '--seeds', `${each}`, '--from', `${randomInt(10_000_000, 2_000_000_000)}`]
-  return Object.fromEntries(Array.from({ length: parts }, (_, part) => [`part ${part + 1} of ${parts}`, flags()]))
+function freshSeeds(name, mode) {
+  const parts = 8
+  const flags = () => [...mode, '--quiet', '--seeds', '250', '--from', `${randomInt(10_000_000, 2_000_000_000)}`]
+  return Object.fromEntries(Array.from({ length: parts }, (_, part) => [`${name}, ${part + 1} of ${parts}`, flags()]))
 }
 
 /** Packing rewrites files in `build`, so it cannot run beside tests. */
