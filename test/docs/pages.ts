@@ -25,8 +25,23 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** test/redis runs the programs of this page, which need Redis libraries. */
-export const redisGuide = 'docs/guides/redis.md'
+/** test/redis runs the programs of these pages, which need Redis libraries. */
+export const redisPages = ['docs/guides/redis.md', 'docs/reference/redis-libraries.md']
+
+/** The reference pages that continue a guide for developers. */
+const developerReference = [
+  'client-protocol',
+  'events',
+  'guards',
+  'instrumentation',
+  'jobs',
+  'node-client',
+  'partitions',
+  'redis',
+  'revocation',
+  'run',
+  'testing',
+].map((name) => `docs/reference/${name}.md`)
 
 /** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
@@ -36,7 +51,7 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  return pages.filter((page) => page !== redisGuide).flatMap(blocksOf)
+  return [...pages, ...developerReference].filter((page) => !redisPages.includes(page)).flatMap(blocksOf)
 }
 
 /** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.test.ts runs such blocks. */

@@ -26,7 +26,7 @@ t.test('outside a script, only a conditional SET creates a key', async (t) => {
     ['SETEX', 'c', 9, 'v'],
     ['MSET', 'c', 'v'],
   ])
-    t.match(await client.send(...words), /^-ERR .* is allowed only in scripts.*docs\/guides\/redis\.md$/)
+    t.match(await client.send(...words), /^-ERR .* is allowed only in scripts.*docs\/reference\/redis\.md$/)
   await client.send('MULTI')
   t.match(await client.send('SET', 'c', 'v'), /only in scripts/)
   t.match(await client.send('EXEC'), /^-EXECABORT/)
@@ -37,7 +37,7 @@ t.test('outside a script, only a conditional SET creates a key', async (t) => {
 t.test('an unsupported command is named in its error, and the connection stays usable', async (t) => {
   const client = await open()
   for (const name of ['HSET', 'INCR', 'TIME', 'PUBLISH', 'KEYS', 'constructor'])
-    t.match(await client.send(name, 'k'), new RegExp(`^-ERR unknown command '${name}'.*docs/guides/redis\\.md$`))
+    t.match(await client.send(name, 'k'), new RegExp(`^-ERR unknown command '${name}'.*docs/reference/redis\\.md$`))
   t.match(await client.send('EVAL', 'return redis.call("time")', 0), /^-ERR unknown command 'time'.* in scripts/)
   t.match(await client.send('SET', 'k', 'v', 'NX', 'PXAT', 1), /^-ERR PXAT is not supported/)
   t.match(await client.send('a\r\n+OK'), /^-ERR unknown command 'a\?\?\+OK'/, 'input cannot forge a reply')

@@ -1,5 +1,5 @@
 // Random commands, transactions and scripts give the same replies on Holdfast and on a real Redis. The generators leave
-// out the differences that docs/guides/redis.md lists: errors are compared by their code, remaining TTLs to the hour,
+// out the differences that docs/reference/redis.md lists: errors are compared by their code, remaining TTLs to the hour,
 // and a script or transaction fails only before it has written.
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'

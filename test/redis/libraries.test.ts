@@ -1,4 +1,4 @@
-// Runs the programs of docs/guides/redis.md, with unmodified libraries, against one cluster of three real nodes.
+// Runs the programs of the manual's Redis pages, with unmodified libraries, against one cluster of three real nodes.
 import assert from 'node:assert/strict'
 import { Redis } from 'ioredis'
 import t from 'tap'

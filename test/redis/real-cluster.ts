@@ -1,10 +1,10 @@
-// Real node processes with their Redis and Sentinel ports, and the programs of the Redis guide run against them.
+// Real node processes with their Redis and Sentinel ports, and the programs of the Redis pages run against them.
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
 import { readFileSync } from 'node:fs'
-import { redisGuide, root } from '../docs/pages.ts'
+import { redisPages, root } from '../docs/pages.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { freePortRange, ProcessCluster } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
@@ -30,14 +30,14 @@ export interface Program {
   readonly text: string
 }
 
-/** Returns the programs directly below a heading of the guide. */
+/** Returns the programs directly below a heading of the Redis pages. */
 export function programsBelow(heading: string): readonly [Program, ...Program[]] {
-  const sections = readFileSync(join(root, redisGuide), 'utf8').split(/^#{2,} /m)
+  const sections = redisPages.flatMap((page) => readFileSync(join(root, page), 'utf8').split(/^#{2,} /m))
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
   const [first, ...others] = [...section.matchAll(/^```(sh|js|python|php|ruby|go)\n(?:<\?php\n)?(.*?)^```$/gms)].map(
     ([, language, text]) => ({ language, text }) as Program,
   )
-  if (first === undefined) throw new Error(`${redisGuide} has no program below "${heading}"`)
+  if (first === undefined) throw new Error(`no Redis page has a program below "${heading}"`)
   return [first, ...others]
 }
 
@@ -52,7 +52,7 @@ export async function prepareRedisCluster(t: Test) {
     node.start({ redis: `127.0.0.1:${redisPort(node)}`, sentinel: `127.0.0.1:${sentinelPort(node)}`, ...flags })
   }
 
-  /** Starts a program of the guide, with this cluster's ports instead of the default ones. */
+  /** Starts a documented program, with this cluster's ports instead of the default ones. */
   function run(t: Test, { language, text }: Program, environment: Readonly<Record<string, string>> = {}) {
     const source = text.replaceAll(/\b7([34])0([123])\b/g, (_, kind, number) =>
       String((kind === '3' ? redisBase : sentinelBase) + Number(number)),

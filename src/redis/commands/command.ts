@@ -1,5 +1,5 @@
 // The parts that all command tables share: the lookup by name, the check of the argument count, and common errors.
-import { guide } from '../protocol/limits.ts'
+import { manualPage } from '../protocol/limits.ts'
 import { ErrorReply, quote } from '../protocol/reply.ts'
 import type { Words } from '../protocol/request-reader.ts'
 
@@ -31,11 +31,11 @@ export function wrongArity(name: string): ErrorReply {
 
 /** Clients recognize an unsupported command by the beginning of this text. */
 export function unknownCommand(name: string, where: string): ErrorReply {
-  return new ErrorReply(`ERR unknown command ${quote(name)}: Holdfast does not support it ${where}. See ${guide}`)
+  return new ErrorReply(`ERR unknown command ${quote(name)}: Holdfast does not support it ${where}. See ${manualPage}`)
 }
 
 export function unknownSubcommand(command: string, name: string): ErrorReply {
-  return new ErrorReply(`ERR unknown subcommand ${quote(name)} of ${command}. See ${guide}`)
+  return new ErrorReply(`ERR unknown subcommand ${quote(name)} of ${command}. See ${manualPage}`)
 }
 
 export function syntaxError(): ErrorReply {

@@ -2,7 +2,7 @@
 // The service runs the action in a transaction, possibly several times.
 import { randomUUID } from 'node:crypto'
 import type { Keys } from '../../service/key-transaction.ts'
-import { guide } from '../protocol/limits.ts'
+import { manualPage } from '../protocol/limits.ts'
 import { ErrorReply, ok, quote, Status } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { commands, integer, syntaxError, wrongArity } from './command.ts'
@@ -62,7 +62,7 @@ export const keyCommands = commands<KeyCommand>({
 
 export function onlyInScripts(what: string): ErrorReply {
   return new ErrorReply(
-    `ERR ${what} is allowed only in scripts: Holdfast stores locks, not cached data. Use SET with NX. See ${guide}`,
+    `ERR ${what} is allowed only in scripts: Holdfast stores locks, not cached data. Use SET with NX. See ${manualPage}`,
   )
 }
 
@@ -121,7 +121,7 @@ function parseSet([name = '', value = '', ...options]: readonly string[], isInSc
     else if (['NX', 'XX', 'IFEQ'].includes(option) && ['', option].includes(condition)) condition = option
     else if (['EX', 'PX', 'KEEPTTL'].includes(option) && ['', option].includes(expiry)) expiry = option
     else if (option === 'EXAT' || option === 'PXAT')
-      throw new ErrorReply(`ERR ${option} is not supported, because locks do not use the wall clock. See ${guide}`)
+      throw new ErrorReply(`ERR ${option} is not supported, because locks do not use the wall clock. See ${manualPage}`)
     else throw syntaxError()
     if (option === 'IFEQ') expected = operand()
     if (option === 'EX' || option === 'PX') duration = operand()
@@ -193,7 +193,7 @@ function parseExpire(command: string, unitMs: number, [name = '', duration = '',
 }
 
 function parseDelEx([name = '', condition = '', value = '']: readonly string[]): Action {
-  if (condition.toUpperCase() !== 'IFEQ') throw new ErrorReply(`ERR DELEX supports only IFEQ. See ${guide}`)
+  if (condition.toUpperCase() !== 'IFEQ') throw new ErrorReply(`ERR DELEX supports only IFEQ. See ${manualPage}`)
   return deleteIfEqual(name, value)
 }
 

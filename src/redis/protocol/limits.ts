@@ -51,4 +51,4 @@ export const redisLimits = {
 } as const
 
 /** Errors about unsupported commands point to this page. */
-export const guide = 'docs/guides/redis.md'
+export const manualPage = 'docs/reference/redis.md'
