@@ -16,7 +16,7 @@ export interface FencingOptions<Request> {
    * by default, because some GET handlers write.
    */
   readonly resource: (request: Request) => string | null
-  /** The store of highest tokens. docs/guides/fencing.md explains which store to choose. */
+  /** The store of highest tokens. Use `memoryTokens` only for data in the same process. */
   readonly tokens: HighestTokens
 }
 

@@ -6,9 +6,8 @@
 export const staleTokenState = 'LK412'
 export const invalidTokenState = 'LK400'
 
-/**
- * Returns the installation SQL. It is embedded in code because the compiler would not copy an .sql file to the build.
- */
+// The SQL is embedded in code because the compiler would not copy an .sql file to the build.
+/** Returns the idempotent SQL that installs the guard, for example for a migration. */
 export function postgresGuardSql(): string {
   return `${tokensSql}\n${guardedTablesSql}`
 }

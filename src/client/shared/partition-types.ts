@@ -11,15 +11,15 @@ export type PartitionOf<List extends PartitionList> = List extends readonly (inf
  * The work on one partition, which should run until `signal` aborts. The partition is handed over only after the work
  * has returned. Work that returns or throws earlier is restarted after a delay, and its `signal` aborts.
  */
-export type PartitionWork<Partition = number | string> = (held: {
-  readonly partition: Partition
+export type PartitionWork<Id = number | string> = (held: {
+  readonly partition: Id
   readonly lock: ClientLock
   readonly token: number
   readonly signal: AbortSignal
 }) => unknown
 
 /** The options of `partitions`. `maxHoldMs` and `lockDelayMs` apply to the lock of each partition. */
-export interface PartitionOptions<Partition = number | string> extends Omit<
+export interface PartitionOptions<Id = number | string> extends Omit<
   SessionOptions,
   'name' | 'metadata' | 'timeoutMs'
 > {
@@ -37,20 +37,20 @@ export interface PartitionOptions<Partition = number | string> extends Omit<
    * if the error concerns the whole worker, such as a lost session or a missing permission. The worker continues unless
    * no retry can succeed, as after `invalid_request`. Default: a process warning.
    */
-  readonly onError?: ((error: unknown, partition: Partition | null) => void) | undefined
+  readonly onError?: ((error: unknown, partition: Id | null) => void) | undefined
 }
 
 /** A worker in a partition group. It keeps the process alive until it is stopped or its client is closed. */
-export interface PartitionWorker<Partition = number | string> extends AsyncDisposable {
+export interface PartitionWorker<Id = number | string> extends AsyncDisposable {
   /** The name of the group. */
   readonly name: string
   /** The partitions whose locks this worker holds now, in the order of its list. */
-  readonly partitions: readonly Partition[]
+  readonly partitions: readonly Id[]
   /**
    * Replaces this worker's list, and stops the work on partitions that are no longer in it. Give every worker the new
    * list: a partition runs while any worker has it. Throws `invalid_option`, and then keeps the old list.
    */
-  setPartitions(partitions: Partition extends number ? number : readonly string[]): void
+  setPartitions(partitions: Id extends number ? number : readonly string[]): void
   /**
    * Leaves the group, and hands over each partition as soon as its work has returned. Resolves when all work has
    * returned, so the work itself must not await it. It never rejects: a lock that cannot be released expires.

@@ -29,7 +29,7 @@ export interface ClientOptions extends HoldingOptions {
    * over.
    */
   readonly endpoints: readonly string[]
-  /** An access key or signed token, for a cluster that requires authentication. Default: HOLDFAST_KEY. */
+  /** An access key or a JWT, for a cluster that requires authentication. Default: HOLDFAST_KEY. */
   readonly key?: string | undefined
   /**
    * A file that contains the key, as an alternative to `key`. It is reloaded when it changes. Default:
@@ -242,10 +242,8 @@ export interface Lock extends AsyncDisposable {
   release(options?: CallOptions): Promise<void>
 }
 
-/**
- * The lock that `LockClient` returns. `Lock` never gains members, because programs also implement
- * it.
- */
+// Add new members here and not to `Lock`, which programs also implement.
+/** The lock that `LockClient` returns. */
 export interface ClientLock extends Lock {
   /** The mode in which the lock is held. */
   readonly mode: Mode
@@ -543,7 +541,8 @@ export interface Election extends AsyncDisposable {
   resign(options?: CallOptions): Promise<void>
 }
 
-/** The candidate that `LockClient.elect` returns. `Election` never gains members. */
+// Add new members here and not to `Election`, which programs also implement.
+/** The candidate that `LockClient.elect` returns. */
 export interface ClientElection<Value = unknown> extends Election {
   /**
    * Changes the leader's `value`, also for later terms. Rejects with `lock_lost` if this candidate is not the leader.
