@@ -1,1 +1,170 @@
-../../docs/monitoring/alerts.yml
+# Prometheus alerting rules for a Holdfast cluster. They expect the nodes to be scraped as the job `holdfast`. If you
+# run more than one cluster, give each its own job.
+groups:
+  - name: holdfast
+    rules:
+      # A node that is down exports no metrics, so these rules use `up`.
+      - alert: HoldfastNodeDown
+        expr: up{job="holdfast"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is down: one more failure may cause quorum loss'
+      # With service discovery, as in Kubernetes, a node that is gone is not a target and has no `up` series. So the size
+      # of the cluster comes from the nodes or, if none reports it, from the most targets in the last hour.
+      - alert: HoldfastMajorityDown
+        expr: >-
+          sum(up{job="holdfast"})
+          <= (max(holdfast_voters{job="holdfast"} > 0) or max_over_time(count(up{job="holdfast"})[1h:15s])) / 2
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: 'only {{ $value }} of the nodes are up, which is not a quorum: no lock can be granted or renewed'
+      - alert: HoldfastNoNodes
+        expr: absent(up{job="holdfast"})
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Prometheus has no targets in the job holdfast: all nodes are gone, or the scrape configuration is wrong'
+      - alert: HoldfastNoLeader
+        expr: holdfast_has_leader == 0
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} has no leader and cannot grant locks'
+      - alert: HoldfastNotReady
+        expr: holdfast_ready == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is not ready: it may be catching up or waiting for a snapshot'
+      - alert: HoldfastMemberDisconnected
+        expr: holdfast_peer_connected == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}'
+      - alert: HoldfastMemberBehind
+        expr: holdfast_peer_behind_entries > 10000
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.peer }} is {{ $value }} log entries behind the leader: check its disk and network'
+      # A rolling update can change the leader once per voter. `increase` extrapolates, and would report more than that.
+      - alert: HoldfastLeaderChanges
+        expr: >-
+          max(changes(holdfast_leader_changes_total[15m]) - resets(holdfast_leader_changes_total[15m]))
+          > (max(holdfast_voters{job="holdfast"} > 3) or vector(3))
+        labels: { severity: warning }
+        annotations:
+          summary: 'the leader changes frequently: check the disks and the network of the nodes'
+      - alert: HoldfastDiskLow
+        expr: holdfast_disk_low == 1
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} is low on disk space'
+      - alert: HoldfastTenantNearQuota
+        expr: max by (identity, resource) (holdfast_identity_usage / holdfast_identity_quota) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.identity }} uses {{ $value | humanizePercentage }} of its quota for {{ $labels.resource }}'
+      - alert: HoldfastMemoryNearLimit
+        expr: max(holdfast_memory_used_bytes / holdfast_memory_limit_bytes) > 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'locks and sessions use {{ $value | humanizePercentage }} of the memory limit; at the limit, new ones are rejected'
+      - alert: HoldfastMemoryLow
+        expr: holdfast_memory_low == 1
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} is low on memory'
+      - alert: HoldfastDiskHangs
+        expr: holdfast_log_write_under_way_seconds > 1
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is stalled: a log write has not completed'
+      - alert: HoldfastDiskSlow
+        expr: histogram_quantile(0.9, sum by (instance, le) (rate(holdfast_log_write_seconds_bucket[5m]))) > 0.1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'p90 log write latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
+      - alert: HoldfastCommitsSlow
+        expr: histogram_quantile(0.9, sum by (instance, le) (rate(holdfast_commit_seconds_bucket[5m]))) > 0.25
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'p90 commit latency is {{ $value | humanizeDuration }}: check the disks and the network of the nodes'
+      - alert: HoldfastConnectionsNearLimit
+        expr: holdfast_connections > 0.8 * holdfast_connections_max
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} has {{ $value }} client connections and is near its maximum: look for a leak, or raise its open file limit and memory'
+      # Open connections outlive a certificate, so without these alerts an expiry would show only at the next restart.
+      # Three weeks is less than the 30 days that remain when ACME clients and cert-manager renew a 90-day certificate.
+      - alert: HoldfastCertificateExpiring
+        expr: 3 * 86400 <= holdfast_certificate_expires_timestamp_seconds - time() < 21 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: 'the {{ $labels.port }} certificate of {{ $labels.instance }}, or its CA, expires in {{ $value | humanizeDuration }}: renew it'
+      - alert: HoldfastCertificateExpiryImminent
+        expr: holdfast_certificate_expires_timestamp_seconds - time() < 3 * 86400
+        labels: { severity: critical }
+        annotations:
+          summary: 'the {{ $labels.port }} certificate of {{ $labels.instance }}, or its CA, has expired or expires within three days: renew it'
+      # A certificate and its key are replaced one after the other, and may not match for a moment.
+      - alert: HoldfastConfigNotInForce
+        expr: holdfast_config_in_force == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} cannot use its current {{ $labels.source }}: changes have no effect, and a restart may fail'
+      # The delay covers the distribution of a new file, which takes a minute or two for a Kubernetes secret.
+      - alert: HoldfastConfigDiffers
+        expr: count by (setting) (count by (setting, value) (holdfast_config_info)) > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.setting }} differs between the nodes, so some may accept a revoked key: run holdfast status'
+      - alert: HoldfastKeyExpiring
+        expr: min(holdfast_key_expires_timestamp_seconds) - time() < 7 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: 'an access key has expired or expires within a week: rotate it, then revoke it'
+      # The delay lets a restarted process join a run that its predecessor left unfinished.
+      - alert: HoldfastJobFailed
+        expr: max by (lock) (holdfast_job_failing) == 1 or max(holdfast_jobs_failing_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'the latest run of {{ or $labels.lock "a job" }} has failed and is not being retried'
+      # Every node must agree, so that one with a wrong clock or an outdated state raises no alert.
+      - alert: HoldfastJobOverdue
+        expr: min by (lock) (holdfast_job_overdue) == 1 or min(holdfast_jobs_overdue_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ or $labels.lock "a job" }} is overdue: its schedulers are down, or an earlier run hangs'
+      # The average ignores a rebalancing, but not a partition that runs only briefly between its failures.
+      - alert: HoldfastPartitionsNotRunning
+        expr: >-
+          max by (group) (avg_over_time((holdfast_group_partitions_not_running > bool 0)[5m:30s])) > 0.5
+          or max(holdfast_groups_unlisted) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'partitions of {{ or $labels.group "a group" }} are not running'
+      - alert: HoldfastRunHistoryFull
+        expr: max(increase(holdfast_runs_evicted_prematurely_total[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: 'the history of job runs is full, and has evicted runs that may execute again'
+      - alert: HoldfastStatesDiffer
+        expr: increase(holdfast_digest_differences_total[1h]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: 'the states of the nodes have diverged: keep their data directories and report this bug'

@@ -134,7 +134,7 @@ groups:
         expr: min(holdfast_key_expires_timestamp_seconds) - time() < 7 * 86400
         labels: { severity: warning }
         annotations:
-          summary: 'an API key has expired or expires within a week: rotate it, then revoke it'
+          summary: 'an access key has expired or expires within a week: rotate it, then revoke it'
       # The delay lets a restarted process join a run that its predecessor left unfinished.
       - alert: HoldfastJobFailed
         expr: max by (lock) (holdfast_job_failing) == 1 or max(holdfast_jobs_failing_unlisted) > 0

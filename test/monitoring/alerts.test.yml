@@ -143,7 +143,7 @@ tests:
           - exp_labels: { severity: warning, setting: access_file }
             exp_annotations:
               summary: 'access_file differs between the nodes, so some may accept a revoked key: run holdfast status'
-  - name: an API key expires in a week, and another has expired
+  - name: an access key expires in a week, and another has expired
     interval: 1m
     input_series:
       - { series: 'holdfast_key_expires_timestamp_seconds{instance="n1"}', values: '604860x4 0x5' }
@@ -153,7 +153,7 @@ tests:
         alertname: HoldfastKeyExpiring
         exp_alerts: &keyExpiring
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: 'an API key has expired or expires within a week: rotate it, then revoke it' }
+            exp_annotations: { summary: 'an access key has expired or expires within a week: rotate it, then revoke it' }
       - { eval_time: 8m, alertname: HoldfastKeyExpiring, exp_alerts: *keyExpiring }
   - name: every write takes half a second
     interval: 15s

@@ -1,6 +1,6 @@
 // Checks that the alerts and dashboard in docs/monitoring use only metrics that a node exports.
 import t from 'tap'
-import { readFileSync } from 'node:fs'
+import { lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { scrapeProcess } from '../docs/reference/metrics.ts'
 import { acquire, eventually, get, lockPath, post } from '../http/calling.ts'
@@ -49,4 +49,14 @@ t.test('every alert is documented and has a test', async (t) => {
     t.ok(page.includes(`\`${name}\``), `${name} is in docs/operations/monitoring.md`)
     t.match(tests, new RegExp(`alertname: ${name}\n`), `${name} has a test in which it fires`)
   }
+})
+
+t.test('the Helm chart has a copy of the alerts, because npm does not pack symbolic links', async (t) => {
+  const copy = join(root, 'deploy/helm/alerts.yml')
+  t.ok(lstatSync(copy).isFile(), 'it is a regular file')
+  t.equal(
+    readFileSync(copy, 'utf8'),
+    readFileSync(join(directory, 'alerts.yml'), 'utf8'),
+    'to update it, run: cp docs/monitoring/alerts.yml deploy/helm',
+  )
 })

@@ -1,7 +1,7 @@
 // Checks the contents of the packed tarball. git.test.ts covers packing a clone that was never built.
 import { execFileSync } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
 import t from 'tap'
 import { deadLinks, pagesIn } from '../docs/links.ts'
 import { root } from '../support/compiled.ts'
@@ -20,6 +20,14 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
     [],
   )
   t.ok(packed.has('build/src/main.js'), 'services start this file')
+  const deploymentFiles = readdirSync(join(root, 'deploy'), { recursive: true, withFileTypes: true })
+    .filter((entry) => !entry.isDirectory())
+    .map(({ parentPath, name }) => relative(root, join(parentPath, name)))
+  t.same(
+    deploymentFiles.filter((file) => !packed.has(file)),
+    [],
+    'npm omits symbolic links without a warning',
+  )
   t.same([main, types], [exports['.'].default, exports['.'].types.default])
   // For compilers that ignore `exports`, like TypeScript 5 with `module: commonjs`.
   for (const name of ['client', 'guard', 'otel', 'testing'])

@@ -32,9 +32,5 @@ metadata:
   name: {{ $name }}
   labels: {{ merge dict $labels .Values.monitoring.labels | toJson }}
 spec:
-  {{- $rules := .Files.Get "alerts.yml" }}
-  {{- if not (contains "groups:" $rules) }}
-  {{- fail "this copy of the chart lacks its rules. Copy docs/monitoring/alerts.yml into the chart's directory" }}
-  {{- end }}
-  {{- $rules | replace `job="holdfast"` (printf "job=%q" $name) | nindent 2 }}
+  {{- .Files.Get "alerts.yml" | replace `job="holdfast"` (printf "job=%q" $name) | nindent 2 }}
 {{- end }}
