@@ -94,8 +94,7 @@ export class JwtVerifier {
     const known = this.#cache.get(digest)
     if (known !== undefined && this.issuerOf(known) instanceof IssuerKeys) return known
     const claimed = peekIssuer(token)
-    if (claimed === null)
-      return { kind: 'wrong', why: 'the credential is neither an access key (hf_..) nor a signed token' }
+    if (claimed === null) return { kind: 'wrong', why: 'the credential is neither an access key (hf_..) nor a JWT' }
     const issuer = this.#issuers.get(claimed)
     if (issuer === undefined) return { kind: 'wrong', why: 'the issuer of the token is not in the access file' }
     if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many tokens are waiting to be checked' }

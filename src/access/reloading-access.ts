@@ -1,5 +1,5 @@
 // Polls the access file and applies changes without a restart. As with certificates, it compares the content, not the
-// mtime or inode. If the file is unreadable or invalid, the previous policy stays in force.
+// mtime or inode. If the file is unreadable or invalid, the previous policy stays in use.
 import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { accessSettings, ConfigSource } from '../base/config-source.ts'
@@ -31,7 +31,7 @@ export class ReloadingAccess {
     this.#source = new ConfigSource('access_file', (message) => report('warn', message))
     const reportDuplicate = (message: string): void =>
       this.#source.reject(
-        `in the access file ${file}, ${message}, and only the last is in force. Once the upgrade is finalized, this ` +
+        `in the access file ${file}, ${message}, and only the last is used. Once the upgrade is finalized, this ` +
           'node will not start with such a file',
       )
     const parsed = this.#parse(text, isUpgrading ? reportDuplicate : undefined)

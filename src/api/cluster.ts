@@ -70,7 +70,7 @@ const ConfigError = Type.Object(
 const SharedSetting = Type.Object(
   {
     setting: Type.String({ description: '`access_file`, `access_mode` or `issuer_keys:ALIAS`' }),
-    value: Type.String({ description: 'the mode, or a digest of the content that is in force' }),
+    value: Type.String({ description: 'the mode, or a digest of the content that the node uses' }),
   },
   { title: 'SharedSetting' },
 )
@@ -144,7 +144,7 @@ export const ClusterView = Type.Object({
           }),
         ),
         configErrors: Type.Optional(
-          Type.Array(ConfigError, { description: "With `details`: the member's configuration that is not in force." }),
+          Type.Array(ConfigError, { description: "With `details`: the member's configuration that failed to reload." }),
         ),
         sharedSettings: Type.Optional(
           Type.Array(SharedSetting, {
@@ -204,7 +204,7 @@ export const ClusterView = Type.Object({
   ),
   access: NodeAccess,
   configErrors: Type.Array(ConfigError, {
-    description: 'configuration that this node could not reload, so that the previous content is still in force',
+    description: 'configuration that this node could not reload, so that the previous content is still in use',
   }),
   totals: Type.Object(
     {

@@ -1,4 +1,4 @@
-// Tracks whether configuration that a node reloads while it runs is in force. A node that cannot use a changed file
+// Tracks whether the configuration of a running node has failed to reload. A node that cannot use a changed file
 // keeps the previous content, so without a report a failed key revocation would go unnoticed until the next restart
 // fails. Every source appears in `/v1/cluster`, `holdfast status`, the console and `holdfast_config_in_force`.
 //
@@ -9,7 +9,7 @@ export class ConfigSource {
   readonly name: string
   /** Why the node cannot serve its clients for lack of this source, or null. Such a node is not ready. */
   readonly obstacle: () => string | null
-  /** The settings from this source that are in force and must be the same on all nodes. */
+  /** The settings from this source that are in use and must be the same on all nodes. */
   sharedSettings: readonly SharedSetting[] = []
   readonly #warn: (message: string) => void
   #error: string | null = null
@@ -20,7 +20,7 @@ export class ConfigSource {
     this.#warn = warn
   }
 
-  /** Why the source's current content is not in force, or null if it is. */
+  /** Why the source's current content failed to reload, or null if it did not. */
   get error(): string | null {
     return this.#error
   }

@@ -130,7 +130,7 @@ function warnings(cluster) {
   const all = []
   for (const member of members) {
     const { id, shortOf, reachable, configErrors = [] } = member
-    for (const { source, detail } of configErrors) all.push(`On ${id}, ${source} is not in force: ${detail}.`)
+    for (const { source, detail } of configErrors) all.push(`On ${id}, ${source} failed to reload: ${detail}.`)
     const lag = lagOf(member, cluster) ?? 0
     if (shortOf)
       all.push(`${id} is low on ${shortOf === 'disk' ? 'disk space' : shortOf} and rejects new locks and sessions.`)

@@ -160,7 +160,7 @@ export class Sentinel {
   }
 }
 
-/** A member whose access file is not in force may reject every command, so clients are not sent to it. */
+/** A member whose access file failed to reload may reject every command, so clients are not sent to it. */
 function addressesOf({ redisAddresses, configErrors }: MemberStatus): RedisAddresses {
   return configErrors.some(({ source }) => source === 'access_file')
     ? { ...redisAddresses, redis: null }

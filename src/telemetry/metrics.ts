@@ -164,7 +164,7 @@ export class Metrics {
     )
     this.gauge(
       'config_in_force',
-      '1 if the current content of the access file, the keys of an issuer or the TLS files of a port is in force; 0 ' +
+      '1 if the current content of the access file, the keys of an issuer or the TLS files of a port is loaded; 0 ' +
         'if the node cannot use it and keeps the previous content.',
       () => node.configSources().map(({ name, error }) => [{ source: name }, Number(error === null)]),
       ['source'],

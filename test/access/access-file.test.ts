@@ -120,7 +120,7 @@ t.test('a duplicate name keeps a node from starting, except during an upgrade, w
   const report = (level: string, message: string) => reports.push(`${level}: ${message}`)
   const upgrading = await ReloadingAccess.open({ ...setup, report, isUpgrading: true })
   await upgrading.reload()
-  t.match(reports.join('\n'), /^warn: .*ann appears twice.*only the last is in force.* will not start.*$/)
+  t.match(reports.join('\n'), /^warn: .*ann appears twice.*only the last is used.* will not start.*$/)
   t.match(upgrading.sources[0]?.error, /ann appears twice.* will not start/)
   writeFileSync(file, withAnn({}))
   await upgrading.reload()

@@ -56,7 +56,7 @@ t.test('a node without an access file serves no client, and clients with a key f
   await until('the other nodes report it, for the console', async () =>
     (await get(`${n1.url}/v1/cluster?details=true`, admin.key)).text.includes('serves no clients'),
   )
-  t.match(await status(), { code: 120, err: /n3: access_file is not in force/ })
+  t.match(await status(), { code: 120, err: /n3: access_file failed to reload/ })
 })
 
 t.test('it stays closed after a restart, and with a wiped disk', async (t) => {
@@ -111,14 +111,14 @@ t.test('a key that is removed on only two nodes fails status, and shows in the m
   t.equal(await digestOf(n1.url), await digestOf(n3.url))
 })
 
-t.test('files that are not in force show in the API, status and the metrics until they are corrected', async (t) => {
+t.test('files that failed to reload show in the API, status and the metrics until they are corrected', async (t) => {
   const before = [accessFile, own.key].map((file) => [file, readFileSync(file, 'utf8')] as const)
   const broken = async () =>
     (await get(`${n1.url}/metrics`, reader.key)).text.match(/(?<=in_force\{source=")\w+(?="} 0)/g) ?? []
   for (const [file] of before) writeFileSync(file, '{\n"identities": {},\n}')
   await until('both sources are reported', async () => (await broken()).length === 2)
   t.same(await broken(), ['access_file', 'peer_tls'])
-  t.match(await status(), { code: 120, err: /n1: access_file is not in force: .*line 2: remove the comma/ })
+  t.match(await status(), { code: 120, err: /n1: access_file failed to reload: .*line 2: remove the comma/ })
   const { text } = await get(`${n1.url}/v1/cluster`, reader.key)
   t.match(text, '"source":"access_file"')
   t.notMatch(text, accessFile, 'only administrators see the cause')

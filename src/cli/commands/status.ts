@@ -1,5 +1,5 @@
 // `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
-// and reports in its exit code whether the cluster has a quorum and the same configuration is in force on all nodes.
+// and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
 import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
@@ -18,7 +18,7 @@ import { Output } from '../output/output.ts'
 const responseMaxMs = 2000
 
 const notInForce =
-  'some configuration is not in force. Correct it before you restart a node, which may not start with it'
+  'some configuration failed to reload. Correct it before you restart a node, which may not start with it'
 const notTheSame =
   'the configuration differs between the nodes, so some may accept a key that others have revoked. Give all nodes the same files and flags'
 
@@ -26,7 +26,7 @@ export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, the access file and certificates on disk are in force, and all nodes have the same access configuration.',
+      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)

@@ -33,7 +33,7 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
   bug: { code: 119, meaning: 'internal error (a bug in Holdfast); please report it' },
   misconfigured: {
     code: 120,
-    meaning: 'the cluster has a quorum, but the configuration of a node is not in force or differs from the others',
+    meaning: 'the cluster has a quorum, but the configuration of a node failed to reload or differs from the others',
   },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },

@@ -53,7 +53,7 @@ export async function readMemberConfigs(
 
 export function configErrorRemarks(configs: readonly MemberConfig[]): readonly string[] {
   return configs.flatMap(({ id, configErrors = [] }) =>
-    configErrors.map(({ source, detail }) => printable(`${id}: ${source} is not in force: ${detail}`)),
+    configErrors.map(({ source, detail }) => printable(`${id}: ${source} failed to reload: ${detail}`)),
   )
 }
 

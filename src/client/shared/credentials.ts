@@ -102,7 +102,7 @@ interface Content {
 }
 
 const keys: Content = {
-  what: 'one access key (hf_..) or one signed token',
+  what: 'one access key (hf_..) or one JWT',
   form: /^(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$/,
 }
 const certificates: Content = { what: 'certificates in PEM', form: /-----END (?:TRUSTED )?CERTIFICATE-----/ }

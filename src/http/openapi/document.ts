@@ -62,7 +62,7 @@ async function buildDocs(app: FastifyInstance): Promise<FastifyInstance> {
       },
       servers: [{ url: '/', description: 'the node that served this document' }],
       components: {
-        securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'an access key, or a signed token' } },
+        securitySchemes: { key: { type: 'http', scheme: 'bearer', description: 'an access key, or a JWT' } },
       },
       // A cluster without an access file needs no key.
       security: [{ key: [] }, {}],

@@ -30,7 +30,7 @@ export class PeerTls {
   readonly #reported = new Map<string, string>()
   /** The TLS sockets of all links, inbound and outbound. */
   readonly #sockets = new Set<Socket>()
-  /** The fingerprints of the CAs in force. */
+  /** The fingerprints of the CAs in use. */
   #authorities: readonly string[] = []
 
   constructor(options: PeerTlsOptions) {

@@ -127,7 +127,7 @@ function formatHeaders(routes: readonly Route[]): string {
     .flatMap(({ responses }) => Object.values(responses))
     .flatMap(({ headers = {} }) => Object.entries(headers))
   const rows = [
-    ['Authorization', 'request', '`Bearer`, followed by an access key or a signed token'],
+    ['Authorization', 'request', '`Bearer`, followed by an access key or a JWT'],
     ...sent.map(({ name, description }) => [name, 'request', description]),
     ...received.map(([name, { description }]) => [name, 'response', description]),
   ].map(([name = '', where = '', description]) => [code(name), where, sentence(description)])

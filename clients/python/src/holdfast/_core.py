@@ -66,7 +66,7 @@ class BaseClient:
 
         Args:
             endpoints: The URLs of all nodes. Default: HOLDFAST_ENDPOINTS.
-            key: An access key or signed token. Default: HOLDFAST_KEY.
+            key: An access key or JWT. Default: HOLDFAST_KEY.
             key_file: A file with the key, which may be replaced at any time. Default: HOLDFAST_KEY_FILE.
             ca_file: A PEM file with the only CAs to trust. Default: HOLDFAST_CA_FILE, or else the system's CAs.
             owner: The name under which operators see this client. Default: the host name and process ID.

@@ -18,7 +18,7 @@ FilePath = str | os.PathLike[str]
 
 _ENDPOINT = re.compile(r"(?:(https?)://)?(?:([\w-]+(?:\.[\w-]+)*\.?)|\[([\da-f:.]+)\])(?::(\d{1,5}))?/?", re.I | re.A)
 _KEY = re.compile(r"\A(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)\Z", re.ASCII)
-_KEY_DESCRIPTION = "one access key (hf_...) or one signed token"
+_KEY_DESCRIPTION = "one access key (hf_...) or one JWT"
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----", re.ASCII)
 
 
