@@ -1,4 +1,4 @@
-# Three nodes for a laptop, at the addresses where the command line looks for them. See docs/operations/install/compose.md.
+# Three nodes for a laptop, at the addresses where the command line looks for them. See docs/operations/install/container.md.
 name: holdfast
 
 x-node: &node

@@ -1,4 +1,4 @@
-# Adds the Redis and Sentinel ports to compose.yaml. See docs/operations/install/compose.md.
+# Adds the Redis and Sentinel ports to compose.yaml. See docs/operations/install/container.md.
 x-listen: &listen
   HOLDFAST_REDIS: 0.0.0.0:7300
   HOLDFAST_SENTINEL: 0.0.0.0:7400

@@ -56,7 +56,6 @@ t.test('the Node.js API and errors pages match the declarations', async (t) => {
     '| `lock_lost` |',
     '| `memory_full` |',
     '| 113 | `not_acquired` |',
-    /^\| 10 \| `damaged` \|.*\| no \|$/m,
   ])
 })
 

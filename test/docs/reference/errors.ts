@@ -1,10 +1,6 @@
 // Generates errors.md from the error codes of the API, the client and the guards, and from the exit codes.
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { errorRows } from '../../../src/api/errors.ts'
 import { exitCodes as cliExitCodes } from '../../../src/cli/common/exit-codes.ts'
-import { exitCodes as nodeExitCodes } from '../../../src/server/exit-codes.ts'
-import { root } from '../../support/compiled.ts'
 import type { Declarations } from './declarations.ts'
 import { code, page, sentence, table } from './markdown.ts'
 
@@ -44,12 +40,7 @@ one of these:`,
 128 + n means that signal n ended the process. With \`--json\`, the field \`error.ending\` has the reason.`,
     table(['Exit code', 'Reason', 'Meaning'], exitRows(cliExitCodes)),
     '## Node exit codes',
-    `\`holdfast serve\` exits with 0 after a graceful shutdown. Otherwise its last line on stderr starts with \`holdfast: REASON:\`
-and says what to do. The last column tells a process supervisor whether a restart alone can help.`,
-    table(
-      ['Exit code', 'Reason', 'Meaning', 'Restart'],
-      exitRows(nodeExitCodes).map((row) => [...row, permanentExits().includes(row[0]) ? 'no' : 'yes']),
-    ),
+    'The [node reference](nodes.md#exit-codes) lists the exit codes of `holdfast serve`, with their remedies.',
   )
 }
 
@@ -57,10 +48,4 @@ function exitRows(exitCodes: Readonly<Record<string, { readonly code: number; re
   return Object.entries(exitCodes)
     .toSorted(([, a], [, b]) => a.code - b.code)
     .map(([reason, exit]) => [String(exit.code), code(reason), sentence(exit.meaning)] as const)
-}
-
-/** The exit codes after which the Debian package's service is not restarted. */
-function permanentExits(): readonly string[] {
-  const unit = readFileSync(join(root, 'deploy/debian/holdfast@.service'), 'utf8')
-  return /^RestartPreventExitStatus=(.*)/m.exec(unit)?.[1]?.split(' ') ?? []
 }

@@ -1,8 +1,8 @@
-// Runs the commands of "Secure a new cluster" as they are written. Each host has its own network namespace and home
-// directory. Only `ssh` and `scp` are substitutes: they act on those directories.
+// Runs the commands of "Secure a new cluster" and "Set up Prometheus and Grafana" as they are written. Each host has its
+// own network namespace and home directory. Only `ssh` and `scp` are substitutes: they act on those directories.
 import assert from 'node:assert/strict'
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { NamespacedNetwork } from '../../chaos/namespaced-network.ts'
 import { exitWithParent } from '../../chaos/sandbox.ts'
@@ -11,11 +11,17 @@ import { pathWithCli, root } from '../pages.ts'
 
 exitWithParent()
 const [directory = ''] = process.argv.slice(2)
-const page = readFileSync(join(root, 'docs/operations/security.md'), 'utf8')
-const section = page.split(/^## /m).find((text) => text.startsWith('Secure a new cluster')) ?? ''
-const steps = [...section.matchAll(/^ {3}```console\n(.*?)^ {3}```$/gms)].map(([, text = '']) =>
-  text.replace(/^ {3}/gm, ''),
-)
+
+function stepsBelow(page: string, heading: string): readonly string[] {
+  const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(heading)) ?? ''
+  return [...section.matchAll(/^ {3}```console\n(.*?)^ {3}```$/gms)].map(([, text = '']) => text.replace(/^ {3}/gm, ''))
+}
+
+const steps = [
+  ...stepsBelow('docs/operations/security.md', 'Secure a new cluster'),
+  ...stepsBelow('docs/operations/monitoring.md', 'Set up Prometheus and Grafana'),
+]
 const [certificates = '', keys = '', copy = '', serve = '', check = '', scrape = ''] = steps
 assert.equal(steps.length, 6)
 
@@ -73,6 +79,7 @@ for (const machine of machines) {
   }
 }
 
+copyFileSync(join(root, 'docs/monitoring/alerts.yml'), join(directory, 'workstation/alerts.yml'))
 spawn('bash', ['-ec', scrape], { ...at('workstation'), stdio: 'ignore' })
 const query = `http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent('count(holdfast_certificate_expires_timestamp_seconds)')}`
 await until(
