@@ -28,8 +28,8 @@ await bundleClient(join(directory, 'build'))
 cpSync('LICENSE', join(directory, 'LICENSE'))
 writeFileSync(join(directory, 'README.md'), readme)
 writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)
-const { status } = spawnSync('npm', ['pack', `./${directory}`, ...process.argv.slice(2)], {
-  stdio: ['ignore', 'inherit', 'ignore'],
+const { status } = spawnSync('npm', ['pack', `./${directory}`, '--loglevel=warn', ...process.argv.slice(2)], {
+  stdio: ['ignore', 'inherit', 'inherit'],
 })
 process.exit(status ?? 1)
 

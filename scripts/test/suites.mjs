@@ -2,7 +2,7 @@
 // long tier: everything else that an ordinary change can break. `npm test -- release` adds the release tier, whose suites
 // are slow or test what rarely changes. Suites start in the order of the table.
 import { randomInt } from 'node:crypto'
-import { mkdirSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
   applicationPackages,
@@ -39,7 +39,7 @@ import {
 
 const newestNode = nodejs(26)
 const oldestPython = conda('holdfast-python/oldest', 'python', [
-  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'python-build', 'flit-core'],
+  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'flit-core'],
   ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
 ])
 const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
@@ -335,7 +335,5 @@ function freshSeeds(name, mode) {
 async function pack() {
   const directory = 'build/packages'
   rmSync(directory, { recursive: true, force: true })
-  mkdirSync(directory, { recursive: true })
-  await run('npm', 'pack', '--pack-destination', directory)
-  await run(process.execPath, 'scripts/pack/client.mjs', '--pack-destination', directory)
+  await run(process.execPath, 'scripts/pack/release.mjs', '--only', 'server', 'client', '--into', directory)
 }

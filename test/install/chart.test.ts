@@ -35,6 +35,13 @@ t.test('the chart is valid, and has the version of this release', async (t) => {
   )
 })
 
+t.test('the release command packages the chart', async (t) => {
+  await run(`'${process.execPath}' scripts/pack/release.mjs --only chart --into '${directory}/release'`)
+  const archive = `charts/holdfast-${ownRelease}.tgz`
+  t.equal(await run(`cd '${directory}/release' && sha256sum --check SHA256SUMS`), `${archive}: OK`)
+  await run(`helm lint --strict '${directory}/release/${archive}' --set image.repository=holdfast`)
+})
+
 t.test('with existing secrets, the chart renders the plain manifests and their components', async (t) => {
   const variants = [
     { values: 'members=3', edit: '' },

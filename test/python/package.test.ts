@@ -2,7 +2,7 @@
 import t from 'tap'
 import { execFile } from 'node:child_process'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { temporaryDirectory } from '../cli/command-line.ts'
 import { root } from '../support/compiled.ts'
@@ -33,15 +33,17 @@ t.test('ruff and mypy accept the source', async (t) => {
 
 t.test('the wheel works in a fresh environment, has types, and has the version of the release', async (t) => {
   const node = (await ProcessCluster.start(t, 1)).node('n1')
-  t.match(await tool(['build', '--no-isolation', '--outdir', directory]), 'Successfully built')
+  const release = [join(root, 'scripts/pack/release.mjs'), '--only', 'wheel', '--into', 'vendor']
+  // pip reads this variable inverted: 0 makes it use the installed build backend instead of downloading one.
+  const env = { PATH: dirname(pythons.oldest), PIP_NO_BUILD_ISOLATION: '0', PIP_NO_INDEX: '1' }
   const wheel = `holdfast_client-${JSON.parse(read('package.json')).version}-py3-none-any.whl`
-  t.same(
-    readdirSync(directory).filter((file) => file.endsWith('.whl')),
-    [wheel],
-  )
+  t.match(await run(process.execPath, release, { env }), `  ${wheel}\n`)
+  t.same(readdirSync(join(directory, 'vendor')).toSorted(), ['SHA256SUMS', wheel])
+  writeFileSync(join(directory, 'requirements.txt'), `./vendor/${wheel}\n`)
   const python = join(directory, 'fresh/bin/python')
   t.equal(await tool(['venv', '--without-pip', 'fresh'], directory), '')
-  t.match(await tool(['pip', '--python', python, 'install', '--no-index', wheel], directory), 'Successfully installed')
+  const install = ['pip', '--python', python, 'install', '--no-index', '-r', 'requirements.txt']
+  t.match(await tool(install, directory), 'Successfully installed')
 
   const [, program = ''] = /^```python\n(.*?)^```$/ms.exec(read('clients/python/README.md')) ?? []
   const guard = 'import holdfast.postgres\nprint(holdfast.postgres.guard_sql())'
