@@ -59,10 +59,15 @@ export function GroupPage({ query }) {
 }
 
 /** @param {Group} group */
-function NotRunning({ group, partitions, partitionCount, notRunning }) {
+function NotRunning({ group, partitions, partitionCount, notRunning, workers }) {
   if (notRunning === 0) return null
   const rows = firstRows(partitions.filter(({ state }) => state !== 'running'))
   const unnamed = partitionCount - partitions.length
+  // A worker whose work hangs no longer holds the partition's lock.
+  const workerName = (/** @type {Partition} */ { partition, holder }) => {
+    const worker = holder ?? workers.find(({ hung }) => hung.includes(partition))
+    return worker && ownerName(worker)
+  }
   return html`<${Card} title="Not running" note=${`${number(notRunning)} of ${number(partitionCount)}`}>
     ${
       rows.length === 0
@@ -70,7 +75,7 @@ function NotRunning({ group, partitions, partitionCount, notRunning }) {
         : table({ label: 'Not running', rows, keyOf: ({ partition }) => partition, count: notRunning - unnamed }, [
             { title: 'Partition', cell: (row) => partitionLink(group, row) },
             { title: 'State', kind: 'unlabeled', cell: ({ state }) => badge(partitionStates[state][0], state) },
-            { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },
+            { title: 'Worker', cell: workerName },
             { title: 'Explanation', kind: 'unlabeled quiet', cell: ({ state }) => partitionStates[state][1] },
           ])
     }

@@ -97,7 +97,7 @@ function runTable(runs, onStart) {
   /** @type {import('./table.js').Column<Run>} */
   const retry = {
     title: 'Actions',
-    kind: 'unlabeled',
+    kind: 'number unlabeled',
     cell: (run) =>
       hasFailed(run)
         ? html`<span class="actions"><button onClick=${() => onStart?.(run.name)}>Retry</button></span>`

@@ -131,6 +131,7 @@ t.test('the overview leads to the partitions that are not running, and a folder 
       ['hung', 'failing'],
     ],
   )
+  t.same(await column(page, 'Not running', 3), ['web-2', 'web-2'], 'the worker of a hung partition holds no lock')
   t.same(await column(page, 'Workers', 2), ['active', 'standby'])
   t.same(await column(page, 'Running', 2), ['web-1', 'web-1', 'web-2', 'web-2'])
   await visit(page, { place: 'locks?prefix=partitions/', heading: 'Locks' })
