@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import t from 'tap'
 import type { Test } from 'tap'
+import { pythonEnvironment } from '../python/python.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
@@ -17,6 +18,9 @@ t.test('dev runs one node and prints a command that takes the first lock', async
   const [, command = ''] = /^ +(HOLDFAST_ENDPOINTS=.*)$/m.exec(node.out) ?? []
   const line = command.replace(' holdfast', ` "${process.execPath}" "${program}"`)
   t.equal(execFileSync('sh', ['-c', line], { encoding: 'utf8' }), 'the lock is mine\n')
+  const python = node.out.match(/(?<=^ {2})(import holdfast|with holdfast).*/gm)?.join('\n') ?? ''
+  const env = { ...process.env, ...pythonEnvironment }
+  t.equal(execFileSync('python3', ['-c', python], { encoding: 'utf8', env }), 'the lock is mine\n')
   t.match(
     await holdfast(t, ['dev', '--port', String(port)]),
     { code: 112, err: /^holdfast: port \d+ is in use.*--port/ },

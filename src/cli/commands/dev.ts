@@ -88,6 +88,11 @@ Or from Node.js:
   await client.withLock('hello', async () => console.log('the lock is mine'))
   await client.close()
 
+Or from Python:
+
+  import holdfast
+  with holdfast.Client("${url}") as client, client.lock("hello"): print("the lock is mine")
+
 ${redisExample}Press Control-C to stop the node.
 `
 }
