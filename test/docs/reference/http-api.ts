@@ -118,7 +118,7 @@ const conventions = `## Conventions
   characters or byte order marks. Names are compared byte by byte, so the two Unicode forms of \`café\` are two locks.
 - An error response is a [problem object](#problem) with a \`code\` from [Errors](errors.md). Each route lists only its own codes,
   and not these general ones: ${commonErrors.map(code).join(', ')}.
-- Each route names the [permission](../operations/security.md) that it needs if the cluster has access control.
+- Each route names the [permission](../operations/access-control.md) that it needs if the cluster has access control.
 - The examples are real exchanges. They omit the [common headers](#headers), and have fixed values for IDs, dates and log indexes.`
 
 function formatHeaders(routes: readonly Route[]): string {
