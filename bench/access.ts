@@ -3,12 +3,13 @@
 import { createKey } from '../src/access/access-keys.ts'
 import { LockClient } from '../src/client/index.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
-import { add, zeroTotals, run, turnSeconds } from './client.ts'
-import { BenchCluster } from './cluster.ts'
+import { seconds } from './acquire-release.ts'
+import { BenchCluster, cpuSecondsOf } from './cluster.ts'
 import { writeCredentials } from './credentials.ts'
 import type { Collector } from './report.ts'
 
 const inFlight = 64
+const turnSeconds = 0.25
 
 export async function measureAccess(
   { rounds, loadSeconds }: { rounds: number; loadSeconds: number },
@@ -35,6 +36,19 @@ export async function measureAccess(
   }
 }
 
+/** Runs pairs for `forSeconds`, waits for those in flight, and returns their number. */
+async function runPairs(client: LockClient, forSeconds: number): Promise<number> {
+  const shared = { pairs: 0, isRunning: true }
+  const loops = Array.from({ length: inFlight }, async (_, number) => {
+    for (let turn = 0; shared.isRunning; turn++, shared.pairs++)
+      await (await client.acquire(`bench/client-${number}/job-${turn % 16}`)).release()
+  })
+  await seconds(forSeconds)
+  shared.isRunning = false
+  await Promise.all(loops)
+  return shared.pairs
+}
+
 /** Starts and warms up a cluster, and connects a client to its leader. */
 async function startCandidate(flags: readonly string[], options: { caFile?: string; key?: string }) {
   const cluster = await BenchCluster.start(3, { flags })
@@ -45,12 +59,17 @@ async function startCandidate(flags: readonly string[], options: { caFile?: stri
   })
   const endpoint = `${options.caFile === undefined ? 'http' : 'https'}://127.0.0.1:${leader.http.port}`
   const client = new LockClient({ endpoints: [endpoint], followLeader: false, ...options })
-  const pair = async (lock: string): Promise<void> => (await client.acquire(lock)).release()
-  await run(pair, { cluster, inFlight, forSeconds: 5 })
-  const done = { ...zeroTotals }
+  await runPairs(client, 5)
+  const pids = [process.pid, ...cluster.nodes.map((node) => node.process.pid)]
+  const cpuSeconds = (): number => pids.reduce((sum: number, pid) => sum + cpuSecondsOf(pid), 0)
+  const done = { pairs: 0, cpuSeconds: 0 }
   return {
-    takeTurn: async () => add(done, await run(pair, { cluster, inFlight, forSeconds: turnSeconds })),
-    micros: () => (done.cpuMicros + done.nodeCpuMicros) / done.pairs,
+    takeTurn: async () => {
+      const before = cpuSeconds()
+      done.pairs += await runPairs(client, turnSeconds)
+      done.cpuSeconds += cpuSeconds() - before
+    },
+    micros: () => (done.cpuSeconds * 1e6) / done.pairs,
     [Symbol.asyncDispose]: async () => {
       await client.close()
       await cluster[Symbol.asyncDispose]()

@@ -21,6 +21,10 @@ export function buildIn(checkout: string): Build {
   return build
 }
 
+export function isOfOtherBuild(load: string): boolean {
+  return load.includes(`${thisBuild.name} (`)
+}
+
 /** Returns the path of a compiled source file, such as `cli/main.js`. */
 export function compiledFile({ directory }: Build, file: string): string {
   return join(directory, 'build', 'src', file)

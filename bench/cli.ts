@@ -1,4 +1,6 @@
-// Measures the wall time of the `holdfast` command, as a ratio to the time that Node.js needs to start and exit.
+// Measures the wall time of the `holdfast` command, as a ratio to the time that Node.js needs to start and exit. The
+// commands run in turn, and a round counts the median of its runs. `holdfast run` acquires a free lock in a local
+// cluster. `NODE_EXTRA_CA_CERTS` slows the start of Node.js itself, so the ratios are lower where it is set.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { compiledFile } from './builds.ts'

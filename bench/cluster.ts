@@ -22,8 +22,17 @@ export interface Node {
   process: ChildProcess
 }
 
+/**
+ * Returns the ports at which the other nodes reach the nodes that listen on `ports`. `taken` has all ports that the
+ * cluster is about to bind.
+ */
+export type Network = (ports: readonly number[], taken: readonly number[]) => Promise<readonly number[]>
+
+export const loopback: Network = async (ports) => ports
+
 export interface ClusterOptions {
   readonly build: Build
+  readonly network: Network
   /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
@@ -63,7 +72,8 @@ export class BenchCluster {
     const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
     const ports = await freePorts((servesRedis ? 4 : 2) * size)
-    const members = ids.map((id, number) => `${id}=127.0.0.1:${ports[number]}`).join(',')
+    const advertised = await (setup.network ?? loopback)(ports.slice(0, size), ports)
+    const members = ids.map((id, number) => `${id}=127.0.0.1:${advertised[number]}`).join(',')
     const httpPort = (id: string) => ports[size + ids.indexOf(id)] ?? 0
     const redisPort = (id: string) => ports[2 * size + ids.indexOf(id)]
     const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
@@ -71,6 +81,7 @@ export class BenchCluster {
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
       compiledFile(build, 'main.js'),
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
+      ...(setup.network === undefined ? [] : ['--peer-listen', `127.0.0.1:${ports[ids.indexOf(id)]}`]),
       ...(servesRedis ? ['--redis', `127.0.0.1:${redisPort(id)}`, '--sentinel', `127.0.0.1:${sentinelPort(id)}`] : []),
       ...(advertisesHttps ? ['--http-url', `https://127.0.0.1:${httpPort(id)}`] : []),
       ...['--data', join(directory, id), '--log-level', 'error', ...flags],

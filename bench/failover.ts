@@ -1,49 +1,71 @@
-// Measures the outage when the leader is killed (SIGKILL) or hangs (SIGSTOP), as seen by clients of the other nodes.
-// The outage lasts from the signal until the first grant of an acquire sent after it.
+// `npm run bench -- failover` measures the outage when the leader is killed (SIGKILL) or hangs (SIGSTOP), as seen by
+// callers at the other nodes. The outage lasts from the signal until the first grant of an acquire sent after it.
+// host-loss.ts adds the loss of the leader's host, for this build only.
+import { thisBuild } from './builds.ts'
 import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './acquire-release.ts'
+import { measureHostLoss } from './host-loss.ts'
 import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
 
 const clients = 16
 
-export async function measureFailover({ trials }: Settings, collector: Collector): Promise<void> {
-  for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
-    await using cluster = await BenchCluster.start(3)
-    for (let trial = 0; trial < trials; trial++)
-      collector.add(`${signal} of the leader, ${clients} clients at the others`, {
-        'to the next grant': [await measureOne(cluster, signal, trial), 'ms'],
-      })
-  }
+const failures = [
+  ['SIGKILL', 'Process killed'],
+  ['SIGSTOP', 'Process frozen'],
+] as const
+const trialSeconds = 5
+
+let lastTrial = 0
+
+export async function measureFailover(settings: Settings, collector: Collector): Promise<void> {
+  const clusters = []
+  for (const build of settings.builds) clusters.push({ build, cluster: await BenchCluster.start(3, { build }) })
+  for (let trial = 0; trial < settings.trials; trial++)
+    for (const [signal, failure] of failures)
+      for (const { build, cluster } of clusters) {
+        const load = `${failure}${build === thisBuild ? '' : ` in ${build.name}`}, plain HTTP at the other nodes`
+        const result = await collector.sample(load, trialSeconds, async () => ({
+          'to the next grant': [await measureOne(cluster, signal), 'ms'],
+        }))
+        if (result !== null) collector.add(load, result.figures)
+      }
+  for (const { cluster } of clusters) await cluster[Symbol.asyncDispose]()
+  await measureHostLoss(settings, collector)
 }
 
-async function measureOne(cluster: BenchCluster, signal: 'SIGKILL' | 'SIGSTOP', trial: number): Promise<number> {
+async function measureOne(cluster: BenchCluster, signal: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
+  const trial = ++lastTrial
   const leader = await cluster.leader()
   const others = cluster.nodes.filter((node) => node !== leader)
   const shared = { signalledAt: Infinity, running: true, granted: (_at: number): void => {} }
   const firstGrant = new Promise<number>((resolve) => {
     shared.granted = resolve
   })
-  const loads = Array.from({ length: clients }, (_, number) =>
-    runClient(others[number % others.length] ?? leader, `${trial}-${number}`, shared),
-  )
-  await seconds(1)
+  const loads = Promise.all(
+    Array.from({ length: clients }, (_, number) =>
+      runClient(others[number % others.length] ?? leader, `${trial}-${number}`, shared),
+    ),
+  ).finally(() => (shared.running = false))
+  // The loads end early only if a caller fails.
+  await Promise.race([seconds(1.5), loads])
   shared.signalledAt = performance.now()
   leader.process.kill(signal)
-  const grantedAt = await firstGrant
-  await seconds(0.3)
-  shared.running = false
-  await Promise.all(loads)
-  if (signal === 'SIGSTOP') leader.process.kill('SIGCONT')
-  else {
-    if (leader.process.signalCode === null) await new Promise((resolve) => leader.process.once('exit', resolve))
-    cluster.restart(leader)
+  try {
+    await Promise.race([firstGrant, loads])
+    shared.running = false
+    await loads
+    return (await firstGrant) - shared.signalledAt
+  } finally {
+    if (signal === 'SIGSTOP') leader.process.kill('SIGCONT')
+    else {
+      await cluster.end(leader, 'SIGKILL')
+      cluster.restart(leader)
+    }
+    await cluster.ready(leader)
   }
-  for (const node of cluster.nodes) await cluster.ready(node)
-  await seconds(1)
-  return grantedAt - shared.signalledAt
 }
 
 async function runClient(

@@ -27,11 +27,9 @@ async function runTrial(trial: number): Promise<void> {
   const leader = await until('all are connected, and follow one leader', settledLeader)
   const endpoints = nodes.map(({ url }) => url)
   await using following = new LockClient({ endpoints })
-  await using spreading = new LockClient({ endpoints, followLeader: false })
   const kinds: Readonly<Record<string, Take>> = {
     'plain HTTP at another node': overHttp(nodes.find(({ id }) => id !== leader)?.url ?? ''),
-    LockClient: through(following),
-    'LockClient that does not follow the leader': through(spreading),
+    '`LockClient` at the leader': through(following),
   }
   const loss = { at: Infinity }
   const loads = Object.entries(kinds).map(async ([who, take]) => {

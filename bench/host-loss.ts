@@ -8,16 +8,24 @@ import { runInSandbox, whyNoNamespaces } from '../test/chaos/sandbox.ts'
 import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
 
+const failure = 'Host disconnected'
+const trialSeconds = 12
+
 export async function measureHostLoss({ trials }: Settings, collector: Collector): Promise<void> {
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
-  const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), directory, String(trials)]
-  const code = await runInSandbox(program, { hasNamespaces: true, signal: new AbortController().signal })
-  if (code !== 0) throw new Error(`the trials ended with ${code}`)
-  for (const line of readFileSync(join(directory, 'outages'), 'utf8').trim().split('\n')) {
-    const [who, outageMs] = line.split('\t')
-    collector.add(`cable of the leader out, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
-  }
+  await collector.sample(failure, trials * trialSeconds, async () => {
+    const attempt = mkdtempSync(join(directory, 'attempt-'))
+    const program = [fileURLToPath(new URL('host-loss-trials.js', import.meta.url)), attempt, String(trials)]
+    const signal = AbortSignal.timeout((trials + 2) * trialSeconds * 1000)
+    const code = await runInSandbox(program, { hasNamespaces: true, signal })
+    if (code !== 0) throw new Error(`the trials ended with ${code}`)
+    for (const line of readFileSync(join(attempt, 'outages'), 'utf8').trim().split('\n').sort()) {
+      const [who, outageMs] = line.split('\t')
+      collector.add(`${failure}, ${who}`, { 'to the next grant': [Number(outageMs), 'ms'] })
+    }
+    return {}
+  })
 }

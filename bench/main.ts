@@ -1,37 +1,34 @@
 // `npm run bench -- [BENCHMARK] [OPTIONS]` runs one benchmark and reports the medians of its rounds. bench/README.md
-// describes the methods.
+// describes the methods. `npm run bench -- publish` regenerates that page's tables and the chart.
 //
 //   --rounds N           how often each load is measured
 //   --seconds N          the duration of one load in one round
-//   --only TEXT          run only the loads whose name contains TEXT
+//   --only TEXT          run only the loads whose name contains TEXT; with publish, only the section TEXT
 //   --json FILE          where the results are saved (.bench.json)
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
-//   --build DIR          also measure the built checkout in DIR (peers, redis, idle, restart, cli, waiting); repeatable
-//   --chart FILE         draw the results as an SVG chart (peers)
+//   --saved              with publish, use the results of its last run instead of measuring
+//   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, cli, waiting);
+//                        repeatable
 //
-import { writeFileSync } from 'node:fs'
 import { measureAccess } from './access.ts'
 import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
 import { measureCli } from './cli.ts'
-import { measureClient } from './client.ts'
 import { measureFailover } from './failover.ts'
-import { measureHostLoss } from './host-loss.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePartitions } from './partitions.ts'
-import { chartOf } from './peers/chart.ts'
-import { measureIdle } from './peers/idle.ts'
+import { measureDeployment } from './peers/deployment.ts'
+import { measureFootprint } from './peers/footprint.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
-import { measureRestart } from './peers/restart.ts'
+import { publish } from './publish.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
 import { tableOf } from './table.ts'
-import { measureThroughput } from './throughput.ts'
 import { measureWaiting } from './waiting.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
 import { whenInterrupted } from '../test/support/commands/interrupted.ts'
@@ -48,10 +45,28 @@ interface Benchmark {
 }
 
 const benchmarks: Readonly<Record<string, Benchmark>> = {
-  throughput: { measure: measureThroughput, about: 'pairs over HTTP, and a contended lock (the default)' },
-  failover: { measure: measureFailover, about: 'outages after SIGKILL and SIGSTOP of the leader; --trials N' },
-  'host-loss': { measure: measureHostLoss, about: "outages after the leader's host drops off the network; --trials N" },
-  client: { measure: measureClient, about: '`LockClient` compared with a plain HTTP agent; --only 16, 64 or idle' },
+  peers: {
+    measure: measurePeers,
+    about: "throughput beside etcd, ZooKeeper and Redlock (the default); --only 'C = 64,', 'one lock' or a system",
+    defaults: { rounds: 5, loadSeconds: 1 },
+    present: printTable('Callers', 'System', 'Client'),
+  },
+  deployment: {
+    measure: measureDeployment,
+    about: 'latency at a fixed rate and handover time, with nodes 2 ms apart, beside etcd and ZooKeeper',
+    defaults: { loadSeconds: 3 },
+  },
+  failover: {
+    measure: measureFailover,
+    about: 'outages after the leader is killed, frozen or disconnected; --trials N',
+    defaults: { trials: 5 },
+  },
+  footprint: {
+    measure: measureFootprint,
+    about: "idle CPU, memory and a follower's restart, beside etcd and ZooKeeper; --locks N",
+    defaults: { locks: 100_000 },
+    present: printTable('System'),
+  },
   access: { measure: measureAccess, about: 'the overhead of TLS and access control' },
   sessions: { measure: measureSessions, about: 'idle sessions, each renewed separately; --sessions N' },
   listeners: { measure: measureListeners, about: 'the effect of 1,000 event listeners on throughput' },
@@ -67,24 +82,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
-  peers: {
-    measure: measurePeers,
-    about: "throughput and latency beside etcd, ZooKeeper and Redis; --only 'C = 64,', 'one lock' or a system",
-    defaults: { rounds: 5, loadSeconds: 1.5 },
-    present: printTable('Clients', 'System', 'Connection'),
-  },
-  idle: {
-    measure: measureIdle,
-    about: 'CPU time and wakeups of an idle cluster, beside etcd and ZooKeeper',
-    defaults: { rounds: 5, loadSeconds: 10 },
-    present: printTable('System'),
-  },
-  restart: {
-    measure: measureRestart,
-    about: "a follower's time to ready and its memory, beside etcd and ZooKeeper; --locks N",
-    defaults: { rounds: 5, locks: 100_000 },
-    present: printTable('System'),
-  },
   cli: {
     measure: measureCli,
     about: 'the wall time of the `holdfast` command, beside `node -e 0`; --trials N (runs per round)',
@@ -108,17 +105,29 @@ const { values: flags, positionals } = readFlags(
       'cluster-version': text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
-      ...{ compare: text, from: text, chart: text },
+      ...{ compare: text, from: text },
+      saved: { type: 'boolean', default: false },
       build: { type: 'string', multiple: true },
     },
   },
   Object.entries(benchmarks).map(([name, { about }]) => `  ${name.padEnd(12)} ${about}`),
 )
 
-const [name = 'throughput'] = positionals
+// The exit handlers kill all child processes and remove their directories. Each process has its own handler.
+whenInterrupted(() => process.exit(1))
+process.setMaxListeners(100)
+
+const [name = 'peers'] = positionals
+const builds = [thisBuild, ...(flags.build ?? []).map(buildIn)]
+if (name === 'publish') {
+  const passedOn = (['rounds', 'seconds', 'trials', 'locks', 'build'] as const).flatMap((flag) =>
+    [flags[flag] ?? []].flat().map((value) => `--${flag}=${value}`),
+  )
+  process.exit((await publish({ only: flags.only, isSaved: flags.saved, flags: passedOn })) ? 0 : 1)
+}
 const benchmark = benchmarks[name]
 checkFlag(benchmark !== undefined, `There is no benchmark named ${name}`)
-checkFlag(flags.chart === undefined || name === 'peers', 'Only the benchmark named peers draws a chart')
+checkFlag(!flags.saved, '--saved works only with publish')
 
 const defaults = {
   ...{ rounds: 3, loadSeconds: 5, locks: 1_000_000, sessions: 10_000, minutes: 60, rate: 20, trials: 10 },
@@ -126,7 +135,7 @@ const defaults = {
   ...benchmark.defaults,
 }
 const settings: Settings = {
-  builds: [thisBuild, ...(flags.build ?? []).map(buildIn)],
+  builds,
   rounds: numberOf('rounds') ?? defaults.rounds,
   loadSeconds: numberOf('seconds') ?? defaults.loadSeconds,
   locks: numberOf('locks') ?? defaults.locks,
@@ -139,23 +148,26 @@ const settings: Settings = {
 }
 const earlier = flags.compare === undefined ? null : readReport(flags.compare)
 
-// The exit handlers kill all child processes and remove their directories. Each process has its own handler.
-whenInterrupted(() => process.exit(1))
-process.setMaxListeners(100)
-
 const report = flags.from === undefined ? await run(benchmark) : readReport(flags.from)
 print(report, earlier)
 benchmark.present?.(report)
-if (flags.chart !== undefined) writeFileSync(flags.chart, chartOf(report))
+for (const { load, error } of report.failures) console.log(`\nFailed attempt: ${load}: ${error}`)
 console.log(
   `\nThese figures are in ${flags.from ?? flags.json}. To compare a later run with them, pass a copy of it to --compare.`,
 )
+// The client of a failed sample may still be trying to reconnect.
+process.exit()
 
 async function run({ measure }: Benchmark): Promise<Report> {
   const collector = new Collector()
   await measure(settings, collector)
   const results = collector.report(new Date())
   writeReport(flags.json, results)
+  if (collector.abandoned.length > 0) {
+    console.error(`These loads lack samples, because every attempt failed: ${collector.abandoned.join('; ')}`)
+    process.exitCode = 1
+  }
+  console.log(`The benchmark took ${Math.round(process.uptime())} s.`)
   return results
 }
 

@@ -1,6 +1,9 @@
 // `npm run bench -- million`: measures the cost of a million held locks, and the effect of checkpoints and snapshots on
 // clients. Select a part with --only. `held` fills a cluster and measures memory, pauses, restarts and a snapshot
 // transfer. `member` adds a member to a full cluster. `cost` compares clusters with and without checkpoints.
+//
+// Resident memory includes garbage: it is read before a full collection, and the heap bytes per lock after one. A
+// million locks need a large enough memory limit (docs/reference/limits.md).
 import { measureAddedMember } from './added-member.ts'
 import { BenchCluster } from './cluster.ts'
 import { measureCheckpointCost } from './checkpoint-cost.ts'

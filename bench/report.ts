@@ -19,13 +19,58 @@ export interface Report {
   readonly machine: string
   readonly node: string
   readonly figures: readonly Measurement[]
+  readonly failures: readonly Failure[]
+}
+
+/** A failed attempt at a sample. */
+export interface Failure {
+  readonly load: string
+  readonly error: string
 }
 
 export type Figures = Readonly<Record<string, readonly [value: number, unit: string]>>
 
+/** One sample of one load. */
+export interface Result {
+  readonly load: string
+  readonly figures: Figures
+}
+
+const attemptsPerSample = 3
+/** How much longer than expected an attempt may take before it counts as failed. */
+const graceSeconds = 30
+
 /** Collects the measured values of all rounds. */
 export class Collector {
   readonly #values = new Map<string, { load: string; figure: string; unit: string; values: number[] }>()
+  readonly #failures: Failure[] = []
+  readonly #abandoned = new Set<string>()
+
+  /**
+   * Takes a sample that lasts about `seconds`, and takes it again if it throws or hangs. Each failure is printed and
+   * becomes part of the report. Returns null if every attempt failed, and from then on for this load.
+   */
+  async sample(load: string, seconds: number, measure: () => Promise<Figures>): Promise<Result | null> {
+    if (this.#abandoned.has(load)) return null
+    for (let attempt = 1; attempt <= attemptsPerSample; attempt++) {
+      try {
+        const figures = await within(seconds + graceSeconds, measure())
+        console.log(`${Math.round(process.uptime())} s: ${load}`)
+        return { load, figures }
+      } catch (thrown) {
+        const error = describe(thrown)
+        this.#failures.push({ load, error })
+        console.error(`${load}: attempt ${attempt} of ${attemptsPerSample} failed: ${error}`)
+      }
+    }
+    this.#abandoned.add(load)
+    return null
+  }
+
+  /** The loads that lack samples, because every attempt at one failed. */
+  get abandoned(): readonly string[] {
+    return [...this.#abandoned]
+  }
 
   add(load: string, figures: Figures): void {
     for (const [figure, [value, unit]] of Object.entries(figures)) {
@@ -40,10 +85,7 @@ export class Collector {
    * Adds one round of a comparison. Each load also gets the ratio of its `figure` to the highest among the loads with
    * `baseline` as a part of their name. The machine's drift affects such a ratio less than a ratio of medians.
    */
-  addRound(
-    results: readonly { readonly load: string; readonly figures: Figures }[],
-    { figure, baseline }: { figure: string; baseline: string },
-  ): void {
+  addRound(results: readonly Result[], { figure, baseline }: { figure: string; baseline: string }): void {
     const bases = results.flatMap(({ load, figures }) =>
       load.split(', ').includes(baseline) ? (figures[figure]?.[0] ?? []) : [],
     )
@@ -58,8 +100,21 @@ export class Collector {
     const figures = [...this.#values.values()].map((figure) => ({ ...figure, spread: spread(figure.values) }))
     const [cpu] = cpus()
     const machine = `${cpus().length} x ${cpu?.model ?? arch()}, ${Math.round(totalmem() / 2 ** 30)} GiB`
-    return { at: at.toISOString(), machine, node: process.version, figures }
+    return { at: at.toISOString(), machine, node: process.version, figures, failures: this.#failures }
   }
+}
+
+function within<T>(seconds: number, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error(`no result after ${Math.round(seconds)} s`)), seconds * 1000)
+    void work.then(resolve, reject).finally(() => clearTimeout(timer))
+  })
+}
+
+/** If `await using` fails while it cleans up after an error, that first error is the cause. */
+function describe(thrown: unknown): string {
+  if (thrown instanceof Error && 'suppressed' in thrown) return describe(thrown.suppressed)
+  return String(thrown)
 }
 
 export function print(report: Report, earlier: Report | null): void {
@@ -89,10 +144,11 @@ export function writeReport(file: string, report: Report): void {
 export function readReport(file: string): Report {
   const found: unknown = JSON.parse(readFileSync(file, 'utf8'))
   if (!isReport(found)) throw new Error(`${file} is not a report of \`npm run bench\``)
-  return found
+  // Reports of earlier releases have no failures.
+  return { ...found, failures: found.failures ?? [] }
 }
 
-function isReport(value: unknown): value is Report {
+function isReport(value: unknown): value is Omit<Report, 'failures'> & Partial<Report> {
   return typeof value === 'object' && value !== null && 'figures' in value && Array.isArray(value.figures)
 }
 

@@ -9,7 +9,10 @@ export function tableOf({ figures }: Report, labels: readonly string[]): string 
     ...[...headings.keys()].map((name) => cell(figures.find((found) => found.load === load && found.figure === name))),
   ])
   const head = [...labels, ...headings.values()]
-  return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+  const widths = head.map((_, column) => Math.max(3, ...[head, ...rows].map((cells) => cells[column]?.length ?? 0)))
+  return [head, widths.map((width) => '-'.repeat(width)), ...rows]
+    .map((cells) => `| ${widths.map((width, column) => (cells[column] ?? '').padEnd(width)).join(' | ')} |`)
+    .join('\n')
 }
 
 function headingOf({ figure, unit }: Measurement): string {
@@ -24,6 +27,6 @@ function cell(measurement: Measurement | undefined): string {
 
 /** Rounds to two or three significant digits, but keeps all digits before the decimal point. */
 export function rounded(value: number): string {
-  if (value >= 100) return Math.round(value).toLocaleString('en-US')
+  if (value >= 99.95) return Math.round(value).toLocaleString('en-US')
   return value.toPrecision(value < 1 ? 2 : 3)
 }

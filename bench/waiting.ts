@@ -1,5 +1,7 @@
 // Measures the memory of a waiting request: in the node that keeps its call open, in the other nodes, and as the cluster
-// counts it toward the memory limit.
+// counts it toward the memory limit. It queues requests at a follower, and measures the growth of the heap and of
+// buffers after a full collection. That includes the request's event in the bounded event history, and excludes the
+// memory that sockets take outside the heap.
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { setTimeout as pause } from 'node:timers/promises'

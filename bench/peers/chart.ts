@@ -21,7 +21,7 @@ const systems = {
   Holdfast: `Holdfast, ${byLockClient}`,
   ZooKeeper: 'ZooKeeper,',
   etcd: 'etcd,',
-  Redlock: 'Redlock (always),',
+  Redlock: 'Redlock,',
 }
 
 // The layout, in pixels.
@@ -68,7 +68,7 @@ ${text('Higher is better', { x: column.throughput, y: 44, style: 'note' })}
 ${text('Latency of a pair in ms, median / p99', { x: column.latency, y: 26, style: 'heading' })}
 ${text('Lower is better', { x: column.latency, y: 44, style: 'note' })}
 ${drawn.join('\n')}
-${text('Each group has its own scale. Every response waits for fsync. All servers and clients share one machine.', { x: column.title, y: bottom + 14, style: 'note' })}
+${text('Each group has its own scale. Every response waits for fsync. The other systems use their fastest client.', { x: column.title, y: bottom + 14, style: 'note' })}
 ${text('Redlock uses five Redis servers, and has no consensus log, queue or fencing tokens. The others use three nodes.', { x: column.title, y: bottom + 32, style: 'note' })}
 </svg>
 `
@@ -78,7 +78,7 @@ ${text('Redlock uses five Redis servers, and has no consensus log, queue or fenc
 function groupsOf({ figures }: Report): readonly Group[] {
   const counts = new Set(figures.flatMap(({ load }) => /^C = (\d+),/.exec(load)?.[1] ?? []))
   const groups = [...counts].map((clients) => ({
-    title: clients === '1' ? '1 client' : `${clients} clients`,
+    title: clients === '1' ? '1 caller' : `${clients} callers`,
     rows: Object.entries(systems).flatMap(([system, name]) => {
       const [fastest] = figures
         .filter(({ load, figure }) => figure === 'pairs' && load.startsWith(`C = ${clients}, ${name}`))

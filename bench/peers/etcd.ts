@@ -1,8 +1,10 @@
-// The etcd driver. It acquires an uncontended lock as etcd's `concurrency` package does: a transaction creates a key
+// The etcd cluster and its thin driver, which calls gRPC without `@grpc/grpc-js` and grants its leases in advance.
+// The driver acquires an uncontended lock as etcd's `concurrency` package does: a transaction creates a key
 // attached to the client's lease, and the release deletes it. Each pair takes two log entries.
 import { join } from 'node:path'
 import type { Address } from '../connection.ts'
-import { freePorts, metricIn } from '../cluster.ts'
+import { freePorts, loopback, metricIn } from '../cluster.ts'
+import type { Network } from '../cluster.ts'
 import {
   releaseRequest,
   grantLease,
@@ -14,22 +16,40 @@ import {
   rangeRequest,
   unlock,
 } from './etcd-messages.ts'
+import { byEtcd3, connectEtcd3 } from './etcd3.ts'
 import { GrpcConnection } from './grpc.ts'
 import { Servers } from './servers.ts'
-import { connectionCount, connectionEach, host, locksOfClient, sessionSeconds, sharedConnections } from './system.ts'
-import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
+import {
+  byThinDriver,
+  host,
+  locksOfClient,
+  nodeAt,
+  ownLock,
+  sessionSeconds,
+  sharedConnections,
+  sharedLock,
+} from './system.ts'
+import type {
+  Callers,
+  ClientGroup,
+  Contender,
+  Follower,
+  LockingClient,
+  ReplicatedSystem,
+  Session,
+  WhileHeld,
+} from './system.ts'
 
 /** The default TTL of `concurrency.NewSession`. No measurement lasts that long, so leases need no renewal. */
 const leaseSeconds = 60
 
 export const etcd: Contender<ReplicatedSystem> = {
   name: 'etcd',
-  modes: [sharedConnections],
-  // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
-  queueModes: [connectionEach],
+  modes: [byEtcd3, byThinDriver],
+  queueModes: [byEtcd3, byThinDriver],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
   isJitCompiled: false,
-  start: () => EtcdCluster.start(),
+  start: (network = loopback) => EtcdCluster.start(network),
 }
 
 interface LeasedConnection {
@@ -48,16 +68,17 @@ class EtcdCluster implements ReplicatedSystem {
   }
 
   /** Starts three etcd servers with default settings, except for addresses, data directory and log level. */
-  static async start(): Promise<EtcdCluster> {
+  static async start(network: Network): Promise<EtcdCluster> {
     const ports = await freePorts(6)
     const servers = new Servers()
     const urls = ports.map((port) => `http://${host}:${port}`)
-    const members = [0, 1, 2].map((number) => `m${number}=${urls[3 + number]}`).join(',')
+    const advertised = (await network(ports.slice(3), ports)).map((port) => `http://${host}:${port}`)
+    const members = advertised.map((url, number) => `m${number}=${url}`).join(',')
     for (const number of [0, 1, 2])
       servers.start('etcd', [
         ...['--name', `m${number}`, '--data-dir', join(servers.directory, `m${number}`)],
         ...['--listen-client-urls', `${urls[number]}`, '--advertise-client-urls', `${urls[number]}`],
-        ...['--listen-peer-urls', `${urls[3 + number]}`, '--initial-advertise-peer-urls', `${urls[3 + number]}`],
+        ...['--listen-peer-urls', `${urls[3 + number]}`, '--initial-advertise-peer-urls', `${advertised[number]}`],
         ...['--initial-cluster', members, '--logger', 'zap', '--log-level', 'error'],
       ])
     const cluster = new EtcdCluster(
@@ -72,14 +93,18 @@ class EtcdCluster implements ReplicatedSystem {
     return this.#servers.pids
   }
 
-  async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const count = connectionCount(clients, mode)
-    const connections = await this.#leases({ count, ttlSeconds: leaseSeconds })
+  async connect(callers: Callers): Promise<ClientGroup> {
+    const { clients, mode, at, prefix, isContended = false } = callers
+    const address = nodeAt(at, await this.#leader(), this.#addresses)
+    if (mode === byEtcd3) return connectEtcd3(callers, address)
+    // etcd identifies a waiter by its lease, so waiters cannot share a connection's lease.
+    const count = isContended ? clients : Math.min(clients, sharedConnections)
+    const connections = await this.#leases(address, { count, ttlSeconds: leaseSeconds })
     return {
       clients: Array.from({ length: clients }, (_, number) => {
         const connection = connections[number % count]
         if (connection === undefined) throw new Error('no connection')
-        return new EtcdClient(number, connection)
+        return new EtcdClient(prefix, number, connection)
       }),
       async [Symbol.asyncDispose]() {
         for (const { grpc } of connections) grpc.close()
@@ -88,7 +113,7 @@ class EtcdCluster implements ReplicatedSystem {
   }
 
   async openSessions(count: number): Promise<readonly Session[]> {
-    return (await this.#leases({ count, ttlSeconds: sessionSeconds })).map(({ grpc, lease }) => ({
+    return (await this.#leases(await this.#leader(), { count, ttlSeconds: sessionSeconds })).map(({ grpc, lease }) => ({
       async acquire(key) {
         if (!(await transact(grpc, acquireRequest(key, lease)))) throw new Error('etcd: the lock was not free')
       },
@@ -97,8 +122,7 @@ class EtcdCluster implements ReplicatedSystem {
   }
 
   async follower(): Promise<Follower> {
-    const leader = await this.#leader()
-    const address = this.#addresses.find((other) => other !== leader) ?? leader
+    const address = nodeAt('follower', await this.#leader(), this.#addresses)
     return {
       ...this.#servers.control(this.#addresses.indexOf(address)),
       async isHeld(key) {
@@ -124,12 +148,14 @@ class EtcdCluster implements ReplicatedSystem {
     await this.#servers[Symbol.asyncDispose]()
   }
 
-  /** Opens connections to the leader, each with its own lease. */
-  async #leases({ count, ttlSeconds }: { count: number; ttlSeconds: number }): Promise<readonly LeasedConnection[]> {
-    const leader = await this.#leader()
+  /** Opens connections, each with its own lease. */
+  #leases(
+    address: Address,
+    { count, ttlSeconds }: { count: number; ttlSeconds: number },
+  ): Promise<readonly LeasedConnection[]> {
     return Promise.all(
       Array.from({ length: count }, async () => {
-        const grpc = new GrpcConnection(leader)
+        const grpc = new GrpcConnection(address)
         const lease = ++this.#lastLease
         await grpc.call('/etcdserverpb.Lease/LeaseGrant', grantLease(lease, ttlSeconds))
         return { grpc, lease }
@@ -156,11 +182,11 @@ class EtcdClient implements LockingClient {
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
   readonly #lockRequest: Buffer
 
-  constructor(index: number, { grpc, lease }: LeasedConnection) {
+  constructor(prefix: string, index: number, { grpc, lease }: LeasedConnection) {
     this.#connection = grpc
-    this.#lockRequest = lock('bench/one', lease)
+    this.#lockRequest = lock(sharedLock(prefix), lease)
     this.#requests = Array.from({ length: locksOfClient }, (_, job) => {
-      const key = `bench/client-${index}/job-${job}`
+      const key = ownLock(prefix, index, job)
       return { take: acquireRequest(key, lease), giveBack: releaseRequest(key, lease) }
     })
   }
@@ -173,8 +199,9 @@ class EtcdClient implements LockingClient {
   }
 
   /** Uses etcd's lock service: one blocking Lock call and one Unlock call. */
-  async contendedPair(): Promise<void> {
+  async contendedPair(whileHeld?: WhileHeld): Promise<void> {
     const key = lockKeyIn(await this.#connection.call('/v3lockpb.Lock/Lock', this.#lockRequest))
+    await whileHeld?.()
     await this.#connection.call('/v3lockpb.Lock/Unlock', unlock(key))
   }
 }

@@ -27,7 +27,8 @@ export class FramedSocket {
 
   /** Frames that are written in the same tick share one system call, as the requests of a `LockClient` do. */
   write(bytes: Buffer): void {
-    if (this.#socket.writableCorked === 0) {
+    if (this.#socket.destroyed) this.#framing.onBroken(new Error('the connection is closed'))
+    else if (this.#socket.writableCorked === 0) {
       this.#socket.cork()
       process.nextTick(() => this.#socket.uncork())
     }

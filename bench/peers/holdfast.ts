@@ -5,13 +5,22 @@ import { pathToFileURL } from 'node:url'
 import type * as clientLibrary from '../../src/client/index.ts'
 import { compiledFile, thisBuild } from '../builds.ts'
 import type { Build } from '../builds.ts'
-import { BenchCluster } from '../cluster.ts'
+import { BenchCluster, loopback } from '../cluster.ts'
 import type { Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
 import { until2xx } from '../fill-table.ts'
 import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
-import { locksOfClient, sessionSeconds } from './system.ts'
-import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
+import { nodeAt, ownLock, sessionSeconds, sharedLock } from './system.ts'
+import type {
+  Callers,
+  ClientGroup,
+  Contender,
+  Follower,
+  LockingClient,
+  ReplicatedSystem,
+  Session,
+  WhileHeld,
+} from './system.ts'
 
 /** The connection mode in which all callers share one `LockClient`. */
 export const byLockClient = '`LockClient`'
@@ -20,14 +29,14 @@ const byPlainHttp = 'plain HTTP'
 
 export function holdfastOf(build: Build): Contender<ReplicatedSystem> {
   // Other builds are measured in one mode only, to keep the run short.
-  const modes = build === thisBuild ? ([byPlainHttp, byLockClient] as const) : ([byLockClient] as const)
+  const modes = build === thisBuild ? ([byLockClient, byPlainHttp] as const) : ([byLockClient] as const)
   return {
     name: build.name,
     modes,
     queueModes: modes,
     needs: null,
     isJitCompiled: true,
-    start: async () => new HoldfastCluster(await BenchCluster.start(3, { build }), build),
+    start: async (network = loopback) => new HoldfastCluster(await BenchCluster.start(3, { build, network }), build),
   }
 }
 
@@ -53,13 +62,14 @@ class HoldfastCluster implements ReplicatedSystem {
     return this.#cluster.nodes.flatMap(({ process: { pid } }) => (pid === undefined ? [] : [pid]))
   }
 
-  async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const leader = await this.#cluster.leader()
-    if (mode === byLockClient) return connectLockClient(clients, leader, this.#build)
-    if (mode === byNodeRedlock) return connectNodeRedlock(clients, [leader.redisPort ?? 0])
-    const connections = Array.from({ length: clients }, () => new Connection(leader.http))
+  async connect(callers: Callers): Promise<ClientGroup> {
+    const { clients, mode, at, prefix } = callers
+    const node = nodeAt(at, await this.#cluster.leader(), this.#cluster.nodes)
+    if (mode === byLockClient) return connectLockClient(callers, node, this.#build)
+    if (mode === byNodeRedlock) return connectNodeRedlock(callers, [node.redisPort ?? 0])
+    const connections = Array.from({ length: clients }, () => new Connection(node.http))
     return {
-      clients: connections.map((connection, number) => new HoldfastClient(connection, number)),
+      clients: connections.map((connection, number) => new HoldfastClient(connection, prefix, number)),
       async [Symbol.asyncDispose]() {
         for (const connection of connections) connection.close()
       },
@@ -72,8 +82,7 @@ class HoldfastCluster implements ReplicatedSystem {
   }
 
   async follower(): Promise<Follower> {
-    const leader = await this.#cluster.leader()
-    const node = this.#cluster.nodes.find((other) => other !== leader) ?? leader
+    const node = nodeAt('follower', await this.#cluster.leader(), this.#cluster.nodes)
     return {
       pid: () => node.process.pid ?? NaN,
       stop: () => this.#cluster.end(node, 'SIGTERM'),
@@ -116,17 +125,23 @@ function pathOf(lock: string): string {
 }
 
 /** Each build is called through its own client library. */
-async function connectLockClient(clients: number, { http: { host, port } }: Node, build: Build): Promise<ClientGroup> {
+async function connectLockClient(
+  { clients, at, prefix }: Callers,
+  { http: { host, port } }: Node,
+  build: Build,
+): Promise<ClientGroup> {
   const { LockClient }: typeof clientLibrary = await import(pathToFileURL(compiledFile(build, 'client/index.js')).href)
-  const client = new LockClient({ endpoints: [`http://${host}:${port}`] })
-  const turn = async (lock: string): Promise<void> => {
+  // By default the client would move to the leader, over a connection that no relay delays.
+  const client = new LockClient({ endpoints: [`http://${host}:${port}`], followLeader: at === 'leader' })
+  const turn = async (lock: string, whileHeld?: WhileHeld): Promise<void> => {
     const held = await client.acquire(lock)
+    await whileHeld?.()
     await held.release()
   }
   return {
     clients: Array.from({ length: clients }, (_, number) => ({
-      pair: (pair) => turn(`bench/client-${number}/job-${pair % locksOfClient}`),
-      contendedPair: () => turn('bench/one'),
+      pair: (pair) => turn(ownLock(prefix, number, pair)),
+      contendedPair: (whileHeld) => turn(sharedLock(prefix), whileHeld),
     })),
     async [Symbol.asyncDispose]() {
       await client.close()
@@ -136,30 +151,33 @@ async function connectLockClient(clients: number, { http: { host, port } }: Node
 
 class HoldfastClient implements LockingClient {
   readonly #connection: Connection
+  readonly #prefix: string
   readonly #number: number
   /** Prefix of the request IDs. Every request has an ID, as it would need for safe retries. */
   readonly #id = randomUUID()
   #pairs = 0
 
-  constructor(connection: Connection, number: number) {
+  constructor(connection: Connection, prefix: string, number: number) {
+    this.#prefix = prefix
     this.#connection = connection
     this.#number = number
   }
 
   pair(turn: number): Promise<void> {
-    return this.#pair(`bench%2Fclient-${this.#number}%2Fjob-${turn % locksOfClient}`, 0)
+    return this.#pair(ownLock(this.#prefix, this.#number, turn), 0)
   }
 
-  contendedPair(): Promise<void> {
-    return this.#pair('bench%2Fone', 60_000)
+  contendedPair(whileHeld?: WhileHeld): Promise<void> {
+    return this.#pair(sharedLock(this.#prefix), 60_000, whileHeld)
   }
 
-  async #pair(name: string, waitMs: number): Promise<void> {
-    const lock = `/v1/locks/${name}`
+  async #pair(name: string, waitMs: number, whileHeld?: WhileHeld): Promise<void> {
+    const lock = pathOf(name)
     const request = `{"requestId":"${this.#id}-${this.#pairs++}","ttlMs":30000,"waitMs":${waitMs}}`
     const granted = await this.#connection.post(`${lock}/acquire`, request)
     const token = /"token":(\d+)/.exec(granted.body)?.[1]
     if (granted.status !== 200 || token === undefined) throw new Error(`acquire: ${granted.status} ${granted.body}`)
+    await whileHeld?.()
     const released = await this.#connection.post(`${lock}/release`, `{"token":${token}}`)
     if (released.status !== 200) throw new Error(`release: ${released.status} ${released.body}`)
   }

@@ -9,8 +9,8 @@ import { join } from 'node:path'
 import { freePorts } from '../cluster.ts'
 import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
 import { Servers } from './servers.ts'
-import { host, locksOfClient } from './system.ts'
-import type { ClientGroup, Contender, LockingClient, System } from './system.ts'
+import { byThinDriver, host, locksOfClient, ownLock } from './system.ts'
+import type { Callers, ClientGroup, Contender, LockingClient, System } from './system.ts'
 
 const serverCount = 5
 const quorum = 3
@@ -20,15 +20,14 @@ const needs = { package: 'redis-server', file: '/usr/bin/redis-server' }
 const deleteIfOurs = `if redis.call("get",KEYS[1]) == ARGV[1] then return redis.call("del",KEYS[1]) else return 0 end`
 const scriptHash = createHash('sha1').update(deleteIfOurs).digest('hex')
 
-/** `always` fsyncs before each reply. The more common `everysec` loses the last second of writes on power failure. */
-export const redlocks: readonly Contender[] = (['always', 'everysec'] as const).map((appendfsync) => ({
-  name: `Redlock (${appendfsync})`,
-  modes: ['shared connections'],
+export const redlock: Contender = {
+  name: 'Redlock',
+  modes: [byThinDriver],
   queueModes: [],
   needs,
   isJitCompiled: false,
-  start: () => RedlockServers.start(appendfsync, serverCount),
-}))
+  start: () => RedlockServers.start(serverCount),
+}
 
 /** The unmodified library, on one server as most deployments have it, and on the five that the algorithm suggests. */
 export const nodeRedlocks: readonly Contender[] = [1, serverCount].map((count) => ({
@@ -37,7 +36,7 @@ export const nodeRedlocks: readonly Contender[] = [1, serverCount].map((count) =
   queueModes: [],
   needs,
   isJitCompiled: false,
-  start: () => RedlockServers.start('always', count),
+  start: () => RedlockServers.start(count),
 }))
 
 class RedlockServers implements System {
@@ -49,13 +48,14 @@ class RedlockServers implements System {
     this.#ports = ports
   }
 
-  static async start(appendfsync: 'always' | 'everysec', count: number): Promise<RedlockServers> {
+  static async start(count: number): Promise<RedlockServers> {
     const ports = await freePorts(count)
     const servers = new Servers()
     for (const port of ports) {
       const directory = join(servers.directory, String(port))
       mkdirSync(directory)
-      const durability = ['--appendonly', 'yes', '--appendfsync', appendfsync, '--save', '']
+      // `always` fsyncs before each reply. The more common `everysec` loses the last second of writes on power failure.
+      const durability = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', '']
       servers.start('redis-server', ['--bind', host, '--port', String(port), '--dir', directory, ...durability])
     }
     await servers.until('Redis', () => Promise.all(ports.map(loadScript)))
@@ -67,11 +67,12 @@ class RedlockServers implements System {
   }
 
   /** All clients share one connection per server, as with `ioredis`. Separate connections are several times slower. */
-  async connect(clients: number, mode: string): Promise<ClientGroup> {
-    if (mode === byNodeRedlock) return connectNodeRedlock(clients, this.#ports)
+  async connect(callers: Callers): Promise<ClientGroup> {
+    const { clients, mode, prefix } = callers
+    if (mode === byNodeRedlock) return connectNodeRedlock(callers, this.#ports)
     const connections = this.#ports.map((port) => new RedisConnection(port))
     return {
-      clients: Array.from({ length: clients }, (_, number) => new RedlockClient(number, connections)),
+      clients: Array.from({ length: clients }, (_, number) => new RedlockClient(prefix, number, connections)),
       async [Symbol.asyncDispose]() {
         for (const connection of connections) connection.close()
       },
@@ -101,10 +102,10 @@ class RedlockClient implements LockingClient {
   readonly #connections: readonly RedisConnection[]
   readonly #requests: readonly { take: string; giveBack: string }[]
 
-  constructor(index: number, connections: readonly RedisConnection[]) {
+  constructor(prefix: string, index: number, connections: readonly RedisConnection[]) {
     this.#connections = connections
     this.#requests = Array.from({ length: locksOfClient }, (_, lock) => {
-      const [key, value] = [`bench/client-${index}/job-${lock}`, `bench-0123456789abcdef-${index}`]
+      const [key, value] = [ownLock(prefix, index, lock), `bench-0123456789abcdef-${index}`]
       return {
         take: command('SET', key, value, 'NX', 'PX', '30000'),
         giveBack: command('EVALSHA', scriptHash, '1', key, value),
@@ -156,6 +157,7 @@ class RedisConnection {
   }
 
   call(request: string): Promise<string> {
+    if (this.#socket.destroyed) return Promise.reject(new Error('Redis closed the connection'))
     if (this.#unsent === '') setImmediate(() => this.#flush())
     this.#unsent += request
     return new Promise((resolve, reject) => this.#calls.push({ resolve, reject }))

@@ -1,9 +1,10 @@
 // The interface that each system in the comparison implements: a running cluster, and clients that acquire and release
 // locks.
+import type { Network } from '../cluster.ts'
 
 export interface Contender<Cluster extends System = System> {
   readonly name: string
-  /** The ways to connect that are measured. bench/README.md names those that are left out because they are slower. */
+  /** The ways to connect that are measured. The first is the library that a Node.js application would use. */
   readonly modes: readonly [string, ...string[]]
   /** The ways to connect that are measured with all clients queued for one lock. */
   readonly queueModes: readonly string[]
@@ -11,13 +12,24 @@ export interface Contender<Cluster extends System = System> {
   readonly needs: { readonly package: string; readonly file: string } | null
   /** Whether the system is JIT-compiled, and so needs a long warm-up to reach its normal speed. */
   readonly isJitCompiled: boolean
-  start(): Promise<Cluster>
+  start(network?: Network): Promise<Cluster>
+}
+
+export interface Callers {
+  readonly clients: number
+  readonly mode: string
+  /** Whether they will queue for one lock. A thin driver then gives each its own connection and session. */
+  readonly isContended?: boolean
+  /** The node that they call. A system without a leader ignores it. */
+  readonly at: 'leader' | 'follower'
+  /** The first segment of their lock names. */
+  readonly prefix: string
 }
 
 export interface System extends AsyncDisposable {
   /** Process IDs of all servers. */
   readonly pids: readonly number[]
-  connect(clients: number, mode: string): Promise<ClientGroup>
+  connect(callers: Callers): Promise<ClientGroup>
   /** Returns the total number of fsyncs that the servers report, or NaN if they do not count them. */
   syncs(): Promise<number>
 }
@@ -53,19 +65,29 @@ export interface ClientGroup extends AsyncDisposable {
 export interface LockingClient {
   /** Acquires and releases one of the client's own locks, selected by `turn`. Throws if either step fails. */
   pair(turn: number): Promise<void>
-  /** Queues for the lock shared by all clients and releases it immediately. Absent if the system has no queue. */
-  contendedPair?(): Promise<void>
+  /** Queues for the lock shared by all clients and releases it after `whileHeld`. Absent if the system has no queue. */
+  contendedPair?(whileHeld?: WhileHeld): Promise<void>
 }
+
+export type WhileHeld = () => Promise<void>
 
 export const locksOfClient = 16
 export const host = '127.0.0.1'
 export const sessionSeconds = 3600
 
-export const connectionEach = 'a connection each'
-export const sharedConnectionCount = 16
-export const sharedConnections = `up to ${sharedConnectionCount} connections`
+export const byThinDriver = 'thin driver'
+/** The number of connections that a thin driver's callers share. */
+export const sharedConnections = 16
 
-/** Returns the number of connections that the clients use in this mode. */
-export function connectionCount(clients: number, mode: string): number {
-  return mode === sharedConnections ? Math.min(clients, sharedConnectionCount) : clients
+export function ownLock(prefix: string, caller: number, turn: number): string {
+  return `${prefix}/client-${caller}-job-${turn % locksOfClient}`
+}
+
+export function sharedLock(prefix: string): string {
+  return `${prefix}/one`
+}
+
+/** Returns the leader, or the first of the other nodes. */
+export function nodeAt<Node>(at: Callers['at'], leader: Node, nodes: readonly Node[]): Node {
+  return at === 'leader' ? leader : (nodes.find((node) => node !== leader) ?? leader)
 }

@@ -30,6 +30,8 @@ export class ZooKeeperConnection {
       onFrame: (frame) => this.#onFrame(frame),
       onBroken: (error) => {
         for (const call of this.#calls.splice(0)) call.reject(error)
+        // The waiters then fail at their next request.
+        for (const wake of this.#watches.values()) wake()
       },
     })
   }

@@ -1,29 +1,47 @@
-// The ZooKeeper driver. An uncontended lock uses the cheapest method: create an ephemeral znode, then delete it, in two
-// transactions. (Curator's mutex also reads the queue.) A contended lock uses the recipe from ZooKeeper's
-// documentation: sequential znodes, each watching its predecessor.
+// The ZooKeeper cluster and its thin driver. An uncontended lock uses the cheapest method: create an ephemeral znode,
+// then delete it, in two transactions. (Curator's mutex also reads the queue.) A contended lock uses the recipe from
+// ZooKeeper's documentation: sequential znodes, each watching its predecessor.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import type { Address } from '../connection.ts'
-import { freePorts } from '../cluster.ts'
+import { freePorts, loopback } from '../cluster.ts'
+import type { Network } from '../cluster.ts'
+import { byNodeZooKeeperClient, connectNodeZooKeeperClient } from './node-zookeeper-client.ts'
 import { Servers } from './servers.ts'
-import { connectionCount, connectionEach, host, locksOfClient, sessionSeconds, sharedConnections } from './system.ts'
-import type { ClientGroup, Contender, Follower, LockingClient, ReplicatedSystem, Session } from './system.ts'
+import {
+  byThinDriver,
+  host,
+  locksOfClient,
+  nodeAt,
+  ownLock,
+  sessionSeconds,
+  sharedConnections,
+  sharedLock,
+} from './system.ts'
+import type {
+  Callers,
+  ClientGroup,
+  Contender,
+  Follower,
+  LockingClient,
+  ReplicatedSystem,
+  Session,
+  WhileHeld,
+} from './system.ts'
 import { createRequest, deleteRequest, ZooKeeperConnection } from './zookeeper-connection.ts'
 
 const jar = '/usr/share/java/zookeeper.jar'
 const sessionTimeoutMs = 30_000
-const parent = '/bench'
-const queue = '/bench-queue'
 
 export const zooKeeper: Contender<ReplicatedSystem> = {
   name: 'ZooKeeper',
-  modes: [sharedConnections, connectionEach],
-  queueModes: [connectionEach],
+  modes: [byNodeZooKeeperClient, byThinDriver],
+  queueModes: [byNodeZooKeeperClient, byThinDriver],
   needs: { package: 'zookeeper', file: jar },
   isJitCompiled: true,
-  start: () => ZooKeeperCluster.start(),
+  start: (network = loopback) => ZooKeeperCluster.start(network),
 }
 
 class ZooKeeperCluster implements ReplicatedSystem {
@@ -35,11 +53,16 @@ class ZooKeeperCluster implements ReplicatedSystem {
     this.#addresses = addresses
   }
 
-  static async start(): Promise<ZooKeeperCluster> {
+  static async start(network: Network): Promise<ZooKeeperCluster> {
     const ports = await freePorts(9)
     const servers = new Servers()
-    const members = [0, 1, 2].map((number) => `server.${number + 1}=${host}:${ports[3 + number]}:${ports[6 + number]}`)
+    const advertised = await network(ports.slice(3, 6), ports)
     for (const number of [0, 1, 2]) {
+      // A server listens on the port of its own line. Elections are not measured, so their ports are always direct.
+      const members = advertised.map(
+        (port, other) =>
+          `server.${other + 1}=${host}:${other === number ? ports[3 + other] : port}:${ports[6 + other]}`,
+      )
       const directory = join(servers.directory, `m${number}`)
       const settings = settingsOf({ directory, port: ports[number] ?? 0, members })
       mkdirSync(directory)
@@ -53,7 +76,7 @@ class ZooKeeperCluster implements ReplicatedSystem {
       servers,
       ports.slice(0, 3).map((port) => ({ host, port })),
     )
-    await cluster.#makeParent()
+    await cluster.#create(['/bench'])
     return cluster
   }
 
@@ -61,13 +84,18 @@ class ZooKeeperCluster implements ReplicatedSystem {
     return this.#servers.pids
   }
 
-  async connect(clients: number, mode: string): Promise<ClientGroup> {
-    const connections = await this.#sessions({ count: connectionCount(clients, mode), timeoutMs: sessionTimeoutMs })
+  async connect(callers: Callers): Promise<ClientGroup> {
+    const { clients, mode, at, prefix, isContended = false } = callers
+    await this.#create([`/${prefix}`, `/${sharedLock(prefix)}`])
+    const address = nodeAt(at, await this.#leader(), this.#addresses)
+    if (mode === byNodeZooKeeperClient) return connectNodeZooKeeperClient(callers, address)
+    const count = isContended ? clients : Math.min(clients, sharedConnections)
+    const connections = await openSessions(address, { count, timeoutMs: sessionTimeoutMs })
     return {
       clients: Array.from({ length: clients }, (_, number) => {
         const connection = connections[number % connections.length]
         if (connection === undefined) throw new Error('no connection')
-        return new ZooKeeperClient(connection, number)
+        return new ZooKeeperClient(connection, prefix, number)
       }),
       async [Symbol.asyncDispose]() {
         await Promise.all(connections.map((connection) => connection.close()))
@@ -76,18 +104,19 @@ class ZooKeeperCluster implements ReplicatedSystem {
   }
 
   async openSessions(count: number): Promise<readonly Session[]> {
-    return (await this.#sessions({ count, timeoutMs: sessionSeconds * 1000 })).map((connection) => ({
-      async acquire(lock) {
-        const error = await connection.create(createRequest(`/${lock}`, 'ephemeral'))
-        if (error !== 0) throw new Error(`ZooKeeper: the lock was not free (${error})`)
-      },
-      disconnect: () => connection.disconnect(),
-    }))
+    return (await openSessions(await this.#leader(), { count, timeoutMs: sessionSeconds * 1000 })).map(
+      (connection) => ({
+        async acquire(lock) {
+          const error = await connection.create(createRequest(`/${lock}`, 'ephemeral'))
+          if (error !== 0) throw new Error(`ZooKeeper: the lock was not free (${error})`)
+        },
+        disconnect: () => connection.disconnect(),
+      }),
+    )
   }
 
   async follower(): Promise<Follower> {
-    const leader = await this.#leader()
-    const address = this.#addresses.find((other) => other !== leader) ?? leader
+    const address = nodeAt('follower', await this.#leader(), this.#addresses)
     return {
       ...this.#servers.control(this.#addresses.indexOf(address)),
       async isHeld(lock) {
@@ -109,18 +138,13 @@ class ZooKeeperCluster implements ReplicatedSystem {
     await this.#servers[Symbol.asyncDispose]()
   }
 
-  async #makeParent(): Promise<void> {
+  async #create(paths: readonly string[]): Promise<void> {
     const connection = await ZooKeeperConnection.open(await this.#leader(), sessionTimeoutMs)
-    for (const path of [parent, queue]) {
+    for (const path of paths) {
       const error = await connection.create(createRequest(path, 'persistent'))
       if (error !== 0) throw new Error(`ZooKeeper: ${path} cannot be created (${error})`)
     }
     await connection.close()
-  }
-
-  async #sessions({ count, timeoutMs }: { count: number; timeoutMs: number }): Promise<ZooKeeperConnection[]> {
-    const leader = await this.#leader()
-    return Promise.all(Array.from({ length: count }, () => ZooKeeperConnection.open(leader, timeoutMs)))
   }
 
   #leader(): Promise<Address> {
@@ -130,6 +154,13 @@ class ZooKeeperCluster implements ReplicatedSystem {
       return states.includes(undefined) ? null : (this.#addresses[states.indexOf('leader')] ?? null)
     })
   }
+}
+
+function openSessions(
+  address: Address,
+  { count, timeoutMs }: { count: number; timeoutMs: number },
+): Promise<ZooKeeperConnection[]> {
+  return Promise.all(Array.from({ length: count }, () => ZooKeeperConnection.open(address, timeoutMs)))
 }
 
 /** Returns ZooKeeper's sample configuration, adapted for three servers on one machine. Fsync stays enabled. */
@@ -157,17 +188,19 @@ function monitor({ port }: Address): Promise<string> {
   return text(socket)
 }
 
-const joinQueue = createRequest(`${queue}/n-`, 'numbered')
-
 class ZooKeeperClient implements LockingClient {
   readonly #connection: ZooKeeperConnection
+  readonly #queue: string
+  readonly #joinQueue: Buffer
   /** Requests are always the same, so they are built once. */
   readonly #requests: readonly { take: Buffer; giveBack: Buffer }[]
 
-  constructor(connection: ZooKeeperConnection, number: number) {
+  constructor(connection: ZooKeeperConnection, prefix: string, number: number) {
+    this.#queue = `/${sharedLock(prefix)}`
+    this.#joinQueue = createRequest(`${this.#queue}/n-`, 'numbered')
     this.#connection = connection
     this.#requests = Array.from({ length: locksOfClient }, (_, lock) => {
-      const path = `${parent}/client-${number}-job-${lock}`
+      const path = `/${ownLock(prefix, number, lock)}`
       return { take: createRequest(path, 'ephemeral'), giveBack: deleteRequest(path) }
     })
   }
@@ -181,14 +214,16 @@ class ZooKeeperClient implements LockingClient {
     if (givenBack !== 0) throw new Error(`ZooKeeper: the lock was not ours (${givenBack})`)
   }
 
-  async contendedPair(): Promise<void> {
-    const own = await this.#connection.createNumbered(joinQueue)
+  async contendedPair(whileHeld?: WhileHeld): Promise<void> {
+    const queue = this.#queue
+    const own = await this.#connection.createNumbered(this.#joinQueue)
     for (;;) {
       const waiting = (await this.#connection.childrenOf(queue)).sort()
       const before = waiting[waiting.indexOf(own.slice(queue.length + 1)) - 1]
       if (before === undefined) break
       await this.#connection.whenGone(`${queue}/${before}`)
     }
+    await whileHeld?.()
     await this.#connection.delete(deleteRequest(own))
   }
 }

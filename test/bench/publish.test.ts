@@ -1,0 +1,50 @@
+// The parts of `npm run bench -- publish` that decide what a reader sees: failed samples, and the generated blocks.
+import t from 'tap'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { blocksOf, publishedPart, withBlocks } from '../../bench/published.ts'
+import { Collector } from '../../bench/report.ts'
+import { root } from '../support/compiled.ts'
+
+const page = readFileSync(join(root, 'bench/README.md'), 'utf8')
+
+t.test('a sample that fails is taken again, and the page lists the failure', async (t) => {
+  t.capture(console, 'error')
+  t.capture(console, 'log')
+  const collector = new Collector()
+  let attempts = 0
+  const result = await collector.sample('etcd', 1, async () => {
+    if (++attempts === 1) throw new Error('the server closed the connection')
+    return { restart: [1.25, 's'] }
+  })
+  collector.add('etcd', result?.figures ?? {})
+  const published = withBlocks(page, blocksOf('footprint', collector.report(new Date(0))))
+  t.match(published, /\| etcd +\| 1\.25 +\|/)
+  t.match(published, '- etcd: `Error: the server closed the connection`')
+  t.same(collector.abandoned, [])
+})
+
+t.test('a load is abandoned after three failed attempts in a row', async (t) => {
+  t.capture(console, 'error')
+  const collector = new Collector()
+  const fail = () => collector.sample('etcd', 1, () => Promise.reject(new Error('refused')))
+  t.same([await fail(), await fail()], [null, null])
+  t.same(collector.abandoned, ['etcd'])
+  t.equal(collector.report(new Date(0)).failures.length, 3)
+})
+
+t.test('other builds are not published', async (t) => {
+  const collector = new Collector()
+  for (const load of ['Holdfast', 'Holdfast (before)']) collector.add(load, { restart: [1, 's'] })
+  t.same(
+    publishedPart(collector.report(new Date(0))).figures.map(({ load }) => load),
+    ['Holdfast'],
+  )
+})
+
+t.test('a block replaces only the text between its markers', async (t) => {
+  t.equal(withBlocks('a\n<!-- x -->\nold\n<!-- /x -->\nb', { x: '$&' }), 'a\n<!-- x -->\n$&\n<!-- /x -->\nb')
+  t.throws(() => withBlocks('a', { x: 'new' }), /lacks the markers/)
+  for (const name of ['peers', 'capacity', 'deployment', 'failover', 'footprint'])
+    t.not(withBlocks(page, { [name]: 'new' }), page, name)
+})
