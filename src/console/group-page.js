@@ -66,7 +66,7 @@ function NotRunning({ group, partitions, partitionCount, notRunning, workers }) 
   // A worker whose work hangs no longer holds the partition's lock.
   const workerName = (/** @type {Partition} */ { partition, holder }) => {
     const worker = holder ?? workers.find(({ hung }) => hung.includes(partition))
-    return worker && ownerName(worker)
+    return worker === undefined ? null : ownerName(worker)
   }
   return html`<${Card} title="Not running" note=${`${number(notRunning)} of ${number(partitionCount)}`}>
     ${
