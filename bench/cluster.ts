@@ -37,6 +37,8 @@ export interface ClusterOptions {
   readonly flags: readonly string[]
   /** Whether the nodes load the probe (pause-probe.ts). */
   readonly isProbed: boolean
+  /** The URL of another module that the nodes load first. */
+  readonly preload: string
   readonly servesRedis: boolean
   /** Whether the nodes advertise an https URL, without which a client with TLS does not follow the leader. */
   readonly advertisesHttps: boolean
@@ -79,6 +81,7 @@ export class BenchCluster {
     const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
     const arguments_ = (id: string) => [
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
+      ...(setup.preload === undefined ? [] : ['--import', setup.preload]),
       compiledFile(build, 'main.js'),
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
       ...(setup.network === undefined ? [] : ['--peer-listen', `127.0.0.1:${ports[ids.indexOf(id)]}`]),

@@ -8,10 +8,11 @@
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
-//   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, cli, waiting);
-//                        repeatable
+//   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, cli, waiting,
+//                        allocations); repeatable
 //
 import { measureAccess } from './access.ts'
+import { measureAllocations } from './allocations.ts'
 import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
 import { measureCli } from './cli.ts'
@@ -82,6 +83,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
+  allocations: {
+    measure: measureAllocations,
+    about: 'bytes allocated and system calls per pair, which repeat on a busy machine',
+    present: printTable('Process', 'System'),
+  },
   cli: {
     measure: measureCli,
     about: 'the wall time of the `holdfast` command, beside `node -e 0`; --trials N (runs per round)',
