@@ -19,11 +19,11 @@ import { InvalidRequest, ProblemError } from '../../service/core/rejections.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
 import { inputOf } from '../request.ts'
-import { muxPath, routes } from '../routes.ts'
-import type { Route } from '../routes.ts'
+import { muxPath } from '../routes.ts'
 import { serialize } from '../serializers.ts'
 import { MuxResponder } from './responder.ts'
 import type { ResponseChannel } from './responder.ts'
+import { findRoute } from './router.ts'
 
 /** Limits on active calls, which are those in progress but not in a lock's queue, and on the bytes of their lines. */
 const activeMax = 1000
@@ -220,7 +220,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     }
     if (this.#open.has(line.id))
       throw new ProtocolError(`id ${line.id} was reused while its call was still in progress`)
-    const found = findRoute(this.#app, line)
+    const found = findRoute(line.method, line.path)
     const bytes = text.length + (line.method === 'GET' ? readBytes : 0)
     const responder = new MuxResponder(this, { id: line.id, bytes, responses: found?.route.operation.responses ?? {} })
     this.#open.set(line.id, responder)
@@ -308,28 +308,6 @@ const notMultiplexed: ProblemDetails = {
   detail: 'this call is not available on a multiplexed connection; send it as a separate HTTP request',
 }
 const tooLarge: ProblemDetails = { code: 'too_large', detail: 'the body is larger than this call accepts' }
-
-/** Commands and short reads. A long response would delay all the responses behind it. */
-const multiplexed = new Map(
-  routes
-    .filter(({ operation }) => !('run' in operation) && !('isLong' in operation))
-    .map((route) => [`${route.method} ${route.path}`, route]),
-)
-
-/** Null if the path is unknown, is not percent-encoded UTF-8, or names an operation that is not multiplexed. */
-function findRoute(
-  app: FastifyInstance,
-  { method, path }: Line,
-): { route: Route; params: object; query: object } | null {
-  const found = app.findRoute({ method, url: path })
-  if (found === null) return null
-  // Fastify's router does not report which route matched, so the pattern is rebuilt from the names of the parameters.
-  // In all paths of the API they alternate with fixed segments: /v1/locks/:lock/requests/:requestId.
-  const segments = (path.split('?', 1)[0] ?? '').split('/')
-  for (const [position, name] of Object.keys(found.params).entries()) segments[3 + 2 * position] = `:${name}`
-  const route = multiplexed.get(`${method} ${segments.join('/')}`)
-  return route === undefined ? null : { route, params: found.params, query: found.searchParams }
-}
 
 /** A call, or the id of a call that the client cancels. Throws ProtocolError. */
 function readLine(text: string): Line | number {
