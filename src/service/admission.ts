@@ -9,11 +9,13 @@ import type { CallPool, Quotas } from './auth/quotas.ts'
 /** One bit for each pool, because a node holds up to 100,000 waiting calls and a Set for each would be too large. */
 const bits = { calls: 1, upkeep_calls: 2, waiting_calls: 4 } as const
 
+const pools = { upkeep: ['upkeep_calls'], ordinary: ['calls'], waiting: ['calls', 'waiting_calls'] } as const
+
 /** The pools that a call with this command uses while it is in progress. */
 export function poolsOf(command: UnstampedCommand): readonly CallPool[] {
-  if (!consumesSpace(command)) return ['upkeep_calls']
+  if (!consumesSpace(command)) return pools.upkeep
   // A call counts as waiting from the start, or a burst of calls could pass the check together and take the reserve.
-  return mayWait(command) ? ['calls', 'waiting_calls'] : ['calls']
+  return mayWait(command) ? pools.waiting : pools.ordinary
 }
 
 export function mayWait(command: UnstampedCommand): boolean {
@@ -31,9 +33,10 @@ export class Admission {
   }
 
   /** Counts the call in those of the pools that it is not in yet. Returns the rejection, which is audited, or null. */
-  enter(pools: readonly CallPool[]): ProblemDetails | null {
-    const [quotas, auth] = [this.#quotas, this.#auth]
-    const added = pools.filter((pool) => (this.#entered & bits[pool]) === 0)
+  enter(wanted: readonly CallPool[]): ProblemDetails | null {
+    const quotas = this.#quotas
+    const auth = this.#auth
+    const added = this.#entered === 0 ? wanted : wanted.filter((pool) => (this.#entered & bits[pool]) === 0)
     if (added.includes('calls')) quotas.warnOfTableQuotas(auth.identity)
     let problem = auth.isOperatorAction && auth.hasAuditQuota ? quotas.check(auth, 'audit_lines') : null
     for (const pool of added) problem ??= quotas.check(auth, pool)
