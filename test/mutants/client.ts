@@ -34,6 +34,11 @@ export const clientMutants: readonly Mutant[] = [
     { 'the fields of a request change between its attempts': ['this.#gatedFieldsOmitted.includes(field)', 'false'] },
   ),
   ...mutantsOf(
+    'src/client/renewal/port-encoding.ts',
+    { breaks: 'the renewal of leases', tests: ['client/renewal/port-encoding'] },
+    { 'the release of one lock withdraws the renewal of another': ['return (id % 2 ** 30) + 1', 'return 1'] },
+  ),
+  ...mutantsOf(
     'src/client/shared/liveness.ts',
     { breaks: 'the renewal of leases', tests: ['client/renewal/renewal-thread'] },
     { 'a renewal thread that hangs is never replaced': ['progress === before', 'false'] },

@@ -11,6 +11,7 @@ import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
 import type { FromRenewer, ToRenewer } from './messages.ts'
+import { PortEncoding } from './port-encoding.ts'
 import { renewInThisThread } from './same-thread-renewal.ts'
 import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
@@ -29,6 +30,7 @@ export interface WorkerData extends ThreadOptions {
   readonly port: MessagePort
   /** The number of messages that the thread has read, in shared memory. */
   readonly progress: Int32Array
+  readonly tickets: SharedArrayBuffer
   readonly network: NetworkSettings
 }
 
@@ -129,9 +131,12 @@ function connectToThread(
   const { port1, port2 } = new MessageChannel()
   const progress = new Int32Array(new SharedArrayBuffer(4))
   const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })
-  const worker = startThread(source, { ...options, port: port2, progress, network })
-  // A string crosses threads faster than the structured clone of an object.
-  const post = (message: ToRenewer): void => port1.postMessage(JSON.stringify(message))
+  const encoding = new PortEncoding()
+  const worker = startThread(source, { ...options, port: port2, progress, tickets: encoding.memory, network })
+  const post = (message: ToRenewer): void => {
+    const text = encoding.encode(message)
+    if (text !== null) port1.postMessage(text)
+  }
   let hasStarted = false
   let isOver = false
   const stop = async (): Promise<void> => {
