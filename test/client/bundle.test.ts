@@ -10,14 +10,17 @@ import { root } from '../support/compiled.ts'
 import { copyClient } from './deployed.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 
-/** Holds a lock while its event loop is blocked for longer than the TTL. */
+/** Blocks its event loop until its lock is renewed or lost. */
 const program = `
 import { LockClient } from './src/client/index.js'
-const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 2000 })
+const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 12_000 })
 client.acquire('bundled').then(async (lock) => {
-  const until = Date.now() + 5000
-  while (Date.now() < until);
-  console.log(lock.remainingMs() > 0 ? 'held' : 'lost')
+  let [leastMs, leftMs] = [Infinity, Infinity]
+  while (leftMs > 0 && leftMs <= leastMs + 1000) {
+    leftMs = lock.remainingMs()
+    leastMs = Math.min(leastMs, leftMs)
+  }
+  console.log(leftMs > 0 ? 'renewed' : 'lost')
   await client.close()
 })
 `
@@ -38,6 +41,6 @@ t.test('a bundled application renews its locks while its event loop is blocked',
     const entryPoints = [join(directory, 'program.js')]
     buildSync({ entryPoints, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile, cluster.endpoints[0] ?? ''])
-    t.same([stdout.trim(), stderr], ['held', ''], format)
+    t.same([stdout.trim(), stderr], ['renewed', ''], format)
   }
 })
