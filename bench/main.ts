@@ -49,7 +49,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   peers: {
     measure: measurePeers,
     about: "throughput beside etcd, ZooKeeper and Redlock (the default); --only 'C = 64,', 'one lock' or a system",
-    defaults: { rounds: 5, loadSeconds: 1 },
+    defaults: { rounds: 5, loadSeconds: 0.8 },
     present: printTable('Callers', 'System', 'Client'),
   },
   deployment: {
@@ -65,7 +65,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   footprint: {
     measure: measureFootprint,
     about: "idle CPU, memory and a follower's restart, beside etcd and ZooKeeper; --locks N",
-    defaults: { locks: 100_000 },
+    defaults: { loadSeconds: 4, locks: 100_000 },
     present: printTable('System'),
   },
   access: { measure: measureAccess, about: 'the overhead of TLS and access control' },

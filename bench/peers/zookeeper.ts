@@ -156,11 +156,14 @@ class ZooKeeperCluster implements ReplicatedSystem {
   }
 }
 
-function openSessions(
+/** Connects one at a time, because a burst overflows the server's listen backlog of 50. */
+async function openSessions(
   address: Address,
   { count, timeoutMs }: { count: number; timeoutMs: number },
 ): Promise<ZooKeeperConnection[]> {
-  return Promise.all(Array.from({ length: count }, () => ZooKeeperConnection.open(address, timeoutMs)))
+  const connections = []
+  while (connections.length < count) connections.push(await ZooKeeperConnection.open(address, timeoutMs))
+  return connections
 }
 
 /** Returns ZooKeeper's sample configuration, adapted for three servers on one machine. Fsync stays enabled. */
