@@ -122,3 +122,17 @@ t.test('a removed initial member exits, also after a restart, and the lock that 
   t.equal(await n1.exited(), exitCodes.removed.code)
   t.match((await call(lockUrl(n3.url, 'kept', 'check'), { body: { token } })).body, { valid: true })
 })
+
+t.test('a sole initial member with --no-bootstrap is not warned of a second bootstrap', async (t) => {
+  const pair = await ProcessCluster.prepare(t, 2)
+  const [first, second] = [pair.node('n1'), pair.node('n2')]
+  first.start(alone(first))
+  await first.ready()
+  await first.stop()
+  first.start({ ...alone(first), 'no-bootstrap': 'true' })
+  second.start(joining(second, first))
+  await Promise.all([first.ready(), until('n2 runs', () => second.view())])
+  t.match(await holdfast(t, ['members', 'add', 'n2', addressOf(second), '--endpoints', first.url]), { code: 0 })
+  await first.stop()
+  t.notMatch(first.log, /would bootstrap a second cluster/)
+})
