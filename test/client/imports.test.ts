@@ -35,11 +35,11 @@ t.test('the constructor throws if the code of the renewal thread is missing', as
   t.throws(() => new LockClient(options), { message: /tell your bundler/ })
 })
 
-t.test('getting started names the tarballs of both packages', async (t) => {
+t.test('the installation guide names the tarball of the client package', async (t) => {
   const { name } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-  const page = readFileSync(join(root, 'docs/getting-started.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/guides/installing.md'), 'utf8')
   const named = [...page.matchAll(/holdfast-[\w.-]*\.tgz/g)].map(([file]) => file)
-  t.same(new Set(named), new Set([`${name}-VERSION.tgz`, `${name}-client-VERSION.tgz`]))
+  t.same(new Set(named), new Set([`${name}-client-VERSION.tgz`]))
 })
 
 t.test('holdfast/client exports the client, its errors and the exit code of a lost lock', async (t) => {

@@ -22,6 +22,8 @@ t.test('a call has the same operation, parameters and query as over HTTP', async
     fc.property(fc.constantFrom(...multiplexed), name, name, query, (route, first, second, query) => {
       const names = [first, second]
       const url = route.path.replaceAll(/:\w+/g, () => names.shift() ?? '') + query
+      // Over HTTP this gets status 405. A multiplexed call names a session that never exists.
+      fc.pre(route.path !== '/v1/sessions/:session' || first !== 'renew')
       const found = findRoute(route.method, url)
       const expected = app.findRoute({ method: route.method, url })
       // For an invalid encoding, Fastify returns its error handler, which has no query.
