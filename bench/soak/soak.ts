@@ -1,5 +1,13 @@
 // The soak test: runs a mix of every feature through leader changes, samples the resources of the nodes and of this
-// process, and fails if any of them keeps growing or an operation fails. bench/README.md describes the method.
+// process, and fails if any of them keeps growing or an operation fails.
+//
+// Two identities start random scenarios (scenarios.ts), mostly on new lock names. A leader change follows each sample. A
+// call that is not retried may fail during a change or in the 3 s after it, and counts as interrupted. Any other error,
+// or a scenario that takes a minute, fails the test.
+//
+// The samples after the warm-up are cut into thirds. A series is growing if its minimum rises by more than the tolerance
+// both times, which ignores spikes and the sawtooth of the log. A verdict needs 15 minutes after the warm-up. The heap of
+// the client excludes its renewal threads, but its resident memory includes them.
 import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
