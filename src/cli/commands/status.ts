@@ -26,7 +26,7 @@ export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration.',
+      'Show the status that each node reports. Exits with 0 if all nodes that respond belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration.',
     )
   withConnection(command).action(async (flags: ConnectionFlags) => {
     const environment = processEnvironment(flags)

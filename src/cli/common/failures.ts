@@ -44,7 +44,7 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
   already_released: { ending: 'lost', advice: stopWork },
   already_done: { ending: 'not_acquired', advice: 'There is nothing to do' },
   attempts_exhausted: { ending: 'refused', advice: 'To allow another attempt, run `holdfast retry-run NAME RUN`' },
-  not_runnable: { ending: 'refused', advice: 'Run `holdfast jobs` to see the state of each job' },
+  not_runnable: { ending: 'refused', advice: 'Run `holdfast runs NAME` to see the runs of the job' },
   request_cancelled: { ending: 'lost', advice: tryAgain },
   session_ended: { ending: 'lost', advice: 'All of its locks were released' },
   session_unknown: { ending: 'refused', advice: 'Run `holdfast sessions` to list the open sessions' },
