@@ -16,7 +16,7 @@ const multiplexed = routes
   .map((route) => ({
     route,
     names: route.path.match(/(?<=:)\w+/g) ?? [],
-    pattern: new RegExp(`^${route.path.replaceAll(/:\w+/g, '([^/?#]*)')}(?:[?#](.*))?$`, 's'),
+    pattern: new RegExp(`^${route.path.replaceAll(/:\w+/g, '([^/?#]*)')}(?:\\?(.*))?$`, 's'),
   }))
 
 /** Null if the path is unknown, is not percent-encoded UTF-8, or names an operation that is not multiplexed. */
@@ -32,7 +32,7 @@ export function findRoute(method: string, path: string): MatchedRoute | null {
       return null
     }
     const query = match[group]
-    return { route, params, query: query === undefined ? {} : parse(query) }
+    return { route, params, query: query === undefined ? {} : parse(query, '&', '=', { maxKeys: 0 }) }
   }
   return null
 }

@@ -42,6 +42,11 @@ t.test('a call has the same operation, parameters and query as over HTTP', async
 t.test('unknown paths and operations that are not multiplexed have no route', async (t) => {
   t.equal(findRoute('POST', '/v1/locks/a/b/acquire'), null)
   t.equal(findRoute('POST', '/v1/locks/a/acquire/'), null)
+  t.equal(findRoute('POST', '/v1/locks/a/release#x'), null)
   t.equal(findRoute('PUT', '/v1/locks/a/acquire'), null)
   t.equal(findRoute('GET', '/v1/backup'), null)
+})
+
+t.test('no parameter of a long query is dropped', async (t) => {
+  t.same(findRoute('DELETE', `/v1/jobs/j?${'&'.repeat(2000)}run=r`)?.query, { run: 'r' })
 })
