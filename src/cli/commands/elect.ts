@@ -136,7 +136,7 @@ export function addProclaim(program: Command): void {
     'holdfast proclaim scheduler "$HOLDFAST_TOKEN" "$(hostname):$port"',
   )
     .summary('update the value published by an elected leader')
-    .description('Replace the metadata of the holder with a new value. Watchers are notified immediately.')
+    .description('Replace the metadata of the holder with a new value. Listeners are notified immediately.')
     .argument('<name>', 'election or lock name')
     .argument('<token>', 'fencing token of the holder', count({ min: 1 }))
     .argument('<value>', 'new value, such as an address', plainText)

@@ -50,7 +50,7 @@ export function addBreak(program: Command): void {
 function withHolderFlags(command: Command): Command {
   command
     .argument('<name>', 'lock name')
-    .option('--reason <text>', 'reason to send to the holders and watchers', plainText)
+    .option('--reason <text>', 'reason to send to the holders and listeners', plainText)
     .option(
       '--token <token>',
       'affect only the holder with this fencing token (see `holdfast show`), never a later holder',
