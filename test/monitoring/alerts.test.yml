@@ -153,7 +153,8 @@ tests:
         alertname: HoldfastKeyExpiring
         exp_alerts: &keyExpiring
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: 'an access key has expired or expires within a week: rotate it, then revoke it' }
+            exp_annotations:
+              { summary: 'an access key has expired or expires within a week: rotate it, then revoke it' }
       - { eval_time: 8m, alertname: HoldfastKeyExpiring, exp_alerts: *keyExpiring }
   - name: every write takes half a second
     interval: 15s
