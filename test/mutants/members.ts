@@ -76,6 +76,11 @@ export const memberMutants: readonly Mutant[] = [
     find: 'raft.commitIndex < memberSince',
     put: 'false',
   }),
+  mutant('a member without a state ignores the snapshot of a leader that it does not know', 'H65', {
+    file: 'src/node/membership/roster.ts',
+    find: '[...this.ids(), leader ?? this.#options.self]',
+    put: 'this.ids()',
+  }),
   mutant('a removed node keeps its attempts', 'H69', {
     file: 'src/node/core/table-entry.ts',
     find: "note.change === 'remove'",

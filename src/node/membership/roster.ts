@@ -113,12 +113,15 @@ export class Roster implements PeerRoster {
     return own?.diskId === raft.diskId && !isYetToMove ? own.address : actual
   }
 
-  /** The peers to link to: other members, one whose removal is uncommitted, and a removed but active leader. */
+  /**
+   * The peers to link to: other members, one whose removal is uncommitted, and the leader. The leader may have been
+   * removed, or may be missing from the local log until it has sent this node entries or a snapshot (H65).
+   */
   linked(): readonly NodeId[] {
     const raft = this.#raft()
-    if (raft?.hasState !== true) return this.#others(this.ids())
-    const { configuration, role } = raft
-    const leader = role.kind === 'follower' ? role.leader : null
+    const leader = raft?.role.kind === 'follower' ? raft.role.leader : null
+    if (raft?.hasState !== true) return this.#others([...this.ids(), leader ?? this.#options.self])
+    const { configuration } = raft
     const last = this.#linked
     if (last?.configuration === configuration && last.isChanging === isChanging(raft) && last.leader === leader)
       return last.peers

@@ -7,7 +7,7 @@ import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { outcomeOf, grantOf, Script } from '../world/script.ts'
-import { eagerCompaction, countLogLines, acceptDisk, work } from './fixture.ts'
+import { eagerCompaction, countLogLines, acceptDisk, isLeader, work } from './fixture.ts'
 
 /** Five machines, some of which have bootstrapped a cluster. The others wait to be added. */
 class TestCluster {
@@ -144,6 +144,30 @@ t.test('H65 a member responds to an unknown candidate at the address in its hand
   script.until(() => b.node?.replica?.leader === d.id, 'the new member leads')
   t.equal(script.read(b), token)
 })
+
+for (const isDamaged of [false, true]) {
+  const which = isDamaged ? 'has lost its state' : 'was down'
+  t.test(`H65 a member that ${which} gets a snapshot from a leader that its log does not list`, async (t) => {
+    const cluster = new TestCluster(3, { compaction: eagerCompaction })
+    const { script } = cluster
+    const [a, b, , d] = cluster.machines
+    work(script, a)
+    b.crash(false)
+    if (isDamaged) t.ok(b.disk.flipBit({ kind: 'checkpoint' }))
+    cluster.add(d, true)
+    script.replicaOf(a).transfer({ to: d.id, done: () => {} })
+    script.until(() => isLeader(d), 'the new member leads')
+    const { token } = script.hold(d, { ttlMs: 600_000 })
+    work(script, d)
+    const { appliedIndex } = script.replicaOf(d)
+    script.lines.length = 0
+    b.start()
+    script.until(() => b.node?.replica?.leader === d.id, 'b hears from the new member')
+    script.until(() => script.replicaOf(b).appliedIndex >= appliedIndex, 'b has caught up')
+    t.equal(countLogLines(script, /installed a snapshot/), 1)
+    t.equal(script.read(b), token)
+  })
+}
 
 t.test(
   'H69 the attempts of a removed node end with its removal, and a new node of that name reuses no command ID',
