@@ -1,6 +1,6 @@
 // Tests the guarantee checks with responses that the log later contradicts, and with logs that honor them.
 import t from 'tap'
-import { asRequestId, asToken } from '../../../src/base/ids.ts'
+import { asClusterVersion, asRequestId, asToken } from '../../../src/base/ids.ts'
 import type { SessionId, Token } from '../../../src/base/ids.ts'
 import { lockNamed, sessionNamed } from '../../lockfsm/table.ts'
 import { GuaranteeChecks } from './guarantees.ts'
@@ -9,10 +9,11 @@ import { ObservedTable } from './observed-table.ts'
 function fixture(): { table: ObservedTable; checks: GuaranteeChecks } {
   const table = new ObservedTable()
   const checks = new GuaranteeChecks(table.state, table.lifetimes)
-  table.watch = () => checks.entryApplied()
+  table.watch = (entry) => checks.entryApplied(entry)
   return { table, checks }
 }
 
+const notFound = { index: 1, state: 'none' } as const
 const grant = (token: Token, until: number) => ({ token, session: null, until })
 const life = (session: SessionId, until: number) => ({ token: null, session, until })
 
@@ -87,18 +88,36 @@ t.test('S4 a canceled request that is granted before its tombstone expires is de
   const requestId = 'cancelled-0000000'
   const name = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
   table.hold({ requestId })
-  t.throws(() => checks.cancelled(name), /^S4: request cancelled-0000000 was answered as cancelled, but is granted/)
+  t.throws(
+    () => checks.cancelled(name, notFound),
+    /^S4: request cancelled-0000000 was answered as cancelled, but is granted/,
+  )
   table.cancel(requestId)
-  checks.cancelled(name)
+  checks.cancelled(name, notFound)
   const again = fixture()
-  again.checks.cancelled(name)
+  again.checks.cancelled(name, notFound)
   t.throws(() => again.table.hold({ requestId }), /^S4: request cancelled-0000000 .* but is granted/)
 })
 
 t.test('S4 a canceled request may be retried once its tombstone has expired', async (t) => {
   const { table, checks } = fixture()
   const requestId = 'cancelled-0000000'
-  checks.cancelled({ lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) })
+  checks.cancelled({ lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }, notFound)
   table.at(50_000)
   t.equal(table.hold({ requestId }).token, 1)
+})
+
+t.test('S4 only a cancellation with a revoked key may be overtaken by its request', async (t) => {
+  const requestId = 'cancelled-0000000'
+  const name = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
+  const overtake = (response: Parameters<GuaranteeChecks['cancelled']>[1]) => {
+    const { table, checks } = fixture()
+    table.state.version = asClusterVersion(6)
+    table.as('ann', { limit: 0 }).cancel(requestId)
+    checks.cancelled(name, response)
+    return table.as('ann').hold({ requestId }).token
+  }
+  t.equal(overtake(notFound), 1)
+  t.throws(() => overtake({ ...notFound, index: 2 }), /^S4: /, 'the response belongs to another cancellation')
+  t.throws(() => overtake({ ...notFound, state: 'withdrawn' }), /^S4: /, 'the cancellation found the request')
 })

@@ -3,9 +3,10 @@
 // waits for the lock, even if copies of it are still in flight (S4).
 import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
+import type { RequestCancelled } from '../../../src/lockfsm/state/outcome.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { viewRequest, viewSession } from '../../../src/lockfsm/views/queries.ts'
-import type { LifetimeChecks } from './lifetimes.ts'
+import type { AppliedEntry, LifetimeChecks } from './lifetimes.ts'
 
 export interface RequestName {
   readonly lock: LockName
@@ -20,6 +21,8 @@ export class GuaranteeChecks {
   readonly #state: LockState
   readonly #lifetimes: LifetimeChecks
   #cancelled: { readonly request: RequestName; readonly until: ClusterTime | number }[] = []
+  /** The entries and request ids of cancellations with a revoked key, which may not create a tombstone. */
+  readonly #cancelledWithRevokedKey = new Set<string>()
 
   constructor(state: LockState, lives: LifetimeChecks) {
     this.#state = state
@@ -57,13 +60,23 @@ export class GuaranteeChecks {
     )
   }
 
-  cancelled(request: RequestName): void {
+  /** Checks a successful cancellation, whose outcome in the entry at `index` was `state`. */
+  cancelled(request: RequestName, { index, state }: { index: number; state: RequestCancelled['state'] }): void {
+    if (state === 'none' && this.#cancelledWithRevokedKey.has(`${index} ${request.requestId}`)) return
     this.#cancelled.push({ request, until: this.#state.time + tombstoneMs })
-    this.entryApplied()
+    this.#checkCancelled()
   }
 
   /** Must be called after every entry. */
-  entryApplied(): void {
+  entryApplied({ index, commands }: AppliedEntry): void {
+    for (const { command } of commands) {
+      if (command.kind === 'cancelRequest' && command.by?.limit === 0)
+        this.#cancelledWithRevokedKey.add(`${index} ${command.requestId}`)
+    }
+    this.#checkCancelled()
+  }
+
+  #checkCancelled(): void {
     this.#cancelled = this.#cancelled.filter(({ until }) => this.#state.time < until)
     for (const { request } of this.#cancelled) {
       const state = viewRequest(this.#state, request)?.state ?? 'none'

@@ -155,6 +155,7 @@ export class Caller {
     const { lock, requestId, session } = name
     const request = { params: { lock, requestId }, query: { session: session ?? undefined } }
     const response = yield* this.retry(3, { operation: 'cancelRequest', ...request }, { timeoutMs: 6000 })
-    if (response.kind === 'ok') this.#deps.checks.guarantees.cancelled(name)
+    if (response.kind === 'ok')
+      this.#deps.checks.guarantees.cancelled(name, { index: response.index, state: response.body.state })
   }
 }

@@ -23,6 +23,7 @@ interface Bodies {
   acquireLocks: { readonly locks: readonly outcome.GrantResult[]; readonly validForMs: number }
   renewLock: outcome.GrantRenewed
   downgradeLock: outcome.DowngradeResult
+  cancelRequest: outcome.RequestCancelled
   releaseLock: Omit<outcome.ReleaseResult, 'kind'>
   releaseLocks: Omit<outcome.ReleaseAllResult, 'kind'>
   openSession: outcome.SessionOpened
