@@ -1,7 +1,8 @@
 // Tests a snapshot transfer whose sender goes silent, reconnects or sends duplicate frames.
 import t from 'tap'
 import { ManualHost } from '../../support/node/manual-host.ts'
-import { ReceiverHarness, n2, n3, records, whole } from './snapshot-receiver-harness.ts'
+import { textOf } from '../lock-tables.ts'
+import { ReceiverHarness, n2, n3, records, table, whole } from './snapshot-receiver-harness.ts'
 
 const silenceMs = 30_000
 
@@ -25,16 +26,15 @@ function beingLoaded(): ReceiverHarness {
   return harness
 }
 
-t.test('a chunk that is repeated after the end aborts the transfer, even while its records are loaded', async (t) => {
-  const control = beingLoaded()
-  control.settle()
-  t.equal(control.received.length, 1)
+t.test('a chunk that is repeated while the snapshot is being loaded is ignored', async (t) => {
   const harness = beingLoaded()
   harness.chunk(1, records)
   harness.settle()
-  t.same(harness.takeReplies(), ['n2: refused 1/0'])
-  t.equal(harness.received.length, 0, 'none of it is passed to the core')
-  t.equal(harness.marks.at(-1), null)
+  t.same(harness.takeReplies(), [])
+  t.same(
+    harness.received.map(({ loaded }) => textOf(loaded.lock)),
+    [textOf(table)],
+  )
 })
 
 t.test('after a stop, a snapshot that was being loaded is not passed to the core', async (t) => {
