@@ -110,14 +110,19 @@ t.test('S4 a canceled request may be retried once its tombstone has expired', as
 t.test('S4 only a cancellation with a revoked key may be overtaken by its request', async (t) => {
   const requestId = 'cancelled-0000000'
   const name = { lock: lockNamed('x'), session: null, requestId: asRequestId(requestId) }
-  const overtake = (response: Parameters<GuaranteeChecks['cancelled']>[1]) => {
+  const overtake = (
+    response: Parameters<GuaranteeChecks['cancelled']>[1],
+    key: { limit: number | null } = { limit: 0 },
+  ) => {
     const { table, checks } = fixture()
     table.state.version = asClusterVersion(6)
-    table.as('ann', { limit: 0 }).cancel(requestId)
+    table.as('ann', key).cancel(requestId)
     checks.cancelled(name, response)
-    return table.as('ann').hold({ requestId }).token
+    // The tombstone of a valid key does not apply to another identity, whose request stands in for one that overtakes it.
+    return table.as('bob').hold({ requestId }).token
   }
   t.equal(overtake(notFound), 1)
+  t.throws(() => overtake(notFound, { limit: 1000 }), /^S4: /, 'the key is valid')
   t.throws(() => overtake({ ...notFound, index: 2 }), /^S4: /, 'the response belongs to another cancellation')
   t.throws(() => overtake({ ...notFound, state: 'withdrawn' }), /^S4: /, 'the cancellation found the request')
 })

@@ -21,7 +21,7 @@ export class GuaranteeChecks {
   readonly #state: LockState
   readonly #lifetimes: LifetimeChecks
   #cancelled: { readonly request: RequestName; readonly until: ClusterTime | number }[] = []
-  /** The entries and request ids of cancellations with a revoked key, which may not create a tombstone. */
+  /** Cancellations with a revoked key, by log index and request id. They leave no tombstone to reject a late acquire. */
   readonly #cancelledWithRevokedKey = new Set<string>()
 
   constructor(state: LockState, lives: LifetimeChecks) {
