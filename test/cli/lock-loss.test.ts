@@ -30,7 +30,8 @@ const node = cluster.node('n1')
 const { url } = node
 // Run the tests concurrently, because most of them wait for real-time deadlines.
 t.jobs = 4
-const waiting = { buffered: true }
+// tap writes to the options, so a shared object would carry a skip by --grep over to every later test.
+const waiting = () => ({ buffered: true })
 
 interface Scenario {
   readonly run: RunningProcess
@@ -68,7 +69,7 @@ async function startScenario(t: Test, lock: string, flags: readonly string[] = [
 
 t.test(
   'if run is killed, its command and all descendants die at once, long before the lock is free',
-  waiting,
+  waiting(),
   async (t) => {
     const { run, pids, next } = await startScenario(t, 'killed', ['--ttl', '60s'])
     t.same(pids.map(isAlive), [true, true, true])
@@ -83,7 +84,7 @@ t.test(
 
 t.test(
   'if run is stopped, the watchdog kills the command at the deadline, and run reports that later',
-  waiting,
+  waiting(),
   async (t) => {
     const { run, next } = await startScenario(t, 'stopped')
     run.signal('SIGSTOP')
@@ -95,7 +96,7 @@ t.test(
   },
 )
 
-t.test('if run is stopped and then killed, its command dies at once', waiting, async (t) => {
+t.test('if run is stopped and then killed, its command dies at once', waiting(), async (t) => {
   const { run, pids, next } = await startScenario(t, 'stopped-killed', ['--ttl', '60s'])
   run.signal('SIGSTOP')
   run.signal('SIGKILL')
@@ -106,7 +107,7 @@ t.test('if run is stopped and then killed, its command dies at once', waiting, a
 
 t.test(
   'if run is cut off, the command gets SIGTERM a grace period before the deadline, then SIGKILL',
-  waiting,
+  waiting(),
   async (t) => {
     const { run, pids, next, wire, folder } = await startScenario(t, 'cut-off', ['--grace', '5s'])
     await wire.close()
@@ -119,7 +120,7 @@ t.test(
   },
 )
 
-t.test('if run is cut off, it kills the command itself when its watchdog hangs', waiting, async (t) => {
+t.test('if run is cut off, it kills the command itself when its watchdog hangs', waiting(), async (t) => {
   const { run, next, wire } = await startScenario(t, 'alone')
   let watchdog = 0
   t.teardown(() => isAlive(watchdog) && process.kill(watchdog, 'SIGKILL'))
@@ -138,7 +139,7 @@ t.test('if run is cut off, it kills the command itself when its watchdog hangs',
 
 t.test(
   'a command may exit cleanly within the grace period, and run still reports the lock loss',
-  waiting,
+  waiting(),
   async (t) => {
     const wire = await proxyTo(t, node)
     const script = `trap 'echo last words; exit 0' TERM; echo started; while :; do sleep 0.05; done`
@@ -150,7 +151,7 @@ t.test(
   },
 )
 
-t.test('if the nodes hang, run kills the command by the local clock', waiting, async (t) => {
+t.test('if the nodes hang, run kills the command by the local clock', waiting(), async (t) => {
   const other = await ProcessCluster.start(t, 1)
   const script = `trap '' TERM; echo started $$; while :; do sleep 0.05; done`
   const env = { HOLDFAST_ENDPOINTS: other.node('n1').url }
@@ -161,7 +162,7 @@ t.test('if the nodes hang, run kills the command by the local clock', waiting, a
   t.notOk(isAlive(Number(/started (\d+)/.exec(run.out)?.[1])))
 })
 
-t.test('if another client releases the lock, run terminates the command at its next renewal', waiting, async (t) => {
+t.test('if another client releases the lock, run terminates the command at its next renewal', waiting(), async (t) => {
   const { run, pids, next } = await startScenario(t, 'overruled')
   await call(lockUrl(url, 'overruled', 'release'), { body: { token: await tokenOf('overruled') } })
   await next
@@ -170,7 +171,7 @@ t.test('if another client releases the lock, run terminates the command at its n
   t.same(pids.filter(isAlive), [])
 })
 
-t.test('elect ends its command when leadership is lost, and campaigns again', waiting, async (t) => {
+t.test('elect ends its command when leadership is lost, and campaigns again', waiting(), async (t) => {
   const script = `trap '' TERM; echo in office $HOLDFAST_TOKEN $$; while :; do sleep 0.05; done`
   const env = { HOLDFAST_ENDPOINTS: url }
   const elect = start(t, ['elect', '--ttl', '6s', 'office', '--', 'sh', '-c', script], env)
@@ -194,7 +195,7 @@ for (const [fault, signal, remark] of [
 ] as const) {
   t.test(
     `a watchdog that ${fault} is replaced, and the new one kills the command if run is killed`,
-    waiting,
+    waiting(),
     async (t) => {
       const { run, pids, next } = await startScenario(t, fault, ['--ttl', '60s'])
       const first = watchdogOf(run.pid) ?? 0
@@ -212,7 +213,7 @@ for (const [fault, signal, remark] of [
   )
 }
 
-t.test('Ctrl-Z stops run and its command, and both resume together', waiting, async (t) => {
+t.test('Ctrl-Z stops run and its command, and both resume together', waiting(), async (t) => {
   const folder = temporaryDirectory(t)
   const stop = join(folder, 'stop')
   execFileSync('mkfifo', [stop])
@@ -229,7 +230,7 @@ t.test('Ctrl-Z stops run and its command, and both resume together', waiting, as
   t.equal((await run.ended).code, 0)
 })
 
-t.test('if run is nested and the outer one is killed, the inner one and its command die, too', waiting, async (t) => {
+t.test('if run is nested and the outer one is killed, the inner one and its command die, too', waiting(), async (t) => {
   const folder = temporaryDirectory(t)
   const [file, parent] = [join(folder, 'command'), join(folder, 'parent')]
   const inner = [process.execPath, program, 'run', '--ttl', '60s', 'inner', '--']
