@@ -33,6 +33,11 @@ t.jobs = 4
 // tap writes to the options, so a shared object would carry a skip by --grep over to every later test.
 const waiting = () => ({ buffered: true })
 
+interface Holder {
+  readonly token: number
+  readonly expiresInMs: number
+}
+
 interface Scenario {
   readonly run: RunningProcess
   /** The pids of the command, its child in another process group, and its child in another session. */
@@ -77,7 +82,7 @@ t.test(
     // The lock stays held for almost another minute, so a watchdog that waited for its expiry would fail here.
     await deathOf(pids)
     t.equal(await waitersOf(url, 'killed'), 1)
-    await call(lockUrl(url, 'killed', 'release'), { body: { token: await tokenOf('killed') } })
+    await call(lockUrl(url, 'killed', 'release'), { body: { token: (await holderOf('killed')).token } })
     t.same((await next).living, [])
   },
 )
@@ -96,12 +101,25 @@ t.test(
   },
 )
 
+t.test('if run is stopped while its grant ages, the command starts after a renewal', waiting(), async (t) => {
+  const { body } = await call(lockUrl(url, 'aged', 'acquire'), { body: { ttlMs: 60_000 } })
+  const args = ['run', '--ttl', '20s', '--grace', '10s', '--wait', '1m', 'aged', '--', 'sleep', '0.5']
+  const run = start(t, args, { HOLDFAST_ENDPOINTS: url })
+  await until('run waits', async () => (await waitersOf(url, 'aged')) === 1)
+  run.signal('SIGSTOP')
+  await call(lockUrl(url, 'aged', 'release'), { body: { token: body['token'] } })
+  await until('less than the grace period is left', async () => (await holderOf('aged')).expiresInMs < 10_000)
+  run.signal('SIGCONT')
+  const { code, err } = await run.ended
+  t.equal(code, 0, err)
+})
+
 t.test('if run is stopped and then killed, its command dies at once', waiting(), async (t) => {
   const { run, pids, next } = await startScenario(t, 'stopped-killed', ['--ttl', '60s'])
   run.signal('SIGSTOP')
   run.signal('SIGKILL')
   await deathOf(pids)
-  await call(lockUrl(url, 'stopped-killed', 'release'), { body: { token: await tokenOf('stopped-killed') } })
+  await call(lockUrl(url, 'stopped-killed', 'release'), { body: { token: (await holderOf('stopped-killed')).token } })
   t.same((await next).living, [])
 })
 
@@ -164,7 +182,7 @@ t.test('if the nodes hang, run kills the command by the local clock', waiting(),
 
 t.test('if another client releases the lock, run terminates the command at its next renewal', waiting(), async (t) => {
   const { run, pids, next } = await startScenario(t, 'overruled')
-  await call(lockUrl(url, 'overruled', 'release'), { body: { token: await tokenOf('overruled') } })
+  await call(lockUrl(url, 'overruled', 'release'), { body: { token: (await holderOf('overruled')).token } })
   await next
   // The next renewal comes after a third of the TTL.
   t.equal((await run.ended).code, 114)
@@ -207,7 +225,7 @@ for (const [fault, signal, remark] of [
       await until('run reports it', async () => run.err.includes(`the watchdog process ${remark}; starting another`))
       run.signal('SIGKILL')
       await deathOf([first, ...pids])
-      await call(lockUrl(url, fault, 'release'), { body: { token: await tokenOf(fault) } })
+      await call(lockUrl(url, fault, 'release'), { body: { token: (await holderOf(fault)).token } })
       t.same((await next).living, [])
     },
   )
@@ -258,9 +276,9 @@ async function proxyTo(t: Test, { place: { httpPort } }: ClusterNode): Promise<F
   return wire
 }
 
-async function tokenOf(lock: string): Promise<number> {
+async function holderOf(lock: string): Promise<Holder> {
   const { body } = await call(`${url}/v1/locks/${lock}`, { method: 'GET' })
-  const [holder] = body['holders'] as readonly { readonly token: number }[]
+  const [holder] = body['holders'] as readonly Holder[]
   if (holder === undefined) throw new Error(`nobody holds ${lock}`)
-  return holder.token
+  return holder
 }

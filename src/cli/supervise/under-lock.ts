@@ -1,6 +1,7 @@
 // Runs a command under a lock, from the grant to the release. Both `run` and `elect` use it.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { reportOf } from '../../client/internal.ts'
 import type { AttemptReport, ClientLock, StopRequest } from '../../client/internal.ts'
 import { defaultGraceMs, graceMaxMs } from './deadline.ts'
@@ -39,6 +40,7 @@ export interface UnderLockOptions {
 
 /** How long to wait for the cluster to confirm the release. It is short because it delays the process exit. */
 const releaseMaxMs = 5000
+const renewalPollMs = 10
 
 /**
  * Returns the command after `--`, which is required so that the command's flags are not parsed as ours. Also detects a
@@ -113,14 +115,16 @@ export async function runUnderLock({
   signals,
   output,
 }: UnderLockOptions): Promise<CommandResult> {
+  await waitForRenewal(lock, prepared.graceMs, signals.ended)
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
     await release(lock, reportOf(null, { isShutdown: true, cause: 'stopped before the command started' }), output)
     return { kind: 'ended', code: signals.code ?? 0 }
   }
   // If this process was suspended after the grant, another client may hold the lock by now. Do not start the command.
-  if (lock.remainingMs() <= 0) {
+  if (isLost(lock)) {
     prepared.watchdog.done()
+    await release(lock, reportOf('the lock was lost before the command started', null), null)
     return { kind: 'lost' }
   }
   const warn = (message: string): void => output.remark(message)
@@ -147,6 +151,25 @@ export async function runUnderLock({
   // Exit code 0 would tell the caller that the run is done.
   output.remark(`the command exited with 0 after ${stop}, so its run does not count as done`)
   return { kind: 'ended', code: signalCode(stop) }
+}
+
+/**
+ * Waits for one renewal if the grant arrived with only the grace period left, because the command would get SIGTERM at
+ * once. The wait also ends if the lock is lost or `stop` aborts.
+ */
+async function waitForRenewal(lock: HeldLock, graceMs: number, stop: AbortSignal): Promise<void> {
+  let remainingMs = lock.remainingMs()
+  while (remainingMs <= graceMs && !stop.aborted && !isLost(lock)) {
+    const beforeMs = remainingMs
+    await sleep(renewalPollMs)
+    remainingMs = lock.remainingMs()
+    if (remainingMs > beforeMs) return
+  }
+}
+
+/** Whether the lock has expired, or was revoked and must be released. */
+function isLost(lock: HeldLock): boolean {
+  return lock.remainingMs() <= 0 || lock.signal.aborted
 }
 
 /**
