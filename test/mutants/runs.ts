@@ -309,6 +309,13 @@ export const runMutants: readonly Mutant[] = [
     ],
   },
   {
+    name: 'an extra run hides the scheduled run that it overtook',
+    breaks: 'H51',
+    tests: ['testing/schedules'],
+    unseen,
+    edits: [{ file: 'src/client/jobs/decision.ts', find: '{ ...history, runs, reopened }', put: 'history' }],
+  },
+  {
     name: 'scheduled runs overtake a requested one',
     breaks: 'H51',
     tests: ['testing/schedules'],

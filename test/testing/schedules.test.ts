@@ -369,6 +369,9 @@ t.test(
     await cluster.advance(10_000)
     t.same([begun.slice(1), times], [['2026-12-27T09:00:04+00:00 1'], [new Date('2026-12-27T09:00:04Z')]])
     t.same(await announced(), { dueAt: '2026-12-27T23:59:00.000Z', overdue: false, requested: [] })
+    // A scheduler that starts after the extra run does not report the missed runs again.
+    start()
+    await cluster.advance(1_000)
     await jumpTo('2026-12-27T23:59:00Z')
     t.same([begun.at(-1), errors], ['2026-12-27T23:59:00Z 1', []])
   },
@@ -478,6 +481,32 @@ for (const count of [1, 2])
     await cluster.advance(1_000)
     t.same(begun, ['2026-12-24T23:59:00Z 1', `${run} 1`, '2026-12-25T00:00:00Z 1'])
   })
+
+for (const isCutShort of [true, false])
+  t.test(
+    `a run that an extra run overtook is ${isCutShort ? 'reported after a crash' : 'executed next'}`,
+    async (t) => {
+      const { begun, errors, start, crash, post } = jobOf(t)
+      const other = cluster.client()
+      const lock = await cluster.until(other.acquire(t.name))
+      const { work, finish } = slowWork()
+      const { client } = start({ work })
+      await cluster.advance(5_000)
+      const { run } = Object(await post('run-now'))
+      await cluster.advance(10_000)
+      await cluster.until(lock.release())
+      await cluster.until(other.close())
+      if (!isCutShort) finish()
+      await cluster.advance(1_000)
+      crash(client)
+      await jumpTo('2026-12-25T09:00:00Z')
+      start()
+      await cluster.advance(60_000)
+      const due = '2026-12-24T23:59:00Z'
+      t.same(begun, [`${run} 1`, isCutShort ? `${run} 2` : `${due} 1`])
+      t.same(missedIn(errors), isCutShort ? [due] : [])
+    },
+  )
 
 t.test('a retired schedule starts no run and is never overdue, and its work may retire it', async (t) => {
   const { begun, errors, start, announced } = jobOf(t)

@@ -265,7 +265,10 @@ function unfinishedRuns({ runs }: History, now: number): readonly string[] {
 
 /** The time after which earlier schedulers expected runs that did not begin, or null if they are not known to have. */
 function expectedAfter(plan: Plan, history: History): number | null {
-  const dueAt = unmetDueAt(plan, history, plan.startedAt)
+  // An extra run keeps the job from being overdue, but does not account for the scheduled run that it overtook.
+  const runs = history.runs.filter(({ name }) => isScheduledName(name))
+  const reopened = history.reopened?.filter(isScheduledName) ?? []
+  const dueAt = unmetDueAt(plan, { ...history, runs, reopened }, plan.startedAt)
   if (dueAt !== null) return plannedFor(plan, dueAt) - 1
   // Older clusters and schedulers announce nothing, but a run that outlasted its period has displaced later ones.
   const planned = latestTime(plan.timetable, plan.startedAt)
