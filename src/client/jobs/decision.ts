@@ -8,7 +8,7 @@
 // inherits what they may have left: the unfinished runs, and the runs that the cluster expected but never saw begin.
 //
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
-import { isScheduledName } from '../../base/run-names.ts'
+import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
 import type { JobStatus } from '../calls/responses.ts'
 import type { Pause, RunInfo } from '../shared/errors.ts'
 import { latestTime, runBefore, runTimeFor } from './periods.ts'
@@ -266,8 +266,8 @@ function unfinishedRuns({ runs }: History, now: number): readonly string[] {
 /** The time after which earlier schedulers expected runs that did not begin, or null if they are not known to have. */
 function expectedAfter(plan: Plan, history: History): number | null {
   // An extra run keeps the job from being overdue, but does not account for the scheduled run that it overtook.
-  const runs = history.runs.filter(({ name }) => isScheduledName(name))
-  const reopened = history.reopened?.filter(isScheduledName) ?? []
+  const runs = history.runs.filter(({ name }) => !isExtraName(name))
+  const reopened = history.reopened?.filter((name) => !isExtraName(name)) ?? []
   const dueAt = unmetDueAt(plan, { ...history, runs, reopened }, plan.startedAt)
   if (dueAt !== null) return plannedFor(plan, dueAt) - 1
   // Older clusters and schedulers announce nothing, but a run that outlasted its period has displaced later ones.
@@ -283,6 +283,9 @@ function isHandedOver(plan: Plan, { planned, start }: Period, history: History, 
   if (catchUpMs !== undefined && startedAt - start < catchUpMs) return true
   const before = runBefore(planned, history.runs)
   if (before !== undefined && endOf(before) >= planned) return true
+  // An extra run has gone first. Had it made up for a missed run, its scheduler would have announced a later time.
+  const isOvertaken = history.runs.some((run) => isExtraName(run.name) && endOf(run) >= start)
+  if (isOvertaken && announcedAt(history) === start) return true
   // Earlier schedulers were waiting for the resume, and a deployment during the pause must not cost their run.
   const isWithheld = history.pause !== undefined && Date.parse(history.pause.pausedAt) <= start
   if (isWithheld && (announcedAt(history) ?? Infinity) <= start) return true
@@ -327,6 +330,11 @@ function recordOf({ runs }: History, name: string): RunInfo | undefined {
 
 function hasBegun(history: History, name: string): boolean {
   return recordOf(history, name) !== undefined || history.reopened?.includes(name) === true
+}
+
+/** Whether the name is that of a run from `run-now`. */
+function isExtraName(name: string): boolean {
+  return isSchedulerName(name) && !isScheduledName(name)
 }
 
 function timeOf({ name }: RunInfo): number {
