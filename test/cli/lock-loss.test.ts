@@ -101,17 +101,30 @@ t.test(
   },
 )
 
-t.test('if run is stopped while its grant ages, the command starts after a renewal', waiting(), async (t) => {
-  const { body } = await call(lockUrl(url, 'aged', 'acquire'), { body: { ttlMs: 60_000 } })
-  const args = ['run', '--ttl', '20s', '--grace', '10s', '--wait', '1m', 'aged', '--', 'sleep', '0.5']
+/** Starts `run`, and keeps it stopped until its grant has less than the grace period left. */
+async function stopUntilGrantIsOld(t: Test, lock: string): Promise<RunningProcess> {
+  const { body } = await call(lockUrl(url, lock, 'acquire'), { body: { ttlMs: 60_000 } })
+  const args = ['run', '--ttl', '20s', '--grace', '10s', '--wait', '1m', lock, '--', 'sleep', '0.5']
   const run = start(t, args, { HOLDFAST_ENDPOINTS: url })
-  await until('run waits', async () => (await waitersOf(url, 'aged')) === 1)
+  await until('run waits', async () => (await waitersOf(url, lock)) === 1)
   run.signal('SIGSTOP')
-  await call(lockUrl(url, 'aged', 'release'), { body: { token: body['token'] } })
-  await until('less than the grace period is left', async () => (await holderOf('aged')).expiresInMs < 10_000)
+  await call(lockUrl(url, lock, 'release'), { body: { token: body['token'] } })
+  await until('less than the grace period is left', async () => (await holderOf(lock)).expiresInMs < 10_000)
+  return run
+}
+
+t.test('if run is stopped while its grant ages, the command starts after a renewal', waiting(), async (t) => {
+  const run = await stopUntilGrantIsOld(t, 'aged')
   run.signal('SIGCONT')
   const { code, err } = await run.ended
   t.equal(code, 0, err)
+})
+
+t.test('if such a grant has been revoked, run says that the command was not started', waiting(), async (t) => {
+  const run = await stopUntilGrantIsOld(t, 'revoked')
+  await call(lockUrl(url, 'revoked', 'revoke'), { body: { token: (await holderOf('revoked')).token } })
+  run.signal('SIGCONT')
+  t.match(await run.ended, { code: 114, err: /revoked was lost.*, and the command was not started$/m })
 })
 
 t.test('if run is stopped and then killed, its command dies at once', waiting(), async (t) => {

@@ -113,10 +113,10 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
       if (end.kind === 'ended') code = end.code
       else if (end.hasSurvivors)
         throw new Failure('lost', `lost leadership of ${name}, but the command could not be stopped`)
-      else
-        output.remark(
-          `lost leadership of ${name}; terminated the command${signals.ended.aborted ? '' : ' and campaigning again'}`,
-        )
+      else {
+        const effect = end.isUnstarted ? 'did not start the command' : 'terminated the command'
+        output.remark(`lost leadership of ${name}; ${effect}${signals.ended.aborted ? '' : ' and campaigning again'}`)
+      }
       return end.kind === 'ended' ? 'finished' : 'lost'
     },
     onError: (error) => {

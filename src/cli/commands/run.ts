@@ -192,10 +192,7 @@ export async function run(name: string, command: readonly string[], flags: RunFl
     const interrupted = signals.code === signalCode('SIGINT') ? signals.code : null
     if (end.kind === 'ended') return interrupted ?? end.code
     const why = end.why === undefined ? '' : ` (${printable(end.why)})`
-    const state = end.hasSurvivors
-      ? 'but the command could not be stopped, and may be running beside the next holder'
-      : 'and the command is no longer running. Run it again if its work is incomplete'
-    const message = `${printable(end.lock ?? name)} was lost${why}, ${state}`
+    const message = `${printable(end.lock ?? name)} was lost${why}, ${stateAfterLoss(end)}`
     if (interrupted === null) throw new Failure('lost', message)
     output.remark(message)
     return interrupted
@@ -219,6 +216,12 @@ export async function run(name: string, command: readonly string[], flags: RunFl
   } finally {
     await closeClient(client, output)
   }
+}
+
+function stateAfterLoss({ isUnstarted, hasSurvivors }: Extract<CommandResult, { kind: 'lost' }>): string {
+  if (isUnstarted) return 'and the command was not started'
+  if (hasSurvivors) return 'but the command could not be stopped, and may be running beside the next holder'
+  return 'and the command is no longer running. Run it again if its work is incomplete'
 }
 
 /** How the command ended. After a lock loss it also has, if known, the name of the lost lock and the reason. */

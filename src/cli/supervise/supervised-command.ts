@@ -43,8 +43,8 @@ export interface CommandOptions extends LaunchOptions {
 export type CommandResult =
   /** The command exited by itself. If signal n terminated it, the code is 128 + n. */
   | { readonly kind: 'ended'; readonly code: number }
-  /** The lock was lost. The command was terminated, unless some of its processes survived SIGKILL. */
-  | { readonly kind: 'lost'; readonly hasSurvivors?: true }
+  /** The lock was lost. The command was terminated, unless it had not started or some processes survived SIGKILL. */
+  | { readonly kind: 'lost'; readonly isUnstarted?: true; readonly hasSurvivors?: true }
 
 /** A deadline that moved by less than this is not sent to the watchdog again. */
 const sameDeadlineMs = 20

@@ -118,6 +118,7 @@ export async function runUnderLock({
   await waitForRenewal(lock, prepared.graceMs, signals.ended)
   // A termination signal arrived together with the grant, so do not start the command.
   if (signals.ended.aborted) {
+    prepared.watchdog.done()
     await release(lock, reportOf(null, { isShutdown: true, cause: 'stopped before the command started' }), output)
     return { kind: 'ended', code: signals.code ?? 0 }
   }
@@ -125,7 +126,7 @@ export async function runUnderLock({
   if (isLost(lock)) {
     prepared.watchdog.done()
     await release(lock, reportOf('the lock was lost before the command started', null), null)
-    return { kind: 'lost' }
+    return { kind: 'lost', isUnstarted: true }
   }
   const warn = (message: string): void => output.remark(message)
   using _zombies = warnOfZombies(warn)
