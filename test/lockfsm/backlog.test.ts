@@ -10,6 +10,7 @@ import { checkState } from '../../src/lockfsm/invariants.ts'
 import { tokenOf } from '../../src/lockfsm/rules/results.ts'
 import { nextDeadline } from '../../src/lockfsm/rules/expiry.ts'
 import { holdersIn } from '../../src/lockfsm/rules/holders.ts'
+import { multiLockWaitsFor } from '../../src/lockfsm/rules/multi-lock.ts'
 import { hasBacklog } from '../../src/lockfsm/rules/work-budget.ts'
 import { toRecords } from '../../src/lockfsm/state/records.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
@@ -39,10 +40,24 @@ function drained(state: LockState): LockState {
   return copy
 }
 
-function tryOnce(state: LockState, options: AcquireOptions): string {
+/** Sends an acquire that does not wait to a copy of the state. */
+function probe(state: LockState, options: AcquireOptions): { outcome: string; after: LockState } {
   const table = Object.assign(new Table(), { state: copyOf(state) })
-  const { result } = table.acquire({ ...options, node: 'probe' })
-  return result.kind === 'rejected' ? result.code : result.kind
+  const { result } = table.acquire({ node: 'probe', requestId: 'probe', ...options })
+  return { outcome: result.kind === 'rejected' ? result.code : result.kind, after: table.state }
+}
+
+const tryOnce = (state: LockState, options: AcquireOptions): string => probe(state, options).outcome
+
+/** Whether a multi-lock request that was waiting for one of these locks, and had not ended, has since been granted. */
+function hasServedMultiLock(before: LockState, after: LockState, { lock = '', others = [] }: AcquireOptions): boolean {
+  return [lock, ...others]
+    .flatMap((name) => before.locks.get(lockNamed(name)) ?? [])
+    .flatMap((each) => multiLockWaitsFor(before, each))
+    .some(
+      ({ request }) =>
+        !hasRequestEnded(request, before.time) && after.locks.get(request.lock.name)?.holder?.id === request.id,
+    )
 }
 
 /** The waiters of a revoked session have not ended: until the cleanup reaches them, they keep their queue positions. */
@@ -71,10 +86,15 @@ function checkAgainstDrained(state: LockState): void {
     { lock: 'b', mode: 'shared' },
     { lock: 'c', others: ['d'] },
   ] as const) {
-    const now = tryOnce(state, options)
+    const { outcome: now, after } = probe(state, options)
     seen.add(now)
+    // The order in which its locks become free decides whether a multi-lock waiter is overtaken, and a probe changes it.
+    const later = hasServedMultiLock(state, after, options) ? drained(after) : done
     if ((now === 'lock_held' && !hasRevokedWaiter(state, options.lock)) || now === 'limit_mismatch')
-      ok(tryOnce(done, options) !== 'granted', `${now} for ${options.lock}, which is about to be free`)
+      ok(
+        tryOnce(later, { ...options, node: 'second', requestId: 'second' }) !== 'granted',
+        `${now} for ${options.lock}, which is about to be free`,
+      )
   }
 }
 
@@ -129,4 +149,17 @@ t.test('L2 no new request passes the waiter of a revoked session before the clea
   t.match(table.acquire(permit).result, { code: 'lock_held', queueLength: 2 })
   t.same(table.queue('a'), ['third', 'last'], 'the rejection reports the waiters that are still queued')
   t.equal(tryOnce(drained(table.state), permit), 'granted')
+})
+
+t.test('H55 a new request that frees the last lock of a multi-lock waiter does not pass it', async (t) => {
+  const table = new Table({ phaseWorkMax: 1 })
+  for (const [index, lock] of ['b', 'x', 'c'].entries()) table.hold({ lock, ttlMs: 1000 + index })
+  table.acquire({ lock: 'c', others: ['b'], requestId: 'both', waitMs: 60_000 })
+  for (const waitMs of [1500, 1500, 60_000]) table.acquire({ lock: 'b', waitMs })
+  table.at(2000)
+  checkAgainstDrained(table.state)
+
+  t.equal(tryOnce(drained(table.state), { lock: 'c' }), 'granted', 'the backlog alone gives b to its last waiter')
+  t.match(table.acquire({ lock: 'c' }).result, { code: 'lock_held' })
+  t.equal(table.state.locks.get(lockNamed('c'))?.holder?.id, 'both')
 })
