@@ -62,7 +62,10 @@ const pools: Readonly<Record<string, PostgresQueries>> = {
   'a database of pg-promise': promised,
   'a pool in a wrapper': { query: (text, values) => pool.query(text, values) },
   'a wrapped pool on a busy server, where one of two queries starts late': {
-    query: (text, values) => sleep(isLate(text) ? 500 : 0).then(() => pool.query(text, values)),
+    query: async (text, values) => {
+      if (isLate(text)) await sleep(500)
+      return pool.query(text, values)
+    },
   },
 }
 for (const [name, given] of Object.entries(pools)) {
