@@ -89,7 +89,7 @@ function checkAgainstDrained(state: LockState): void {
     const { outcome: now, after } = probe(state, options)
     seen.add(now)
     // The order in which its locks become free decides whether a multi-lock waiter is overtaken, and a probe changes it.
-    const later = hasServedMultiLock(state, after, options) ? drained(after) : done
+    const later = now === 'lock_held' && hasServedMultiLock(state, after, options) ? drained(after) : done
     if ((now === 'lock_held' && !hasRevokedWaiter(state, options.lock)) || now === 'limit_mismatch')
       ok(
         tryOnce(later, { ...options, node: 'second', requestId: 'second' }) !== 'granted',
