@@ -316,19 +316,6 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/client/jobs/decision.ts', find: '{ ...history, runs, reopened }', put: 'history' }],
   },
   {
-    name: 'a starting scheduler executes a missed run that an extra run has made up for',
-    breaks: 'H51',
-    tests: ['testing/schedules'],
-    unseen,
-    edits: [
-      {
-        file: 'src/client/jobs/decision.ts',
-        find: 'isOvertaken && announcedAt(history) === start',
-        put: 'isOvertaken',
-      },
-    ],
-  },
-  {
     name: 'scheduled runs overtake a requested one',
     breaks: 'H51',
     tests: ['testing/schedules'],

@@ -482,59 +482,48 @@ for (const count of [1, 2])
     t.same(begun, ['2026-12-24T23:59:00Z 1', `${run} 1`, '2026-12-25T00:00:00Z 1'])
   })
 
-/** Starts an extra run that goes ahead of the run of 23:59, which has been waiting for the lock. */
-async function overtake(name: string, { start, post }: ReturnType<typeof jobOf>) {
-  const other = cluster.client()
-  const lock = await cluster.until(other.acquire(name))
-  const { work, finish } = slowWork()
-  const { client } = start({ work })
-  await cluster.advance(5_000)
-  const { run } = Object(await post('run-now'))
-  await cluster.advance(10_000)
-  await cluster.until(lock.release())
-  await cluster.until(other.close())
-  await cluster.advance(60_000)
-  return { client, finish, run }
-}
+for (const isCutShort of [true, false])
+  t.test(
+    `a run that an extra run overtook is ${isCutShort ? 'reported after a crash' : 'executed next'}`,
+    async (t) => {
+      const { begun, errors, start, crash, post } = jobOf(t)
+      const other = cluster.client()
+      const lock = await cluster.until(other.acquire(t.name))
+      const { work, finish } = slowWork()
+      const { client } = start({ work })
+      await cluster.advance(5_000)
+      const { run } = Object(await post('run-now'))
+      await cluster.advance(10_000)
+      await cluster.until(lock.release())
+      await cluster.until(other.close())
+      if (!isCutShort) finish()
+      await cluster.advance(1_000)
+      crash(client)
+      await jumpTo('2026-12-25T09:00:00Z')
+      start()
+      await cluster.advance(60_000)
+      const due = '2026-12-24T23:59:00Z'
+      t.same(begun, [`${run} 1`, isCutShort ? `${run} 2` : `${due} 1`])
+      t.same(missedIn(errors), isCutShort ? [due] : [])
+    },
+  )
 
-t.test('a scheduler that starts during an extra run stands by for the run that it overtook', async (t) => {
-  const job = jobOf(t)
-  const { finish, run } = await overtake(t.name, job)
-  job.start()
-  await cluster.advance(1_000)
-  finish()
-  await cluster.advance(1_000)
-  t.same([job.begun, job.errors], [[`${run} 1`, '2026-12-24T23:59:00Z 1'], []])
-})
-
-for (const [outcome, restartAt, executed, missed] of [
-  ['executed in its period', '2026-12-25T09:00:00Z', ['2026-12-24T23:59:00Z 1'], []],
-  ['reported later', '2026-12-26T09:00:00Z', [], ['2026-12-24T23:59:00Z', '2026-12-25T23:59:00Z']],
-] as const)
-  t.test(`after a crash, a run that an extra run overtook is ${outcome}`, async (t) => {
-    const job = jobOf(t)
-    const { client, run } = await overtake(t.name, job)
-    job.crash(client)
-    await jumpTo(restartAt)
-    job.start()
-    await cluster.advance(60_000)
-    t.same(job.begun.toSorted(), [...executed, `${run} 1`, `${run} 2`])
-    t.same(missedIn(job.errors), missed)
-  })
-
-t.test('a missed run is not executed after `once` has made up for it under another name', async (t) => {
-  const { begun, errors, start, crash } = jobOf(t)
-  const { client } = start()
-  await cluster.advance(2_000)
-  crash(client)
-  await jumpTo('2026-12-26T09:00:00Z')
-  const operator = cluster.client()
-  await cluster.until(operator.once(t.name, '2026-12-26', () => {}))
-  await cluster.until(operator.close())
-  start()
-  await cluster.advance(1_000)
-  t.same([begun, errors], [['2026-12-24T23:59:00Z 1'], []])
-})
+t.test(
+  'a missed run is neither executed nor reported after `once` has made up for it under another name',
+  async (t) => {
+    const { begun, errors, start, crash } = jobOf(t)
+    const { client } = start()
+    await cluster.advance(2_000)
+    crash(client)
+    await jumpTo('2026-12-26T09:00:00Z')
+    const operator = cluster.client()
+    await cluster.until(operator.once(t.name, '2026-12-26', () => {}))
+    await cluster.until(operator.close())
+    start()
+    await cluster.advance(1_000)
+    t.same([begun, errors], [['2026-12-24T23:59:00Z 1'], []])
+  },
+)
 
 t.test('a retired schedule starts no run and is never overdue, and its work may retire it', async (t) => {
   const { begun, errors, start, announced } = jobOf(t)

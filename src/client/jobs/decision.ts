@@ -265,7 +265,8 @@ function unfinishedRuns({ runs }: History, now: number): readonly string[] {
 
 /** The time after which earlier schedulers expected runs that did not begin, or null if they are not known to have. */
 function expectedAfter(plan: Plan, history: History): number | null {
-  // An extra run keeps the job from being overdue, but does not account for the scheduled run that it overtook.
+  // An extra run may have overtaken the scheduled run, which must then be reported. That run is not executed, because
+  // the history looks the same if the extra run has made up for it.
   const runs = history.runs.filter(({ name }) => !isExtraName(name))
   const reopened = history.reopened?.filter((name) => !isExtraName(name)) ?? []
   const dueAt = unmetDueAt(plan, { ...history, runs, reopened }, plan.startedAt)
@@ -283,9 +284,6 @@ function isHandedOver(plan: Plan, { planned, start }: Period, history: History, 
   if (catchUpMs !== undefined && startedAt - start < catchUpMs) return true
   const before = runBefore(planned, history.runs)
   if (before !== undefined && endOf(before) >= planned) return true
-  // An extra run has gone first. Had it made up for a missed run, its scheduler would have announced a later time.
-  const isOvertaken = history.runs.some((run) => isExtraName(run.name) && endOf(run) >= start)
-  if (isOvertaken && announcedAt(history) === start) return true
   // Earlier schedulers were waiting for the resume, and a deployment during the pause must not cost their run.
   const isWithheld = history.pause !== undefined && Date.parse(history.pause.pausedAt) <= start
   if (isWithheld && (announcedAt(history) ?? Infinity) <= start) return true
