@@ -1,32 +1,33 @@
-// Assigns test files to the suites of suites.mjs. Paths are relative to the root of the repository.
+// Finds the test files, and assigns each to a tier, a phase and a suite by its name and its directory. Paths are relative
+// to the root of the repository.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { suites } from './suites.mjs'
 
+/**
+ * @typedef {object} Kind
+ * @property {'quick' | 'long' | 'release'} tier
+ * @property {'in-process' | 'processes' | 'deadlines'} phase See runner.mjs.
+ */
+
+/** @type {Record<string, Kind>} The kinds of test files, by the suffix in `NAME.SUFFIX.test.ts`. See test/README.md. */
+const kinds = {
+  '': { tier: 'quick', phase: 'in-process' },
+  slow: { tier: 'long', phase: 'in-process' },
+  process: { tier: 'long', phase: 'processes' },
+  deadline: { tier: 'long', phase: 'deadlines' },
+  release: { tier: 'release', phase: 'processes' },
+  'deadline.release': { tier: 'release', phase: 'deadlines' },
+}
+
+/**
+ * The files or the program of a suite that run in the same tier and phase.
+ * @typedef {import('./suites.mjs').Suite & Kind & { files?: string[], isPartial?: true }} Group
+ */
+
 /** @param {string} file */
 export function sourceOf(file) {
   return file.replace(/^build\//, '').replace(/\.js$/, '.ts')
-}
-
-/**
- * A file belongs to the suite with the longest path that matches it. Suites that repeat tests do not compete for files.
- * @param {string} source
- */
-function suiteOf(source) {
-  const claims = suites.flatMap((suite) => (suite.repeats ? [] : (suite.paths ?? []).map((path) => ({ suite, path }))))
-  const matching = claims.filter(({ path }) => source.startsWith(`test/${path}`))
-  return matching.sort((a, b) => b.path.length - a.path.length)[0]?.suite
-}
-
-/**
- * The suites of these files, each limited to them. They use the full run counts, and all can record coverage.
- * @param {string[]} sources
- */
-export function suitesFor(sources) {
-  return suites.flatMap((suite) => {
-    const paths = sources.filter((source) => suiteOf(source) === suite).map((source) => source.slice('test/'.length))
-    return paths.length === 0 ? [] : { ...suite, paths, env: {}, coverage: undefined }
-  })
 }
 
 /**
@@ -35,25 +36,68 @@ export function suitesFor(sources) {
  */
 export function testsIn(directory) {
   const files = readdirSync(directory, { recursive: true }).filter((file) => file.endsWith('.test.ts'))
-  return files.map((file) => join(directory, file))
+  return files.map((file) => join(directory, file)).sort()
+}
+
+/** @returns {Group[]} The groups of all suites. */
+export function allGroups() {
+  const sources = testsIn('test')
+  const owned = groupsOf(sources)
+  return suites.flatMap((suite) => {
+    if (suite.program !== undefined) return { tier: 'release', phase: 'processes', ...suite }
+    if (suite.repeats !== undefined)
+      return { tier: 'release', phase: 'in-process', ...suite, files: repeatedBy(suite, sources).map(compiledOf) }
+    const groups = owned.filter(({ name }) => name === suite.name)
+    if (groups.length === 0) throw new Error(`The suite ${suite.name} has no test file in test/${suite.directory}.`)
+    return groups
+  })
 }
 
 /**
- * The compiled test files that a suite runs.
- * @param {import('./suites.mjs').Suite} suite
+ * Groups these files by suite and kind.
+ * @param {string[]} sources
+ * @returns {Group[]}
  */
-export function filesOf({ name, paths, except = [], repeats, calling }) {
-  const all = testsIn('test')
-  const sources = paths.flatMap((path) => {
-    const matching = all.filter((source) => source.startsWith(`test/${path}`))
-    if (matching.length === 0) throw new Error(`suite ${name}: no test file starts with ${path}`)
-    return matching
+export function groupsOf(sources) {
+  return suites.flatMap((suite) => {
+    const owned = sources.filter((source) => suiteOf(source) === suite)
+    return Object.entries(kinds).flatMap(([suffix, kind]) => {
+      const files = owned.filter((source) => suffixOf(source) === suffix).map(compiledOf)
+      const { needs = [], releaseNeeds = [] } = suite
+      const allNeeds = kind.tier === 'release' ? [...needs, ...releaseNeeds] : needs
+      return files.length === 0 ? [] : { ...suite, ...kind, needs: allNeeds, files }
+    })
   })
-  return [...new Set(sources)]
-    .filter((source) => repeats || suiteOf(source).name === name)
-    .filter((source) => !except.some((path) => source.startsWith(`test/${path}`)))
+}
+
+function compiledOf(source) {
+  return `build/${source.replace(/\.ts$/, '.js')}`
+}
+
+function suffixOf(source) {
+  const suffix = /\.([a-z.]+)\.test\.ts$/.exec(source)?.[1] ?? ''
+  if (Object.hasOwn(kinds, suffix)) return suffix
+  const known = Object.keys(kinds).filter(Boolean).join(', ')
+  throw new Error(`${source} has the unknown suffix "${suffix}". Use one of these, or none: ${known}.`)
+}
+
+/** Of the suites that take this kind of file, the one with the innermost directory owns it. */
+function suiteOf(source) {
+  const suffix = suffixOf(source)
+  const isInProcess = kinds[suffix].phase === 'in-process'
+  return suites
+    .filter(({ directory }) => directory !== undefined && source.startsWith(`test/${directory}`))
+    .filter((suite) => (isInProcess ? suite.suffix === suffix : suite.suffix === undefined))
+    .sort((a, b) => b.directory.length - a.directory.length)[0]
+}
+
+function repeatedBy({ name, repeats: { prefixes = [''], except = [], calling } }, sources) {
+  const startsWith = (source) => (prefix) => source.startsWith(`test/${prefix}`)
+  const unused = prefixes.find((prefix) => !sources.some((source) => startsWith(source)(prefix)))
+  if (unused !== undefined) throw new Error(`The suite ${name} repeats test/${unused}, but there is no such test file.`)
+  return sources
+    .filter((source) => prefixes.some(startsWith(source)) && !except.some(startsWith(source)))
     .filter((source) => calling === undefined || contains(source, calling))
-    .map((source) => `build/${source.replace(/\.ts$/, '.js')}`)
 }
 
 /** Whether a test file or the test code that it imports matches a pattern. */

@@ -5,7 +5,7 @@ import { relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { withCoverage } from './coverage.mjs'
-import { sourceOf, suitesFor, testsIn } from './files.mjs'
+import { allGroups, groupsOf, sourceOf, testsIn } from './files.mjs'
 import { openJournal } from './results.mjs'
 import { run, runSuites } from './runner.mjs'
 import { runSingleFiles } from './single-files.mjs'
@@ -16,17 +16,20 @@ const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
   npm test                   the quick tier, under three minutes
   npm test -- long           the long tier, which CI runs after the quick tier
   npm test -- all            both tiers, with a coverage report
-  npm test -- release        all three tiers, for hours; with --resume, only what has not passed yet
-  npm test -- SUITE ...      these suites; a suite that is a single program also takes flags, such as --help
+  npm test -- release        all three tiers; with --resume, only what has not passed yet
+  npm test -- SUITE ...      these suites, in all tiers or in a named one; a suite that is a program takes flags, such as --help
   npm test -- DIRECTORY      every test file in this directory, of all tiers
   npm test -- FILE           this file with its full output, from source (.ts) or compiled (.js)
 
   --coverage                 print a coverage report
+  --jobs N                   run N jobs at once; the default is one more than the number of cores
+  --stall SEED               stop each job's processes for 3 s at seeded moments, except in tests of deadlines (Linux)
+  --stall-every SECONDS      the average time between stalls; the default is 20
   --grep TEXT                with a path: run only the tests that have this text or /pattern/ in their titles
   --inspect, --inspect-brk   with a path: start the debugger
   --watch                    with one file: run it again on every save
 
-${suites.map(({ name, tier, about }) => `  ${name.padEnd(16)}${tier.padEnd(9)}${about}`).join('\n')}`
+${suites.map(({ name, about }) => `  ${name.padEnd(16)}${about}`).join('\n')}`
 
 /** The tiers that each word selects. */
 const tiersOf = { quick: ['quick'], long: ['long'], all: ['quick', 'long'], release: ['quick', 'long', 'release'] }
@@ -62,6 +65,9 @@ function parse(args) {
   const options = {
     grep: { type: 'string', multiple: true, default: [] },
     coverage: { type: 'boolean' },
+    jobs: { type: 'string' },
+    stall: { type: 'string' },
+    'stall-every': { type: 'string', default: '20' },
     resume: { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
   }
@@ -87,12 +93,16 @@ function pathOf(word) {
 function runNamed(words, flags) {
   if (needsFullOutput(flags)) rejectUsage('--grep, --inspect and --watch need a test file or directory.')
   const tiers = words.flatMap((word) => tiersOf[word] ?? [])
-  const selected = suites.filter(({ name, tier }) => words.includes(name) || tiers.includes(tier))
-  const isCovered = flags.coverage || words.includes('all')
-  if (!words.includes('release')) return runSelected(selected, { required: words, isCovered })
+  const names = words.filter((word) => !Object.hasOwn(tiersOf, word))
+  const selected = allGroups()
+    .filter(({ tier }) => tiers.length === 0 || tiers.includes(tier))
+    .filter(({ name }) => names.length === 0 || names.includes(name))
+  if (selected.length === 0) rejectUsage(`There is no test of ${names.join(' or ')} in that tier.`)
+  const coverage = flags.coverage || words.includes('all')
+  if (!words.includes('release')) return runSelected(selected, { ...flags, coverage }, { required: names })
   // A release needs every suite, so one that this machine cannot run is a failure.
   const journal = openJournal('.holdfast/release.jsonl', { isResumed: flags.resume })
-  return runSelected(selected, { isCovered, journal })
+  return runSelected(selected, flags, { journal })
 }
 
 async function runPaths(paths, flags) {
@@ -101,9 +111,13 @@ async function runPaths(paths, flags) {
   if (files.length === 0) rejectUsage(`There is no test file in ${paths.join(' or ')}.`)
   if (files.length > 1 && flags.nodeFlags.includes('--watch')) rejectUsage('--watch takes only one file.')
   if (flags.coverage && needsFullOutput(flags)) rejectUsage('--coverage cannot be combined with other flags.')
-  const selected = suitesFor(files.map(sourceOf))
-  if (!needsFullOutput(flags) && (flags.coverage || paths.some(isDirectory)))
-    return runSelected(selected, { isCovered: flags.coverage })
+  if (flags.stall !== undefined && needsFullOutput(flags))
+    rejectUsage('--stall cannot be combined with --grep, --inspect or --watch.')
+  // Files that are selected by path use the full run counts, and all of them can record coverage.
+  const overrides = { env: {}, isPartial: true, ...(flags.coverage && { coverage: undefined }) }
+  const selected = groupsOf(files.map(sourceOf)).map((group) => ({ ...group, ...overrides }))
+  if (!needsFullOutput(flags) && (flags.coverage || flags.stall !== undefined || paths.some(isDirectory)))
+    return runSelected(selected, flags)
 
   // The file may not use everything that its suite needs, so it also runs if something cannot be installed.
   const installs = selected.flatMap(({ needs = [] }) => needs).filter((need) => need.obstacle() === null)
@@ -118,9 +132,20 @@ function needsFullOutput({ grep, nodeFlags }) {
   return grep.length > 0 || nodeFlags.length > 0
 }
 
-function runSelected(selected, { required = selected.map(({ name }) => name), isCovered, journal }) {
-  const runAll = (coverage) => runSuites(selected, { required, coverage, journal })
-  return build() || (isCovered ? withCoverage(runAll) : runAll(null))
+function runSelected(selected, flags, { required = selected.map(({ name }) => name), journal } = {}) {
+  const jobs = flags.jobs === undefined ? undefined : Math.ceil(positiveFlag(flags, 'jobs'))
+  const everySeconds = positiveFlag(flags, 'stall-every')
+  const stalls = flags.stall === undefined ? undefined : { seed: flags.stall, everySeconds }
+  if (stalls !== undefined && process.platform !== 'linux') rejectUsage('--stall works only on Linux.')
+  const runAll = (coverage) => runSuites(selected, { required, coverage, journal, jobs, stalls })
+  return build() || (flags.coverage ? withCoverage(runAll) : runAll(null))
+}
+
+function positiveFlag(flags, name) {
+  const value = Number(flags[name])
+  return value > 0 && value < Infinity
+    ? value
+    : rejectUsage(`--${name} must be a positive number, not "${flags[name]}".`)
 }
 
 function build(...flags) {

@@ -1,18 +1,23 @@
 // Runs suites. Test files run in plain Node.js processes, several in each (batch.mjs). Tap's own runner would add module
 // loaders to every process that a test starts, which doubles the start time of a node.
+//
+// A run has two stages. The phases `in-process` and `processes` share the machine, because their tests tolerate any
+// delay. Then the jobs of the phase `deadlines` run one at a time.
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { availableParallelism, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { filesOf, sourceOf } from './files.mjs'
+import { sourceOf } from './files.mjs'
 import { cpuSeconds, excerpt, printResult, printSummary, splitOutput } from './results.mjs'
-import { runConcurrently } from './scheduler.mjs'
+import { jobVariable, stallRepeatedly } from './stalls.mjs'
 
 const timeoutSeconds = 900
 /** Larger batches save little more, and leave cores idle at the end of a run. */
 const batchSizeMax = 16
+/** Tests with sockets and processes often wait, so one job for each core would leave the machine partly idle. */
+const defaultJobs = Math.min(availableParallelism() + 1, 8)
 export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
 
 /**
@@ -34,14 +39,16 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
 
 /**
  * Prints a line for each test file and program, and then a summary. Returns an exit code.
- * @param {import('./suites.mjs').Suite[]} selected
+ * @param {import('./files.mjs').Group[]} selected
  * @param {object} options
  * @param {string[]} options.required A suite that this machine cannot run is skipped, except in CI or if it is
  * named here.
  * @param {string | null} options.coverage The directory for coverage data.
  * @param {ReturnType<typeof import('./results.mjs').openJournal>} [options.journal] Its results are not run again.
+ * @param {number} [options.jobs] How many jobs share the machine.
+ * @param {Parameters<typeof stallRepeatedly>[1]} [options.stalls]
  */
-export async function runSuites(selected, { required, coverage, journal }) {
+export async function runSuites(selected, { required, coverage, journal, jobs: jobsMax = defaultJobs, stalls }) {
   const scratch = mkdtempSync(join(tmpdir(), 'holdfast-test-logs-'))
   process.on('exit', () => rmSync(scratch, { recursive: true, force: true }))
   const results = [...(journal?.earlier ?? [])]
@@ -63,12 +70,16 @@ export async function runSuites(selected, { required, coverage, journal }) {
 
   const isDone = (suite, name) => results.some((result) => result.suite === suite.name && result.name === name)
   const jobs = jobsOf(runnable, isDone)
-  const context = { scratch, coverage, report, isResumed: (journal?.earlier.length ?? 0) > 0 }
-  const sharing = jobs.filter(({ suite }) => !suite.usesAllCores)
-  await runConcurrently(sharing.map((job) => () => runJob(job, context)))
-  for (const job of jobs.filter(({ suite }) => suite.usesAllCores)) await runJob(job, context)
+  const context = { scratch, coverage, report, stalls, isResumed: (journal?.earlier.length ?? 0) > 0 }
+  const isAlone = ({ suite }) => suite.phase === 'deadlines'
+  const sharing = jobs.filter((job) => !isAlone(job))
+  const work = async () => {
+    while (sharing.length > 0) await runJob(sharing.shift(), context)
+  }
+  await Promise.all(Array.from({ length: jobsMax }, work))
+  for (const job of jobs.filter(isAlone)) await runJob(job, { ...context, stalls: undefined })
   if (isInterrupted) return 130
-  printSummary(results)
+  printSummary(results, selected)
   return results.some(({ failed }) => failed > 0) ? 1 : 0
 }
 
@@ -93,9 +104,8 @@ function jobsOf(selected, isDone) {
       (error) => error.message,
     )
     if (suite.program === undefined) {
-      const files = filesOf(suite)
       return roundsOf(suite).flatMap((round) => {
-        const left = files.filter((file) => !isDone(suite, nameIn(round, file)))
+        const left = suite.files.filter((file) => !isDone(suite, nameIn(round, file)))
         return batchesOf(suite, left).map((batch) => ({ suite: round, files: batch, installError }))
       })
     }
@@ -115,8 +125,8 @@ function nameIn({ round }, file) {
 }
 
 /** Neighbors load the same modules. The batches depend only on the list of files, so that a failure is repeatable. */
-function batchesOf({ sharesProcesses }, files) {
-  if (!sharesProcesses) return files.map((file) => [file])
+function batchesOf({ phase }, files) {
+  if (phase !== 'in-process') return files.map((file) => [file])
   const count = Math.ceil(files.length / batchSizeMax)
   const sorted = files.toSorted()
   const start = (batch) => Math.round((batch * files.length) / count)
@@ -133,27 +143,32 @@ async function runJob({ suite, files, name, args, installError }, context) {
 
 async function runProgram(suite, name, args, context) {
   const resume = context.isResumed && suite.resumes ? ['--resume'] : []
-  const { exitCode, output, ...times } = await runLogged(suite, [`build/${suite.program}`, ...args, ...resume], context)
+  const { exitCode, output, stalled, ...times } = await runLogged(
+    suite,
+    [`build/${suite.program}`, ...args, ...resume],
+    context,
+  )
   if (exitCode === 0) process.stdout.write(output)
   const failed = Math.sign(exitCode)
-  return { suite: suite.name, name, passed: 1 - failed, failed, ...times, output: excerpt(output) }
+  return { suite: suite.name, name, passed: 1 - failed, failed, ...times, output: excerpt(output) + stalled }
 }
 
 /** Reports one result for each file. Starts another process whenever one ends before the last file. */
 export async function runFiles(suite, files, context) {
   const batch = fileURLToPath(new URL('batch.mjs', import.meta.url))
   for (let left = files; left.length > 0 && !isInterrupted;) {
-    const { exitCode, output } = await runLogged(suite, [batch, ...left], context)
+    const { exitCode, output, stalled } = await runLogged(suite, [batch, ...left], context)
     const { results, rest, isInFile } = splitOutput(output)
     const last = results.at(-1)
     const ending = `${rest}\nThe process ended with code ${exitCode}`
     if (isInFile || last === undefined) results.push(failure(suite.name, '', `${ending} before its tests had ended`))
     else if (exitCode !== 0 && last.failed === 0) Object.assign(last, { failed: 1, output: ending })
     for (const [at, result] of results.entries()) {
-      const repeat = `\nTo repeat it:\n  ${repeatCommand(suite, left.slice(0, at + 1))}`
+      const repeat = `${stalled}\nTo repeat it:\n  ${repeatCommand(suite, left.slice(0, at + 1))}`
       context.report({
         ...result,
         suite: suite.name,
+        tier: suite.tier,
         name: nameIn(suite, left[at]),
         output: excerpt(result.output) + repeat,
       })
@@ -169,18 +184,19 @@ function repeatCommand({ env = {}, node = 'node' }, files) {
 }
 
 /** Runs Node.js as the suite needs it, and collects its output. */
-async function runLogged(suite, args, { scratch, coverage }) {
+async function runLogged(suite, args, { scratch, coverage, stalls }) {
   const isRecorded = coverage !== null && suite.coverage !== false
   const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ''} --import=${new URL('coverage-recorder.mjs', import.meta.url).href}`
   // Node.js 22 and later can reuse compiled modules, which would make coverage imprecise.
   const recording = isRecorded
     ? { TEST_COVERAGE: coverage, NODE_OPTIONS }
     : { NODE_COMPILE_CACHE: join(scratch, 'cache') }
-  const env = { ...testEnvironment, ...recording, ...suite.env }
+  const id = randomUUID()
+  const env = { ...testEnvironment, ...recording, ...suite.env, [jobVariable]: id }
   // Loading these certificates can double the start time of every Node.js process.
   if (!suite.usesRegistry) env.NODE_EXTRA_CA_CERTS = undefined
   const startedAt = performance.now()
-  const log = join(scratch, randomUUID())
+  const log = join(scratch, id)
   const descriptor = openSync(log, 'w')
   // Suites without coverage have busy loops, or run on another Node.js.
   const flags = suite.coverage === false ? [] : v8Flags
@@ -192,12 +208,19 @@ async function runLogged(suite, args, { scratch, coverage }) {
   closeSync(descriptor)
   // Tap's own timeout cannot interrupt a busy loop.
   const timer = setTimeout(() => child.kill('SIGKILL'), (suite.hoursMax ?? 0) * 3_600_000 || timeoutSeconds * 1500)
+  const ended = new AbortController()
+  const job = { pid: child.pid, id, name: args.filter((arg) => arg.startsWith('build/')).join() }
+  const stalling = stalls === undefined ? [] : stallRepeatedly(job, stalls, ended.signal)
   const exitCode = await status
   clearTimeout(timer)
+  ended.abort()
   // The system adds the CPU time of a child to ours when the child ends.
   const cpu = cpuSeconds() - cpuCounted
   cpuCounted += cpu
-  return { exitCode, output: readFileSync(log, 'utf8'), seconds: (performance.now() - startedAt) / 1000, cpu }
+  const seconds = (performance.now() - startedAt) / 1000
+  const moments = (await stalling).map((second) => second.toFixed(1)).join(', ')
+  const stalled = moments === '' ? '' : `\nWith --stall ${stalls.seed}, its process was stopped after ${moments} s.`
+  return { exitCode, output: readFileSync(log, 'utf8'), stalled, seconds, cpu }
 }
 
 /**

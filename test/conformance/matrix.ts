@@ -1,7 +1,7 @@
 // The conformance matrix: what each recipe tells its caller, and what happens to its lock, after each event. A recipe
-// has one row for all its modes. The types require every cell, and node.test.ts requires a row for every recipe.
+// has one row for all its modes. The types require every cell, and node.slow.test.ts requires a row for every recipe.
 
-/** Except for `denied`, each event happens while the work runs. In node.test.ts, a rival waits for the lock. */
+/** Except for `denied`, each event happens while the work runs. In node.slow.test.ts, a rival waits for the lock. */
 export const events = [
   'denied',
   'outage shorter than the TTL',

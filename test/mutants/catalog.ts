@@ -74,5 +74,5 @@ const sampled = new Set([
   'the chain of the log is not verified',
 ])
 
-/** A small cross-section of the mutants, which sample.test.ts runs to test the harness itself. */
+/** A small cross-section of the mutants, which sample.slow.test.ts runs to test the harness itself. */
 export const sample: readonly Mutant[] = mutants.filter(({ name }) => sampled.has(name))

@@ -23,7 +23,7 @@ export function testsFor(root: string, { edits, tests = [] }: Mutant): readonly 
     const stem = basename(file, '.ts')
     found.push(...testsIn(root, mirrorOf(root, file)).filter((test) => basename(test).startsWith(stem)))
   }
-  found.push(...tests.map((test) => `${test}.test.js`))
+  found.push(...tests.flatMap((test) => filesNamed(root, test)))
   const folders = edits.map(({ file }) => mirrorOf(root, file))
   for (const directory of [...folders, ...clusterTests]) found.push(...testsIn(root, directory))
   return [...new Set(found)]
@@ -48,6 +48,12 @@ export async function runTest(root: string, test: string, silenceMs: number): Pr
 function mirrorOf(root: string, file: string): string {
   const directory = dirname(file).replace(/^src\/?/, '')
   return existsSync(join(root, 'build/test', directory)) ? directory : mirrorOf(root, dirname(file))
+}
+
+/** The test files with this name, whatever suffix shows their tier. */
+function filesNamed(root: string, test: string): readonly string[] {
+  const files = testsIn(root, dirname(test)).filter((file) => file.startsWith(`${test}.`))
+  return files.length > 0 ? files : [`${test}.test.js`]
 }
 
 function testsIn(root: string, directory: string): readonly string[] {

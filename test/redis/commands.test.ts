@@ -1,4 +1,4 @@
-// The commands of the Redis port, where they differ from Redis or meet the rest of Holdfast. differential.test.ts
+// The commands of the Redis port, where they differ from Redis or meet the rest of Holdfast. differential.process.test.ts
 // compares everything else with a real Redis.
 import { setImmediate } from 'node:timers/promises'
 import t from 'tap'

@@ -1,4 +1,4 @@
-// The limits and the isolation of the Lua sandbox. differential.test.ts compares ordinary scripts with a real Redis.
+// The limits and the isolation of the Lua sandbox. differential.process.test.ts compares ordinary scripts with a real Redis.
 import t from 'tap'
 import { keyLimits } from '../../src/service/key-draft.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'

@@ -1,4 +1,5 @@
-// Lets `npm test` run a part of an expensive test. The `full-counts` suite repeats every file that calls `runCount`.
+// Lets `npm test` run a part of an expensive test. The `full-counts` suite of the release tier repeats every
+// file that calls `runCount`.
 
 /** Returns a fifth of `full` in the quick tier, rounded up, and `full` everywhere else. */
 export function runCount(full: number): number {

@@ -1,4 +1,4 @@
-// The scripts that differential.test.ts runs under both flock(1) and `holdfast run`.
+// The scripts that differential.process.test.ts runs under both flock(1) and `holdfast run`.
 import type { Script, Setting } from './shell.ts'
 
 export interface Scenario {

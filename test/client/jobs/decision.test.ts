@@ -1,5 +1,5 @@
 // A property test of the scheduler's decision, with a model in place of the cluster. It plays many more histories than
-// testing/schedule-faults.test.ts, which runs the real client.
+// testing/schedule-faults.slow.test.ts, which runs the real client.
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { closeRun, decide, initialProgress, runsNamedMax } from '../../../src/client/jobs/decision.ts'

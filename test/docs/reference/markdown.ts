@@ -10,7 +10,7 @@ export function blocks(...parts: readonly (string | readonly string[])[]): strin
 
 /** `source` tells a contributor where to make a change. */
 export function page(title: string, source: string, ...parts: readonly (string | readonly string[])[]): string {
-  const notice = `<!-- Generated from ${source}. To update it, run: UPDATE=1 npm test -- test/docs/reference.test.ts -->`
+  const notice = `<!-- Generated from ${source}. To update it, run: UPDATE=1 npm test -- test/docs/reference.process.test.ts -->`
   return `${blocks(notice, `# ${title}`, ...parts)}\n`
 }
 

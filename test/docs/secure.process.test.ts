@@ -1,4 +1,4 @@
-// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.test.ts.
+// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.process.test.ts.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'

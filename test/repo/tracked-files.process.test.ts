@@ -13,7 +13,7 @@ t.test('no file names a package registry or a directory of a particular machine'
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' })
   const offenders = files
     .split('\n')
-    .filter((file) => file !== '' && file !== 'package-lock.json' && file !== 'test/repo/tracked-files.test.ts')
+    .filter((file) => file !== '' && file !== 'package-lock.json' && file !== 'test/repo/tracked-files.process.test.ts')
     .filter((file) => statSync(join(root, file)).isFile() && words.some((word) => word.test(read(file))))
   t.same(offenders, [])
 })

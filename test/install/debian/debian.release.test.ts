@@ -1,13 +1,13 @@
 // Installs, runs, upgrades and removes the Debian package on a clean system, with the documented commands. Each test
 // depends on the state that the previous one left.
 import t from 'tap'
-import { options } from '../../src/server/flags.ts'
-import { ownRelease } from '../../src/base/version.ts'
-import { commandsBelow } from '../docs/pages.ts'
-import { releases } from '../released/builds.ts'
-import { until } from '../support/processes/process-cluster.ts'
+import { options } from '../../../src/server/flags.ts'
+import { ownRelease } from '../../../src/base/version.ts'
+import { commandsBelow } from '../../docs/pages.ts'
+import { releases } from '../../released/builds.ts'
+import { until } from '../../support/processes/process-cluster.ts'
 import { bootDebian } from './booted-debian.ts'
-import { hostShell, installed, temporaryDirectory } from './shell.ts'
+import { hostShell, installed, temporaryDirectory } from '../shell.ts'
 
 t.setTimeout(600_000)
 

@@ -1,4 +1,4 @@
-// Tests partition groups through the client. partitions-property.test.ts covers balance and safety under faults.
+// Tests partition groups through the client. partitions-property.slow.test.ts covers balance and safety under faults.
 import t from 'tap'
 import { once } from 'node:events'
 import { RetryingCall } from '../../src/client/calls/call.ts'

@@ -87,5 +87,10 @@ t.test('a node accepts the flags of every release, and so does `holdfast serve`'
 
 t.test('every release has an upgrade test', async (t) => {
   for (const { version } of releases)
-    t.ok(existsSync(join(current.directory, `test/released/upgrade-${version}.test.ts`)), version)
+    t.ok(
+      ['process', 'release'].some((kind) =>
+        existsSync(join(current.directory, `test/released/upgrade-${version}.${kind}.test.ts`)),
+      ),
+      version,
+    )
 })

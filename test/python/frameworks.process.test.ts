@@ -1,4 +1,4 @@
-// Tests the Python client inside real frameworks and runtimes. secure.test.ts adds Gunicorn.
+// Tests the Python client inside real frameworks and runtimes. secure.process.test.ts adds Gunicorn.
 import t from 'tap'
 import type { Test } from 'tap'
 import { call } from '../support/processes/http-client.ts'

@@ -149,7 +149,7 @@ t.test('coverage: there are enough operations, messages, faults and leader chang
 })
 
 t.test('coverage: every rare event occurs, such as an interrupted snapshot or a damaged disk', async (t) => {
-  // Random clients almost never cause these. histories/backlogs.test.ts scripts them.
+  // Random clients almost never cause these. histories/backlogs.slow.test.ts scripts them.
   const scripted = ['unfinished breaks', 'unserved multi-locks']
   for (const kind of rareEventKinds.filter((each) => !scripted.includes(each))) {
     const times = runs.reduce((total, { rareEvents }) => total + rareEvents[kind], 0)

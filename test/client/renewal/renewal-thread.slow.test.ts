@@ -1,5 +1,5 @@
 // The lease manager with its real thread: what the thread sends, and that close() ends it.
-// test/cluster/lease-renewal.test.ts shows that the thread renews while the event loop is blocked.
+// test/cluster/lease-renewal.deadline.test.ts shows that the thread renews while the event loop is blocked.
 import t from 'tap'
 import { once } from 'node:events'
 import { mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 // A healthy system raises no alert, and every failure raises its own. The tests share one cluster, one application and one
-// Prometheus, and run in order. Failures that take long to produce are in slow-failures.test.ts.
+// Prometheus, and run in order. Failures that take long to produce are in slow-failures.release.test.ts.
 //
 // While the system is healthy, the alerts keep their real delays, because a busy machine can stretch a restart beyond any
 // shortened one. The tests require instead that every pending alert clears by itself, so that none would ever fire.

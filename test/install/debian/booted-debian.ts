@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { basename } from 'node:path'
 import type { Test } from 'tap'
-import { endWithTest } from '../support/processes/end-with-test.ts'
-import { until } from '../support/processes/process-cluster.ts'
-import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from './shell.ts'
-import type { Shell } from './shell.ts'
+import { endWithTest } from '../../support/processes/end-with-test.ts'
+import { until } from '../../support/processes/process-cluster.ts'
+import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from '../shell.ts'
+import type { Shell } from '../shell.ts'
 
 /** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
 export async function bootDebian(t: Test, shared: string): Promise<Shell> {

@@ -1,4 +1,4 @@
-// Tests the guard with node-redis (redis.test.ts covers ioredis), and with the pipeline and MULTI objects of both
+// Tests the guard with node-redis (redis.process.test.ts covers ioredis), and with the pipeline and MULTI objects of both
 // clients.
 import t from 'tap'
 import type { Test } from 'tap'
