@@ -9,8 +9,8 @@ import type { JWTPayload } from 'jose'
 import { Access } from '../../src/access/access.ts'
 import { checkNoLockout } from '../../src/access/replicated-document.ts'
 import { JwtVerifier } from '../../src/access/jwt.ts'
-import { startGuarded } from '../http/access/guarded.ts'
-import { isProblem } from '../http/calling.ts'
+import { startGuarded } from '../support/http/guarded.ts'
+import { isProblem } from '../support/http/calling.ts'
 import { acquire, LineClient } from '../http/mux/line-client.ts'
 
 const startS = 2_000_000_000

@@ -1,5 +1,5 @@
 // The interface of an injectable fault, and the parts of the test cluster that it can act on.
-import type { Random } from '../sim/engine/random.ts'
+import type { Random } from '../support/random.ts'
 import type { ClientProcesses } from './client-processes.ts'
 import type { FarSide } from './far-side.ts'
 import type { Member } from './member.ts'

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createRandom } from '../sim/engine/random.ts'
+import { createRandom } from '../support/random.ts'
 import type { Fault, Testbed } from './fault.ts'
 import { injectFaults } from './injectors.ts'
 import { Timeline } from './timeline.ts'

@@ -2,9 +2,10 @@
 // order. An injector goes through all of its faults before reshuffling, so every kind occurs in every round, however
 // short.
 import { setTimeout as pause } from 'node:timers/promises'
-import type { Random } from '../sim/engine/random.ts'
+import type { Random } from '../support/random.ts'
 import type { Fault, Testbed } from './fault.ts'
 import type { Timeline } from './timeline.ts'
+import { shuffled } from '../support/random.ts'
 
 export interface Injector {
   /** The name of the injector's lane in the timeline. */
@@ -44,11 +45,4 @@ export async function injectFaults({ name, faults }: Injector, injection: Inject
       timeline.end(span)
     }
   }
-}
-
-function shuffled<Item>(items: readonly Item[], random: Random): readonly Item[] {
-  return items
-    .map((item) => ({ item, rank: random.next() }))
-    .toSorted((a, b) => a.rank - b.rank)
-    .map(({ item }) => item)
 }

@@ -3,7 +3,7 @@ import { createServer } from 'node:http'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { json } from 'node:stream/consumers'
 import t from 'tap'
-import { createRandom } from '../sim/engine/random.ts'
+import { createRandom } from '../support/random.ts'
 import { LibraryClient } from './clients/library-client.ts'
 
 t.test('an acquire that starts over after a lost grant is recorded as two requests', async (t) => {

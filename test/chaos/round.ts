@@ -1,7 +1,7 @@
 // Runs one chaos round: starts a cluster and its clients, injects faults, and checks the result.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { createRandom } from '../sim/engine/random.ts'
+import { createRandom } from '../support/random.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { clientFaults } from './client-faults.ts'

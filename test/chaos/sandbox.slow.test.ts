@@ -1,12 +1,12 @@
 // Tests that a sandbox leaves no processes behind, however it ends. With namespaces, that includes detached processes.
 import { execFileSync, spawn } from 'node:child_process'
-import { createReadStream, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { createReadStream } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { compiled } from '../support/compiled.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const sandbox = compiled('test/chaos/sandbox.js')
 const modes = whyNoNamespaces() === null ? [false, true] : [false]
@@ -21,8 +21,7 @@ interface Scene {
 }
 
 function scene(t: Test, { hasNamespaces }: { readonly hasNamespaces: boolean }): Scene {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const directory = temporaryDirectory(t)
   const pipe = join(directory, 'pipe')
   execFileSync('mkfifo', [pipe])
   const reader = createReadStream(pipe)

@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { accessSettings } from '../../src/base/config-source.ts'
 import { differenceRemarks, isAccessMigration } from '../../src/cli/common/member-configs.ts'
 import { openCredentials } from '../support/tls/test-certificates.ts'
-import { holdfast, program, temporaryDirectory } from './command-line.ts'
+import { holdfast, program } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test(
   'a key is printed only once, permissions accumulate, and an error leaves the access file unchanged',

@@ -4,7 +4,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { holdfast, start } from './command-line.ts'
+import { holdfast, start } from '../support/processes/command-line.ts'
 
 t.setTimeout(120_000)
 

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import t from 'tap'
-import { isAlive, RunningProcess } from './command-line.ts'
+import { isAlive, RunningProcess } from '../support/processes/command-line.ts'
 
 function blockUntilDead(pid: number): void {
   while (isAlive(pid));

@@ -9,7 +9,7 @@ import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, program, start, waitersOf } from './command-line.ts'
+import { holdfast, isFree, program, start, waitersOf } from '../support/processes/command-line.ts'
 
 const run = promisify(execFile)
 const cluster = await ProcessCluster.start(t, 3)

@@ -9,7 +9,8 @@ import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
 import { withRedis } from '../support/processes/redis-command.ts'
-import { holdfast, isAlive, program, start, temporaryDirectory } from './command-line.ts'
+import { holdfast, isAlive, program, start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test('dev runs one node and prints a command that takes the first lock', async (t) => {
   const port = await freePort()

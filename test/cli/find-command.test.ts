@@ -2,7 +2,7 @@ import { chmodSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { findCommand } from '../../src/cli/supervise/find-command.ts'
-import { temporaryDirectory } from './command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const folder = temporaryDirectory(t)
 const [first, second] = [join(folder, 'first'), join(folder, 'second')]

@@ -1,7 +1,7 @@
 // Tests that the CLI never presents a name that a client chose as its identity.
 import t from 'tap'
-import { startGuarded } from '../http/access/guarded.ts'
-import { holdfast } from './command-line.ts'
+import { startGuarded } from '../support/http/guarded.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 
 const { app, as, keys } = await startGuarded(t, {
   admin: { administer: true },

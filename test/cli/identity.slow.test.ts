@@ -2,8 +2,9 @@
 import t from 'tap'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { startGuarded } from '../http/access/guarded.ts'
-import { holdfast, temporaryDirectory } from './command-line.ts'
+import { startGuarded } from '../support/http/guarded.ts'
+import { holdfast } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test('an administrator replicates the identities, changes them, and applies an exported policy', async (t) => {
   const issuers = { k8s: { issuer: 'https://k8s.example', audience: 'holdfast', keys: 'keys.json' } }

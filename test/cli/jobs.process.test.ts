@@ -3,7 +3,7 @@ import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { holdfast, start, waitersOf } from './command-line.ts'
+import { holdfast, start, waitersOf } from '../support/processes/command-line.ts'
 
 const cluster = await TestCluster.start({ nodes: 1 })
 t.teardown(() => cluster.stop())

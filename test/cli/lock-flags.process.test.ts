@@ -2,7 +2,7 @@
 import t from 'tap'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, start } from './command-line.ts'
+import { holdfast, isFree, start } from '../support/processes/command-line.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const here = { HOLDFAST_ENDPOINTS: url }

@@ -19,11 +19,11 @@ import {
   program,
   start,
   stateOf,
-  temporaryDirectory,
   waitersOf,
   watchdogOf,
-} from './command-line.ts'
-import type { Grant, RunningProcess } from './command-line.ts'
+} from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import type { Grant, RunningProcess } from '../support/processes/command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const node = cluster.node('n1')

@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
-import { holdfast } from './command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 
 interface MockResponse {
   readonly status: number

@@ -5,7 +5,7 @@ import type { Test } from 'tap'
 import { once } from 'node:events'
 import type { PartitionWork } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
-import { holdfast } from './command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 
 async function clusterFor(t: Test) {
   const cluster = await TestCluster.start({ nodes: 1, time: 'virtual' })

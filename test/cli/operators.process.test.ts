@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, start, temporaryDirectory } from './command-line.ts'
+import { holdfast, isFree, start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
 const { url } = cluster.node('n1')

@@ -2,7 +2,8 @@
 import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { isAlive, isFree, pidIn, program, temporaryDirectory } from './command-line.ts'
+import { isAlive, isFree, pidIn, program } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const { url } = cluster.node('n1')

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { freePort, ProcessCluster } from '../support/processes/process-cluster.ts'
-import { program, temporaryDirectory } from './command-line.ts'
+import { program } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const namespace = ['--map-root-user', '--pid', '--fork', '--kill-child', '--mount-proc']
 const skip = spawnSync('unshare', [...namespace, 'true']).status === 0 ? false : 'this system has no user namespaces'

@@ -1,11 +1,11 @@
 // Tests which processes count as part of a command, using a temporary directory as a fake /proc.
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcFs } from '../../src/cli/supervise/procfs.ts'
 import { markAsLimit, ProcessTree, sendSignal } from '../../src/cli/supervise/process-tree.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const mark = 'a'.repeat(32)
 const leader = 100
@@ -29,8 +29,7 @@ interface FakeProcess {
 
 /** Creates a fake /proc in which the test starts and ends processes. */
 function system(t: Test) {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  const folder = temporaryDirectory(t)
   return {
     /** The pids are invented, so no signal may really be sent. */
     sent: t.capture(process, 'kill', () => true),

@@ -8,7 +8,8 @@ import { bashScript, zshScript } from '../../src/cli/commands/completion.ts'
 import { createProgram } from '../../src/cli/program.ts'
 import { call } from '../support/processes/http-client.ts'
 import { freePort, until } from '../support/processes/process-cluster.ts'
-import { holdfast, start, temporaryDirectory } from './command-line.ts'
+import { holdfast, start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const verbs = (await createProgram()).commands.map((command) => command.name())
 const toCluster = verbs.filter(

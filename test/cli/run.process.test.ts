@@ -20,11 +20,11 @@ import {
   program,
   RunningProcess,
   start,
-  temporaryDirectory,
   waitersOf,
   watchdogOf,
-} from './command-line.ts'
-import type { ExitResult } from './command-line.ts'
+} from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import type { ExitResult } from '../support/processes/command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const { url } = cluster.node('n1')

@@ -8,7 +8,8 @@ import type { Test } from 'tap'
 import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { compiled } from '../support/compiled.ts'
-import { isAlive, pidIn, temporaryDirectory } from './command-line.ts'
+import { isAlive, pidIn } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 // Only the compiled module finds the watchdog's program.
 const { WatchdogLink } = await import(compiled('src/cli/supervise/watchdog-link.js'))

@@ -1,5 +1,5 @@
 // Tests the diagnostics of a node whose cluster is not bootstrapped, including `--never-found`.
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import t from 'tap'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'

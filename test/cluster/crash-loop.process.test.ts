@@ -2,7 +2,7 @@
 import t from 'tap'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { RunningProcess } from '../cli/command-line.ts'
+import { RunningProcess } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'

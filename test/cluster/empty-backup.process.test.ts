@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
-import { commandsBelow, pathWithCli } from '../docs/pages.ts'
+import { commandsBelow, pathWithCli } from '../support/docs/pages.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster } from '../support/processes/process-cluster.ts'
 

@@ -5,8 +5,8 @@ import { BareClient } from '../chaos/clients/bare-client.ts'
 import type { TimedRecord } from '../chaos/clients/records.ts'
 import { instant } from '../chaos/clients/instant.ts'
 import { checkHistory } from '../chaos/check-history.ts'
-import { createRandom } from '../sim/engine/random.ts'
-import type { Random } from '../sim/engine/random.ts'
+import { createRandom } from '../support/random.ts'
+import type { Random } from '../support/random.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 
 /** The run continues until all these minimums are reached, however slow the machine is. */

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs'
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'

@@ -1,5 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { firstClusterVersion } from '../../src/base/ids.ts'
@@ -8,9 +7,9 @@ import { BackupEncoder } from '../../src/storage/backup-format.ts'
 import { someBootstrapRecord } from '../storage/builders.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+const folder = temporaryDirectory(t)
 const encoder = new BackupEncoder()
 /** The backup of a cluster in which nothing has happened yet. */
 const bytes = Buffer.concat([

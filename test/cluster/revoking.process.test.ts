@@ -2,7 +2,7 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { holdfast, isAlive, RunningProcess, start } from '../cli/command-line.ts'
+import { holdfast, isAlive, RunningProcess, start } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'

@@ -2,7 +2,7 @@
 // one at a time. Each is stopped while it executes the job's run.
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { RunningProcess } from '../cli/command-line.ts'
+import { RunningProcess } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { setTimeout as pause } from 'node:timers/promises'
 import { processEnvironment } from '../../src/client/environment.ts'
 import { LockClient } from '../../src/client/lock-client.ts'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 

@@ -1,6 +1,6 @@
 // Tests the health measure with real processes, of which one is stopped and continued in a loop.
 import t from 'tap'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 

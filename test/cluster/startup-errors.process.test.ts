@@ -12,7 +12,7 @@ import { asIndex, asClusterId, asDiskId, asNodeId, asProcessEpoch } from '../../
 import { defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { BootstrapFile } from '../../src/storage/bootstrap-store.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'

@@ -2,7 +2,7 @@
 // threads that never show on an idle machine, or on virtual time, are common here.
 import { availableParallelism } from 'node:os'
 import t from 'tap'
-import { RunningProcess } from '../cli/command-line.ts'
+import { RunningProcess } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'

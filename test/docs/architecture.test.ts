@@ -2,7 +2,7 @@
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { root } from './pages.ts'
+import { root } from '../support/compiled.ts'
 
 const page = readFileSync(join(root, 'ARCHITECTURE.md'), 'utf8')
 

@@ -7,12 +7,13 @@ import { mkdtempSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { LockClient } from '../../src/client/index.ts'
-import { exitOf } from '../cli/command-line.ts'
+import { exitOf } from '../support/processes/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePortRange, until } from '../support/processes/process-cluster.ts'
-import { developerBlocks, needsDatabase, pathWithCli, root, writeProgram } from './pages.ts'
-import type { Block } from './pages.ts'
+import { developerBlocks, needsDatabase, pathWithCli, writeProgram } from '../support/docs/pages.ts'
+import { root } from '../support/compiled.ts'
+import type { Block } from '../support/docs/pages.ts'
 
 // There are many programs, and the machine may be busy.
 t.setTimeout(600_000)

@@ -2,7 +2,8 @@
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { blocksOf, root } from './pages.ts'
+import { blocksOf } from '../support/docs/pages.ts'
+import { root } from '../support/compiled.ts'
 
 const commands = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.md'))

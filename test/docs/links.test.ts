@@ -2,8 +2,8 @@
 import t from 'tap'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { deadLinks } from './links.ts'
-import { root } from './pages.ts'
+import { deadLinks } from '../support/docs/links.ts'
+import { root } from '../support/compiled.ts'
 
 const folders = ['', 'docs', 'src', 'test', 'bench', 'examples']
 const pages = folders.flatMap((directory) =>

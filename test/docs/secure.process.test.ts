@@ -3,10 +3,11 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { whenTestIsGone } from '../support/processes/end-with-test.ts'
 import { freePortRange } from '../support/processes/process-cluster.ts'
-import { pathWithCli, root } from './pages.ts'
+import { pathWithCli } from '../support/docs/pages.ts'
+import { root } from '../support/compiled.ts'
 
 t.setTimeout(600_000)
 

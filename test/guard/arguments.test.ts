@@ -20,7 +20,7 @@ import {
   postgresTokens,
   redisTokens,
 } from '../../src/guard/index.ts'
-import { temporaryDirectory } from '../storage/temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 type Call = (given: never) => unknown
 

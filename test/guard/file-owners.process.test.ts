@@ -3,7 +3,7 @@ import t from 'tap'
 import { chmodSync, chownSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { guardedReplace } from '../../src/guard/index.ts'
-import { temporaryDirectory } from '../storage/temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const skip = process.getuid?.() === 0 ? false : 'it must run as root'
 

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
 import { fileTokens, guardedRead, guardedReplace } from '../../src/guard/index.ts'
-import { temporaryDirectory } from '../storage/temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { keepsHighestTokens } from './tokens-conformance.ts'
 
 t.test('fileTokens remembers the highest token of each resource', (t) =>

@@ -13,7 +13,7 @@ import {
   postgresTokens,
   redisTokens,
 } from '../../src/guard/index.ts'
-import { temporaryDirectory } from '../storage/temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { startPostgres } from './postgres-server.ts'
 import { startRedis } from './redis-server.ts'
 

@@ -5,7 +5,9 @@ import { join } from 'node:path'
 import pg from 'pg'
 import type { Test } from 'tap'
 import { postgresProgram, postgresUser } from './programs.ts'
-import { ServerProcess, freePort, serverDirectory } from './server-process.ts'
+import { ServerProcess } from '../support/processes/server-process.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export interface PostgresServer {
   readonly process: ServerProcess
@@ -16,7 +18,7 @@ export interface PostgresServer {
 }
 
 export async function startPostgres(t: Test): Promise<PostgresServer> {
-  const folder = serverDirectory(t)
+  const folder = temporaryDirectory(t)
   const user = postgresUser()
   if (user !== undefined) chownSync(folder, user.uid, user.gid)
   const data = join(folder, 'data')

@@ -2,7 +2,9 @@
 import { Cluster, Redis } from 'ioredis'
 import type { Test } from 'tap'
 import { redisProgram } from './programs.ts'
-import { ServerProcess, freePort, serverDirectory } from './server-process.ts'
+import { ServerProcess } from '../support/processes/server-process.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export interface RedisServer {
   readonly process: ServerProcess
@@ -13,7 +15,7 @@ export interface RedisServer {
 }
 
 export async function startRedis(t: Test, { isCluster = false } = {}): Promise<RedisServer> {
-  const folder = serverDirectory(t)
+  const folder = temporaryDirectory(t)
   const port = await freePort()
   const address = { host: '127.0.0.1', port }
   const settings = { bind: address.host, port, dir: folder, save: '', appendonly: 'yes', appendfsync: 'always' }

@@ -2,9 +2,9 @@ import t from 'tap'
 import type { Test } from 'tap'
 import type { ErrorCode } from '../../src/api/errors.ts'
 import { AcquireBody } from '../../src/api/locks.ts'
-import { acquire, ask, get, isProblem, lockPath, openSession, post, remove } from './calling.ts'
-import type { Asked } from './calling.ts'
-import { startOneMember } from './one-member.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, remove } from '../support/http/calling.ts'
+import type { Asked } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

@@ -4,9 +4,9 @@ import type { FastifyBaseLogger } from 'fastify'
 import t from 'tap'
 import type { Test } from 'tap'
 import { createLog } from '../../src/telemetry/log.ts'
-import { eventually, isProblem } from './calling.ts'
-import { createNode, serve } from './one-member.ts'
-import { connectTo, listen, open } from './raw-connection.ts'
+import { eventually, isProblem } from '../support/http/calling.ts'
+import { createNode, serve } from '../support/http/one-member.ts'
+import { connectTo, listen, open } from '../support/http/raw-connection.ts'
 
 /** Starts a server whose limit of two connections is reached. `warnings` collects its log messages. */
 async function serveFull(t: Test) {

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { acquire, get, isProblem, lockPath, openSession, post, remove } from './calling.ts'
-import { startOneMember } from './one-member.ts'
+import { acquire, get, isProblem, lockPath, openSession, post, remove } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 
 t.test('while disk space is low, new work is rejected, but renewals, releases and withdrawals continue', async (t) => {
   const volume = {

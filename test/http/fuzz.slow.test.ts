@@ -9,12 +9,12 @@ import { responseSchemas, routes } from '../../src/http/routes.ts'
 import type { Route } from '../../src/http/routes.ts'
 import type { App } from '../../src/http/server.ts'
 import * as operations from '../../src/service/operations/index.ts'
-import { ask, get, openSession, tokenOf } from './calling.ts'
-import type { Answer, Asked } from './calling.ts'
-import { startOneMember } from './one-member.ts'
+import { ask, get, openSession, tokenOf } from '../support/http/calling.ts'
+import type { Answer, Asked } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 import { encode, mostly, requestsFor } from './random-requests.ts'
 import type { FieldValues } from './random-requests.ts'
-import { connectTo } from './raw-connection.ts'
+import { connectTo } from '../support/http/raw-connection.ts'
 
 t.setTimeout(240_000)
 

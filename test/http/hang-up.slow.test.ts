@@ -5,9 +5,9 @@ import type { Test } from 'tap'
 import { asIndex, asLockName, asRequestId, asSequence, asToken } from '../../src/base/ids.ts'
 import type { CallRequest } from '../../src/node/calls/calls.ts'
 import type { CommandResult } from '../../src/node/commands/submission.ts'
-import { acquire, eventually, get, isProblem, release } from './calling.ts'
-import { serveReplica, startOneMember } from './one-member.ts'
-import { exchange, listen, open, parseAnswer } from './raw-connection.ts'
+import { acquire, eventually, get, isProblem, release } from '../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../support/http/one-member.ts'
+import { exchange, listen, open, parseAnswer } from '../support/http/raw-connection.ts'
 
 interface Begun {
   readonly request: CallRequest

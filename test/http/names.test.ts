@@ -1,8 +1,8 @@
 import t from 'tap'
 import { isLockName, isPartOfName } from '../../src/api/formats.ts'
-import { acquire, get, isProblem, post, release, tokenOf } from './calling.ts'
-import { startOneMember } from './one-member.ts'
-import { connectTo } from './raw-connection.ts'
+import { acquire, get, isProblem, post, release, tokenOf } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
+import { connectTo } from '../support/http/raw-connection.ts'
 
 t.test('a name has 1 to 512 bytes of UTF-8', (t) => {
   for (const name of [

@@ -2,8 +2,8 @@ import t from 'tap'
 import { Value } from 'typebox/value'
 import * as api from '../../src/api/index.ts'
 import { errorCodes, errorRows } from '../../src/api/errors.ts'
-import { acquire, ask, get, openSession, post } from './calling.ts'
-import { startOneMember } from './one-member.ts'
+import { acquire, ask, get, openSession, post } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app, node } = member

@@ -1,10 +1,10 @@
 // Tests the origin check on real connections: only pages from the node's own or allowed origins may change state.
 import t from 'tap'
 import type { Test } from 'tap'
-import { get, isProblem } from './calling.ts'
-import type { Answer } from './calling.ts'
-import { startOneMember } from './one-member.ts'
-import { connectTo, listen } from './raw-connection.ts'
+import { get, isProblem } from '../support/http/calling.ts'
+import type { Answer } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
+import { connectTo, listen } from '../support/http/raw-connection.ts'
 
 async function start(t: Test) {
   const { app, [Symbol.asyncDispose]: stop } = await startOneMember()

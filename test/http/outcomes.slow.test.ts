@@ -6,8 +6,8 @@ import type { RejectionDetails } from '../../src/lockfsm/state/outcome.ts'
 import type { CommandResult } from '../../src/node/commands/submission.ts'
 import type { ReadRequest } from '../../src/node/calls/read-rounds.ts'
 import type { ReplaceResult } from '../../src/node/operators/replacements.ts'
-import { acquire, eventually, get, isProblem, lockPath, post, remove } from './calling.ts'
-import { serveReplica } from './one-member.ts'
+import { acquire, eventually, get, isProblem, lockPath, post, remove } from '../support/http/calling.ts'
+import { serveReplica } from '../support/http/one-member.ts'
 import type { ErrorCode } from '../../src/api/errors.ts'
 
 let answer: CommandResult = { kind: 'unknown' }

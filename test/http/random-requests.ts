@@ -2,7 +2,7 @@
 // without a change here. Most values are valid, and a few at each level are not.
 import { fc } from '../support/fast-check.ts'
 import type { Route } from '../../src/http/routes.ts'
-import type { Asked } from './calling.ts'
+import type { Asked } from '../support/http/calling.ts'
 
 /** The JSON Schema keywords that the API's inputs use. */
 interface Schema {

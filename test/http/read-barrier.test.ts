@@ -9,9 +9,9 @@ import type { LockState } from '../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
 import { Table } from '../lockfsm/table.ts'
-import { ask, isProblem, post } from './calling.ts'
-import type { Asked } from './calling.ts'
-import { serveReplica, startOneMember } from './one-member.ts'
+import { ask, isProblem, post } from '../support/http/calling.ts'
+import type { Asked } from '../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../support/http/one-member.ts'
 
 const { key, ...hashed } = createKey()
 const identities = { ann: { hold: ['a'], keys: [hashed] } }

@@ -3,9 +3,9 @@ import type { Socket } from 'node:net'
 import t from 'tap'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { ReadRequest } from '../../src/node/calls/read-rounds.ts'
-import { acquire, eventually, get, release } from './calling.ts'
-import { serveReplica, startOneMember } from './one-member.ts'
-import { listen, open } from './raw-connection.ts'
+import { acquire, eventually, get, release } from '../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../support/http/one-member.ts'
+import { listen, open } from '../support/http/raw-connection.ts'
 
 /** The number of this turn of the event loop. */
 let turn = 0

@@ -8,7 +8,7 @@ import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
 import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
 import { authority, certificate, tlsPort, writeCredentials } from '../support/tls/test-certificates.ts'
-import { createNode } from './one-member.ts'
+import { createNode } from '../support/http/one-member.ts'
 import t, { type Test } from 'tap'
 
 async function listen(t: Test, own: CertificateWithKey, isRequired: boolean, clientsMax: number | null = null) {

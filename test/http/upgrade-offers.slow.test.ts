@@ -7,9 +7,9 @@ import { fc } from '../support/fast-check.ts'
 import t from 'tap'
 import type { Test } from 'tap'
 import { authority, certificate, tlsPort, writeCredentials } from '../support/tls/test-certificates.ts'
-import { startGuarded } from './access/guarded.ts'
-import { eventually, get } from './calling.ts'
-import { listen, open } from './raw-connection.ts'
+import { startGuarded } from '../support/http/guarded.ts'
+import { eventually, get } from '../support/http/calling.ts'
+import { listen, open } from '../support/http/raw-connection.ts'
 
 t.testdir()
 const ca = await authority()

@@ -9,7 +9,8 @@ import { ownRelease } from '../../src/base/version.ts'
 import { testRules } from '../monitoring/rule-tests.ts'
 import { readConfig } from '../../src/server/config.ts'
 import { root } from '../support/compiled.ts'
-import { hostShell, installed, temporaryDirectory } from './shell.ts'
+import { hostShell, installed } from './shell.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.setTimeout(300_000)
 

@@ -9,7 +9,8 @@ import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from './shell.ts'
+import { childOf, cleanEnvironment, hostShell, installed, shellThrough } from './shell.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Shell } from './shell.ts'
 
 const dockerfile = readFileSync(join(root, 'Dockerfile'), 'utf8')

@@ -8,7 +8,7 @@ import { createProgram } from '../../src/cli/program.ts'
 import { readConfig } from '../../src/server/config.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { options } from '../../src/server/flags.ts'
-import { deadLinks, pagesIn } from '../docs/links.ts'
+import { deadLinks, pagesIn } from '../support/docs/links.ts'
 import { build, root } from '../support/compiled.ts'
 
 build()

@@ -2,7 +2,7 @@
 // pods run the current build throughout, because test/released covers the upgrade of the nodes themselves. Each test
 // depends on the state that the previous one left.
 import t from 'tap'
-import { commandsBelow } from '../docs/pages.ts'
+import { commandsBelow } from '../support/docs/pages.ts'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { ContainerNetwork } from './containers.ts'

@@ -2,7 +2,7 @@
 // that the previous one left.
 import t from 'tap'
 import { ownRelease } from '../../src/base/version.ts'
-import { commandsBelow } from '../docs/pages.ts'
+import { commandsBelow } from '../support/docs/pages.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { ContainerNetwork } from './containers.ts'
 import { holdLock } from './holder.ts'

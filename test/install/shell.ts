@@ -1,9 +1,7 @@
 // Shell helpers and tool paths for the installation tests.
 import { execFile } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
@@ -31,12 +29,6 @@ export function shellThrough(...through: readonly string[]): Shell {
 }
 
 export const hostShell = shellThrough()
-
-export function temporaryDirectory(t: Test): string {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-install-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
-  return directory
-}
 
 /** Waits until the process has a child with a matching name, and returns the child's PID. */
 export function childOf(pid: number | undefined, name: RegExp): Promise<number> {

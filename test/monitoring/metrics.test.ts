@@ -3,8 +3,8 @@ import t from 'tap'
 import { lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { scrapeProcess } from '../docs/reference/metrics.ts'
-import { acquire, eventually, get, lockPath, post } from '../http/calling.ts'
-import { startOneMember } from '../http/one-member.ts'
+import { acquire, eventually, get, lockPath, post } from '../support/http/calling.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 import { root } from '../support/compiled.ts'
 
 const directory = join(root, 'docs/monitoring')

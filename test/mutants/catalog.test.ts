@@ -1,13 +1,13 @@
 // Checks that every mutant still applies to the compiled code, and that all numbered bugs of other systems are covered.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
 import { mutants } from './catalog.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
 import { testsFor } from './unit-tests.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
 
@@ -29,8 +29,7 @@ t.test('every edit of a mutant matches the compiled code exactly once and change
 })
 
 t.test('no mutant is caught merely because of a syntax error or an undefined name', async (t) => {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(directory, { recursive: true }))
+  const directory = temporaryDirectory(t)
   const rules = {
     env: { node: true, es2024: true },
     categories: { correctness: 'off' },

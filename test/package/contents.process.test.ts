@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'
 import t from 'tap'
-import { deadLinks, pagesIn } from '../docs/links.ts'
+import { deadLinks, pagesIn } from '../support/docs/links.ts'
 import { root } from '../support/compiled.ts'
 import { clientTarball, createProject, fullTarball } from './projects.ts'
 

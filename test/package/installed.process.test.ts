@@ -1,7 +1,8 @@
 // Installs the package in fresh projects with different package managers, module systems, test runners and compilers.
 import t from 'tap'
 import type { Test } from 'tap'
-import { start, temporaryDirectory } from '../cli/command-line.ts'
+import { start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import { clientTarball, createProject, installTools, version, fullTarball } from './projects.ts'
 import type { Project } from './projects.ts'

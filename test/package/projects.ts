@@ -1,10 +1,10 @@
 // Creates fresh user projects outside the repository, into which the packed package is installed.
 import { spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, delimiter, join } from 'node:path'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 /** The tarballs that the `package` suite packs. */
@@ -27,8 +27,7 @@ export interface Project {
 }
 
 export function createProject(t: Test): Project {
-  const directory = mkdtempSync(join(tmpdir(), 'holdfast-package-'))
-  t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  const directory = temporaryDirectory(t)
   writeFileSync(join(directory, 'package.json'), JSON.stringify({ name: 'project', version: '1.0.0', private: true }))
   return projectIn(directory, '')
 }

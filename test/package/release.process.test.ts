@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import t from 'tap'
-import { temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { root } from '../support/compiled.ts'
 import { clientTarball, createProject, fullTarball, version } from './projects.ts'
 

@@ -2,8 +2,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { holdfast, start } from '../cli/command-line.ts'
-import { serverDirectory } from '../guards-real/server-process.ts'
+import { holdfast, start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
@@ -18,7 +18,7 @@ for (const name of ['nginx', 'haproxy'] as const) {
     { buffered: true },
     async (t) => {
       const proxy = await startProxy(t, name, cluster)
-      const ca = join(serverDirectory(t), 'ca.pem')
+      const ca = join(temporaryDirectory(t), 'ca.pem')
       writeFileSync(ca, proxy.certificate)
       const lock = `${name}/a b/%2F`
       const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
@@ -29,7 +29,7 @@ for (const name of ['nginx', 'haproxy'] as const) {
       const watch = start(t, ['watch', '--events', lock], environment)
       await watch.waitForOutput('synced')
 
-      const stop = join(serverDirectory(t), 'stop')
+      const stop = join(temporaryDirectory(t), 'stop')
       const script = `echo first; while [ ! -e ${stop} ]; do sleep 0.5; done`
       const first = start(t, ['run', lock, '--', 'sh', '-c', script], environment)
       await first.waitForOutput('first')

@@ -4,7 +4,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { ServerProcess, freePort, serverDirectory } from '../guards-real/server-process.ts'
+import { ServerProcess } from '../support/processes/server-process.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { root } from '../support/compiled.ts'
 import type { ProcessCluster } from '../support/processes/process-cluster.ts'
 
@@ -53,7 +55,7 @@ function documented(
 }
 
 export async function startProxy(t: Test, name: keyof typeof proxies, cluster: ProcessCluster): Promise<Proxy> {
-  const directory = serverDirectory(t)
+  const directory = temporaryDirectory(t)
   const [pem, key] = [join(directory, 'locks.pem'), join(directory, 'locks.key')]
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
   execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', pem, ...names], {

@@ -8,7 +8,7 @@ import { createServer } from 'node:http'
 import type { ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
-import { temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { startPython } from './python.ts'
 
 t.setTimeout(300_000)

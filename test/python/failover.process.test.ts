@@ -1,6 +1,6 @@
 // Tests the Python client while nodes crash, freeze, lose responses or belong to another cluster.
 import t from 'tap'
-import { holdfast } from '../cli/command-line.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { startLossyProxy } from '../support/proxies/lossy-proxy.ts'
 import { free, operatorAt, startPython } from './python.ts'

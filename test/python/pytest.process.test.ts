@@ -2,7 +2,7 @@
 import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { compiled, root } from '../support/compiled.ts'
 import { startPython } from './python.ts'
 

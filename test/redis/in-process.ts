@@ -8,7 +8,7 @@ import { RedisServer } from '../../src/redis/server.ts'
 import { Service } from '../../src/service/service.ts'
 import type { ServiceOptions } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import { startOneMember } from '../http/one-member.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 import { endOfReply, frame } from './resp.ts'
 import type { Word } from './resp.ts'
 

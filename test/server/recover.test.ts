@@ -26,7 +26,7 @@ import { readRestorable, resumeRestore } from '../../src/server/restore-file.ts'
 import { StoppedNode } from '../../src/server/stopped-node.ts'
 import { BootstrapFile } from '../../src/storage/bootstrap-store.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
-import { temporaryDirectory } from '../cli/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { Table } from '../lockfsm/table.ts'
 
 const members = ['n1', 'n2', 'n3'].map((id) => ({ id: asNodeId(id), diskId: asDiskId(id.slice(1).padStart(32, '0')) }))

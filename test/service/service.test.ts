@@ -6,7 +6,7 @@ import * as operations from '../../src/service/operations/index.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import { startOneMember } from '../http/one-member.ts'
+import { startOneMember } from '../support/http/one-member.ts'
 
 const member = await startOneMember()
 t.teardown(() => member[Symbol.asyncDispose]())

@@ -22,8 +22,8 @@ import * as operations from '../../src/service/operations/index.ts'
 import type { Operation } from '../../src/service/operations/operation.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import { ask, eventually, lockPath } from '../http/calling.ts'
-import { createNode } from '../http/one-member.ts'
+import { ask, eventually, lockPath } from '../support/http/calling.ts'
+import { createNode } from '../support/http/one-member.ts'
 
 t.setTimeout(120_000)
 

@@ -1,6 +1,6 @@
 // A quick test of the simulator: it runs the first seeds once each. seeds.slow.test.ts continues from there.
 import t from 'tap'
-import { createRandom } from './engine/random.ts'
+import { createRandom } from '../support/random.ts'
 import { runSeed } from './runner/run.ts'
 import { drawScenario, faultKinds } from './scenario/scenario.ts'
 import type { Scenario } from './scenario/scenario.ts'

@@ -21,7 +21,7 @@ import type { BackupPart } from '../../src/storage/backup-format.ts'
 import { formatVersion } from '../../src/storage/log-record.ts'
 import type { Checkpoint, RecordBytes } from '../../src/storage/state-store.ts'
 import { comparable, someEntries, someBootstrapRecord, someReplacement, someTip } from './builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { backupHashBytes } from '../../src/storage/backup-checksum.ts'
 
 const path = join(temporaryDirectory(t), 'some.backup')

@@ -14,7 +14,7 @@ import {
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { someBootstrapRecord, store } from './builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const someRestored: RestoreOrigin = {
   from: asClusterId('f'.repeat(32)),

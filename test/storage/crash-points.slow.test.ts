@@ -16,7 +16,7 @@ import {
   recover,
 } from './write-history.ts'
 import { someRules } from './state-builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 /** A memory disk that can hold its writes, so that they never complete. */
 class HeldDisk {

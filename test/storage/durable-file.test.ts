@@ -5,7 +5,7 @@ import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { makeDirectory, writeDurably } from '../../src/storage/durable-file.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 /** Calls `onSync` before every sync of a file or directory. */
 async function watchSyncs(t: Test, directory: string, onSync: () => void): Promise<void> {

@@ -9,7 +9,7 @@ import { DamagedError } from '../../src/storage/log-store.ts'
 import { comparable, read, readWhole, someEntry, someHardState, someMeta, write } from './builders.ts'
 import { copyOf, fillLog, flip, newest, overwrite } from './corrupt-files.ts'
 import { Probe } from './probe-process.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.test('after a crash, the log has every write that was confirmed', async (t) => {
   const directory = join(temporaryDirectory(t), 'log')

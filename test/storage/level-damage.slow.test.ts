@@ -6,7 +6,7 @@ import t from 'tap'
 import { type KnownDisk, largeLog, largeState, outcomeOf, smallLogs, smallStates } from './damaged-disks.ts'
 import { copyOf, flip, overwrite } from './corrupt-files.ts'
 import { Probe } from './probe-process.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 type Corruption = readonly [what: string, damage: (copy: string) => void]
 

@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { checkAfterOpening, checkBeforeOpening } from '../../src/storage/level-recovery.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const recovered = '2026/11/23-17:00:00.000000 7f3711 Recovering log #3\n'
 const earlier = '2026/11/22-09:00:00.000000 7f3711 Recovering log #1\n'

@@ -7,7 +7,7 @@ import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import { history, newProcessState } from './write-history.ts'
 import { someRules } from './state-builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 /** The prototype of all chained batches. */
 async function chainedBatches(directory: string): Promise<ReturnType<Level['batch']>> {

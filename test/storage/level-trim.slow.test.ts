@@ -13,7 +13,7 @@ import { LevelStateView } from '../../src/storage/state-view.ts'
 import { readWhole, someEntries, someHardState, someMeta, write } from './builders.ts'
 import { copyOf, newest, overwrite } from './corrupt-files.ts'
 import { checkpointOf, commit, installAll, load, put, readView, someRecord, someRules } from './state-builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 async function inDatabase<Result>(directory: string, use: (database: Database) => Promise<Result>): Promise<Result> {
   const database = await openDatabase(directory, { writeBufferBytes: 2 ** 20 })

@@ -7,7 +7,7 @@ import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { someEntry, someHardState, someMeta, write } from './builders.ts'
 import { copyOf, fillLog, flip, newest, overwrite } from './corrupt-files.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 /** Where the last record of one of LevelDB's logs begins, if that has only one block. */
 function lastRecordIn(log: Buffer): number {

@@ -9,7 +9,7 @@ import type { LogMeta, LogStore, StoredLog } from '../../src/storage/log-store.t
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { someBootstrapRecord, someHardState, someMeta, store, write } from './builders.ts'
 import { copyOf } from './corrupt-files.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const bootstrappedMeta: LogMeta = { ...someMeta, bootstrapped: true }
 

@@ -20,7 +20,7 @@ import { encodeMeta, encodePeers, type StoredMeta } from '../../src/storage/sing
 import { readEntries } from '../../src/storage/read-log.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from '../../src/storage/verify-log.ts'
 import { comparable, someEntries, someEntry, someMeta, somePeer, someTip } from './builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 interface Contents {
   readonly entries?: readonly Entry[]

@@ -16,7 +16,7 @@ import { DamagedStateError } from '../../src/storage/state-store.ts'
 import { readWriteCounter, storeWriteCounter } from '../../src/storage/write-counter.ts'
 import { someMeta, somePeer, someReplacement, someTip } from './builders.ts'
 import { checkpointOf } from './state-builders.ts'
-import { temporaryDirectory } from './temporary-directory.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 /** Values that no field of any record may have. */
 const wrongValues: readonly unknown[] = [undefined, -1, 1.5, 2 ** 53, 'no such', [], { no: 'such' }]

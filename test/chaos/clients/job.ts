@@ -3,7 +3,7 @@
 // from its records, because on an idle machine it would have been killed that much earlier. Arguments: client name,
 // request name, run time in milliseconds, `stubborn` or `obedient`.
 import { setTimeout as pause } from 'node:timers/promises'
-import { watchdogOf } from '../../cli/command-line.ts'
+import { watchdogOf } from '../../support/processes/command-line.ts'
 import { stdoutRecorder } from './records.ts'
 import { instant } from './instant.ts'
 import { CpuWait } from '../../support/processes/cpu-wait.ts'

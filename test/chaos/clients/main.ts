@@ -1,5 +1,5 @@
 // A process that runs several clients. It works until its stdin ends, then releases everything and exits.
-import { createRandom } from '../../sim/engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { BareClient } from './bare-client.ts'
 import { stdoutRecorder } from './records.ts'
 import type { ChaosClientOptions } from './records.ts'

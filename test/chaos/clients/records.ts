@@ -1,7 +1,7 @@
 // The records that clients write while using locks, one JSON line each: their requests, the responses, and until when
 // they relied on each lock. The safety checks use only these records.
 import { writeSync } from 'node:fs'
-import type { Random } from '../../sim/engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import { instant } from './instant.ts'
 
 export type ClientRecord =

@@ -8,7 +8,7 @@ import { Redis } from 'ioredis'
 import { Mutex } from 'redis-semaphore'
 import type * as RedlockModule from '../../../node_modules/redlock/dist/index.js'
 import type { Address } from '../../../src/base/address.ts'
-import { createRandom } from '../../sim/engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { instant } from './instant.ts'
 import { stdoutRecorder } from './records.ts'
 

@@ -2,7 +2,7 @@
 // acquire their own locks at a steady rate to measure latency. One holds a lock with a short TTL throughout.
 import { setTimeout as pause } from 'node:timers/promises'
 import { LockClient } from '../../../src/client/lock-client.ts'
-import { createRandom } from '../../sim/engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { BareClient } from '../clients/bare-client.ts'
 import { instant } from '../clients/instant.ts'
 import { LibraryClient } from '../clients/library-client.ts'

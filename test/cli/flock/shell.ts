@@ -7,7 +7,8 @@ import { sendSignal } from '../../../src/cli/supervise/process-tree.ts'
 import { ProcFs } from '../../../src/cli/supervise/procfs.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import { pidIn, program, RunningProcess, temporaryDirectory, waitersOf } from '../command-line.ts'
+import { pidIn, program, RunningProcess, waitersOf } from '../../support/processes/command-line.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
 export interface Setting {
   readonly tool: 'flock' | 'run'

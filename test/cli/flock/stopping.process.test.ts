@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import t from 'tap'
 import { call, lockUrl } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { isAlive, isFree, nextGrant, start } from '../command-line.ts'
+import { isAlive, isFree, nextGrant, start } from '../../support/processes/command-line.ts'
 import { finishAfter } from './scenarios.ts'
 import { Script } from './shell.ts'
 

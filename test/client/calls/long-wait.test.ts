@@ -2,7 +2,7 @@
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
-import { eventually } from '../../http/calling.ts'
+import { eventually } from '../../support/http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
 
 const waitMs = Infinity

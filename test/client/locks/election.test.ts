@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { Lock } from '../../../src/client/shared/types.ts'
-import { eventually } from '../../http/calling.ts'
+import { eventually } from '../../support/http/calling.ts'
 import { startWorld } from '../../support/client/client-world.ts'
 import type { World } from '../../support/client/client-world.ts'
 

@@ -1,6 +1,6 @@
 // Tests `LockClient.lead`, which runs a function while the client is the leader.
 import t from 'tap'
-import { eventually } from '../../http/calling.ts'
+import { eventually } from '../../support/http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
 
 const untilAborted = (signal: AbortSignal): Promise<void> =>

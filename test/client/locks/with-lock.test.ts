@@ -1,6 +1,6 @@
 import t from 'tap'
 import { setTimeout as wait } from 'node:timers/promises'
-import { eventually } from '../../http/calling.ts'
+import { eventually } from '../../support/http/calling.ts'
 import { gate, startWorld } from '../../support/client/client-world.ts'
 import type { Interceptor } from '../../support/client/client-world.ts'
 import { timerTimeOf } from '../../support/timer-time.ts'

@@ -11,9 +11,9 @@ import { Transports, systemTransportDeps } from '../../../src/client/calls/trans
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
 import type { CredentialOptions } from '../../../src/client/shared/credentials.ts'
-import { startGuarded } from '../../http/access/guarded.ts'
-import { eventually, tokenOf } from '../../http/calling.ts'
-import { listen } from '../../http/raw-connection.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
+import { eventually, tokenOf } from '../../support/http/calling.ts'
+import { listen } from '../../support/http/raw-connection.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 import { createServer as createTlsServer } from 'node:https'
 

@@ -2,7 +2,7 @@
 import t from 'tap'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { temporaryDirectory } from '../../cli/command-line.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { byFile, edited } from '../../mutants/mutant.ts'
 import { pythonEnvironment, pythons } from '../../python/python.ts'
 import { root } from '../../support/compiled.ts'

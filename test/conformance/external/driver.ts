@@ -1,7 +1,7 @@
 // Runs the client behind an adapter through every cell of the recipes that it has, against a real node.
 import type { Test } from 'tap'
 import { join } from 'node:path'
-import { holdfast } from '../../cli/command-line.ts'
+import { holdfast } from '../../support/processes/command-line.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { rows as matrix } from '../matrix.ts'

@@ -2,7 +2,7 @@
 import type { Command, Option } from 'commander'
 import { createProgram } from '../../../src/cli/program.ts'
 import { build, root } from '../../support/compiled.ts'
-import { anchorOf } from '../links.ts'
+import { anchorOf } from '../../support/docs/links.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 
 build()

@@ -1,6 +1,6 @@
 // Generates http-api.md from the OpenAPI document of a node and from recorded examples.
 import { clientApiVersion } from '../../../src/client/calls/exchange.ts'
-import { anchorOf } from '../links.ts'
+import { anchorOf } from '../../support/docs/links.ts'
 import type { Example, Recording } from './http-examples.ts'
 import { blocks, code, codeBlock, page, sentence, table } from './markdown.ts'
 

@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { NamespacedNetwork } from '../../chaos/namespaced-network.ts'
 import { exitWithParent } from '../../chaos/sandbox.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import { pathWithCli, root } from '../pages.ts'
+import { pathWithCli } from '../../support/docs/pages.ts'
+import { root } from '../../support/compiled.ts'
 
 exitWithParent()
 const [directory = ''] = process.argv.slice(2)

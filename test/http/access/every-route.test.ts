@@ -2,10 +2,10 @@
 import t from 'tap'
 import { permissionNames } from '../../../src/access/permissions.ts'
 import type { Permission } from '../../../src/access/permissions.ts'
-import { eventually } from '../calling.ts'
-import type { Asked } from '../calling.ts'
+import { eventually } from '../../support/http/calling.ts'
+import type { Asked } from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
-import { startGuarded } from './guarded.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 interface Schema {
   readonly $ref?: string

@@ -1,9 +1,9 @@
 import t from 'tap'
 import { createKey } from '../../../src/access/access-keys.ts'
-import { acquire, isProblem, openSession, tokenOf } from '../calling.ts'
+import { acquire, isProblem, openSession, tokenOf } from '../../support/http/calling.ts'
 import { acquire as acquireLine, LineClient } from '../mux/line-client.ts'
-import { serve } from '../one-member.ts'
-import { startGuarded } from './guarded.ts'
+import { serve } from '../../support/http/one-member.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 const team = {
   ann: { hold: ['team/'] },

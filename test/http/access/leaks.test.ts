@@ -3,9 +3,9 @@ import t from 'tap'
 import { mock } from 'node:test'
 import { createKey } from '../../../src/access/access-keys.ts'
 import { auditedFields, AuditLog } from '../../../src/service/auth/audit.ts'
-import { isProblem } from '../calling.ts'
+import { isProblem } from '../../support/http/calling.ts'
 import { acquire, LineClient } from '../mux/line-client.ts'
-import { startGuarded } from './guarded.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 const locksIn = (text: string) => [...text.matchAll(/"(?:lock|job)":"(.*?)"/g)].map(([, name]) => name)
 

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { exportJWK, generateKeyPair, SignJWT } from 'jose'
 import { createKey } from '../../../src/access/access-keys.ts'
 import { sharedSettingsOf } from '../../../src/base/config-source.ts'
-import { acquire, eventually, isProblem, openSession, tokenOf } from '../calling.ts'
+import { acquire, eventually, isProblem, openSession, tokenOf } from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
-import { serve, startOneMember } from '../one-member.ts'
-import { startGuarded } from './guarded.ts'
+import { serve, startOneMember } from '../../support/http/one-member.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 const team = { ann: { hold: ['*'] }, root: { administer: true } }
 

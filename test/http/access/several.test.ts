@@ -1,6 +1,6 @@
 import t from 'tap'
-import { isProblem } from '../calling.ts'
-import { startGuarded } from './guarded.ts'
+import { isProblem } from '../../support/http/calling.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 t.test(
   'a multi-lock needs permission for each lock, and its wait reveals no lock that the reader may not read',

@@ -5,8 +5,8 @@ import { asClusterVersion } from '../../../src/base/ids.ts'
 import { costs } from '../../../src/lockfsm/collections/memory-costs.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import { get, lockPath, post } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { get, lockPath, post } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 import { acquire, LineClient, release } from './line-client.ts'
 
 const { app, ...member } = await startOneMember()

@@ -2,8 +2,8 @@
 import type { Socket } from 'node:net'
 import type { Test } from 'tap'
 import type { App } from '../../../src/http/server.ts'
-import type { Body } from '../calling.ts'
-import { listen, open } from '../raw-connection.ts'
+import type { Body } from '../../support/http/calling.ts'
+import { listen, open } from '../../support/http/raw-connection.ts'
 
 export const offer =
   'GET /v1/calls HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\nHoldfast-Api: 2\r\n\r\n'

@@ -2,9 +2,9 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import t from 'tap'
-import { get, lockPath, post } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
-import { connectTo, exchange, listen, open } from '../raw-connection.ts'
+import { get, lockPath, post } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
+import { connectTo, exchange, listen, open } from '../../support/http/raw-connection.ts'
 import { acquire, LineClient, offer } from './line-client.ts'
 
 const { app, node, ...member } = await startOneMember()

@@ -4,7 +4,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { findRoute } from '../../../src/http/mux/router.ts'
 import { routes } from '../../../src/http/routes.ts'
 import { fc } from '../../support/fast-check.ts'
-import { startOneMember } from '../one-member.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const { app, ...member } = await startOneMember()
 t.teardown(() => member[Symbol.asyncDispose]())

@@ -5,9 +5,9 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { asIndex } from '../../../src/base/ids.ts'
 import type { Backups } from '../../../src/node/checkpoints/backup.ts'
-import { acquire, ask, eventually, get, isProblem } from '../calling.ts'
-import { serveReplica, startOneMember } from '../one-member.ts'
-import { listen } from '../raw-connection.ts'
+import { acquire, ask, eventually, get, isProblem } from '../../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
+import { listen } from '../../support/http/raw-connection.ts'
 
 /** Resolves when the headers have arrived. The body waits until it is read. */
 function begin(port: number, query = ''): Promise<IncomingMessage> {

@@ -3,8 +3,8 @@ import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../../support/compiled.ts'
-import { ask, get, isProblem } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { ask, get, isProblem } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const browser = { accept: 'text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8' }
 

@@ -4,10 +4,20 @@ import { get as httpGet } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import { listenersMax } from '../../../src/node/events/feed.ts'
 import { TestListener, FeedHarness } from '../../node/events/feed-harness.ts'
-import { acquire, ask, eventually, get, isProblem, lockPath, post, release, tokenOf } from '../calling.ts'
+import {
+  acquire,
+  ask,
+  eventually,
+  get,
+  isProblem,
+  lockPath,
+  post,
+  release,
+  tokenOf,
+} from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
-import { serveReplica, startOneMember } from '../one-member.ts'
-import { listen } from '../raw-connection.ts'
+import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
+import { listen } from '../../support/http/raw-connection.ts'
 
 const member = await startOneMember()
 const { app, node } = member

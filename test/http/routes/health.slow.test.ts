@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
-import { acquire, eventually, get, isProblem, lockPath, openSession, post } from '../calling.ts'
-import type { Body } from '../calling.ts'
-import { createNode, serve, startOneMember } from '../one-member.ts'
+import { acquire, eventually, get, isProblem, lockPath, openSession, post } from '../../support/http/calling.ts'
+import type { Body } from '../../support/http/calling.ts'
+import { createNode, serve, startOneMember } from '../../support/http/one-member.ts'
 
 t.test('/v1/cluster shows the cluster as the node sees it', async (t) => {
   const member = await startOneMember()

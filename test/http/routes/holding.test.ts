@@ -2,8 +2,8 @@ import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
-import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

@@ -1,6 +1,6 @@
 // Tests lock listings that group names into folders.
 import t from 'tap'
-import { startGuarded } from '../access/guarded.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
 
 const node = await startGuarded(t, { admin: { administer: true }, reader: { read: ['a/b/', 'big/7', 'z'] } })
 const ttlMs = 600_000

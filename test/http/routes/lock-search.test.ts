@@ -1,8 +1,8 @@
 // Tests lock lists that are filtered with `only`.
 import t from 'tap'
 import { locksScannedMax } from '../../../src/lockfsm/views/queries.ts'
-import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

@@ -1,8 +1,19 @@
 import t from 'tap'
-import { acquire, ask, eventually, get, isProblem, lockPath, openSession, post, release, tokenOf } from '../calling.ts'
+import {
+  acquire,
+  ask,
+  eventually,
+  get,
+  isProblem,
+  lockPath,
+  openSession,
+  post,
+  release,
+  tokenOf,
+} from '../../support/http/calling.ts'
 import { asIndex } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
-import { serveReplica, startOneMember } from '../one-member.ts'
+import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

@@ -1,7 +1,7 @@
 // Callers without the header `Holdfast-Api` read masked enum values, with the real value in a second field.
 import t from 'tap'
-import { acquire, get, lockPath, openSession, post, tokenOf } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { acquire, get, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

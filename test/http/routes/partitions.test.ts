@@ -1,7 +1,7 @@
 // Tests what the API and the metrics show of partition groups, and to whom.
 import t from 'tap'
-import { startGuarded } from '../access/guarded.ts'
-import { isProblem } from '../calling.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
+import { isProblem } from '../../support/http/calling.ts'
 
 async function clusterFor(t: Parameters<typeof startGuarded>[0]) {
   const { as } = await startGuarded(t, { root: { administer: true }, ann: { read: ['a/'] } })

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
-import { acquire, get, isProblem, lockPath, post, tokenOf } from '../calling.ts'
-import { serveReplica, startOneMember } from '../one-member.ts'
+import { acquire, get, isProblem, lockPath, post, tokenOf } from '../../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
 
 t.test('a holder replaces its metadata, and a rejected call leaves it unchanged', async (t) => {
   await using member = await startOneMember()

@@ -1,7 +1,7 @@
 // How the HTTP API and the client show locks that are held as Redis keys.
 import t from 'tap'
 import { LockClient } from '../../../src/client/index.ts'
-import { startOneMember } from '../one-member.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 import { createKey, keyValue } from '../redis-keys.ts'
 
 const member = await startOneMember()

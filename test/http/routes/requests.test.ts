@@ -1,6 +1,6 @@
 import t from 'tap'
-import { acquire, get, isProblem, openSession, release, remove, tokenOf } from '../calling.ts'
-import { startOneMember } from '../one-member.ts'
+import { acquire, get, isProblem, openSession, release, remove, tokenOf } from '../../support/http/calling.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

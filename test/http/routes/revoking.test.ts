@@ -1,9 +1,9 @@
 import t from 'tap'
 import { asClusterVersion } from '../../../src/base/ids.ts'
-import { startGuarded } from '../access/guarded.ts'
-import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../calling.ts'
+import { startGuarded } from '../../support/http/guarded.ts'
+import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
 import { LineClient } from '../mux/line-client.ts'
-import { startOneMember } from '../one-member.ts'
+import { startOneMember } from '../../support/http/one-member.ts'
 
 const member = await startOneMember()
 const { app } = member

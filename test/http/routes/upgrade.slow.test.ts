@@ -5,8 +5,8 @@ import { asNodeId, asClusterVersion } from '../../../src/base/ids.ts'
 import { createState, defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import type { FinalizeCall, FinalizeResult } from '../../../src/node/operators/finalizations.ts'
-import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from '../calling.ts'
-import { serveReplica, startOneMember } from '../one-member.ts'
+import { acquire, ask, eventually, get, isProblem, post, release, tokenOf } from '../../support/http/calling.ts'
+import { serveReplica, startOneMember } from '../../support/http/one-member.ts'
 import type { ErrorCode } from '../../../src/api/errors.ts'
 
 t.test('a new cluster on the current release has the newest version, and there is nothing to finalize', async (t) => {

@@ -5,7 +5,8 @@ import { basename } from 'node:path'
 import type { Test } from 'tap'
 import { endWithTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import { childOf, cleanEnvironment, hostShell, installed, shellThrough, temporaryDirectory } from '../shell.ts'
+import { childOf, cleanEnvironment, hostShell, installed, shellThrough } from '../shell.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import type { Shell } from '../shell.ts'
 
 /** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */

@@ -3,11 +3,12 @@
 import t from 'tap'
 import { options } from '../../../src/server/flags.ts'
 import { ownRelease } from '../../../src/base/version.ts'
-import { commandsBelow } from '../../docs/pages.ts'
+import { commandsBelow } from '../../support/docs/pages.ts'
 import { releases } from '../../released/builds.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { bootDebian } from './booted-debian.ts'
-import { hostShell, installed, temporaryDirectory } from '../shell.ts'
+import { hostShell, installed } from '../shell.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
 t.setTimeout(600_000)
 

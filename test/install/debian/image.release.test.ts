@@ -1,8 +1,9 @@
 // Builds and runs the container image with Buildah, which needs no daemon. The base is the minimal Debian plus Node.js.
 import t from 'tap'
 import { ownRelease } from '../../../src/base/version.ts'
-import { commandsBelow } from '../../docs/pages.ts'
-import { hostShell, installed, shellThrough, temporaryDirectory } from '../shell.ts'
+import { commandsBelow } from '../../support/docs/pages.ts'
+import { hostShell, installed, shellThrough } from '../shell.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
 t.setTimeout(600_000)
 

@@ -1,7 +1,7 @@
 // A simulated TCP connection from a client to a node, optionally through a proxy. It consists of two sockets, which
 // Node.js's HTTP client and server use like real ones, and one byte stream for each direction.
 import type { CallsEvents } from './rare-events.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import { Duplex } from 'node:stream'
 

@@ -1,6 +1,6 @@
 // Injects faults into the multiplexed-connection simulation. Connections break or stall; nodes crash, pause, are
 // partitioned or transfer leadership; client processes pause or die. Further faults attack the leases of clients.
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import type { CallsEvents } from './rare-events.ts'
 import type { ClientProcess } from './client-process.ts'

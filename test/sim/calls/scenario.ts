@@ -1,6 +1,6 @@
 // Draws the parameters of one multiplexed-connection simulation from its seed.
 import type { OnLost } from '../../../src/client/shared/types.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import { callsFaultKinds, leaseFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
 import type { ProxyBehavior, StreamOptions } from './connection.ts'

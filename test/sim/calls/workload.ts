@@ -2,7 +2,7 @@
 // locks, and aborts calls.
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import type { Lock } from '../../../src/client/shared/types.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { HolderChecks } from './checks.ts'
 import type { ClientProgram } from './client-program.ts'
 

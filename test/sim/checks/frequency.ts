@@ -2,7 +2,7 @@
 // and only pinpoints the faulty entry: wrong counters, differing records and broken indexes persist until the next
 // check, and one always runs at the end. Transient errors, such as a free lock with a waiter, are caught by the one
 // simulation in eight that checks every entry, and by the checks that always do (lifetimes.ts, responses.ts, reads.ts).
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 
 export interface CheckFrequency {
   /** The invariants of the lock table are checked once per this many entries. */

@@ -6,7 +6,7 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import { Table } from '../../lockfsm/table.ts'
-import { createRandom } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { LockChecks } from './lock-checks.ts'
 import { everyEntry } from './frequency.ts'
 

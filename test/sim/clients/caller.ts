@@ -7,7 +7,7 @@ import type { Keys, TransactionResult } from '../../../src/service/key-transacti
 import { isDecided, operations, tagOf } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import type { Frontend, Received, TransactionReply } from '../machines/frontend.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import { wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'

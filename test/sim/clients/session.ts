@@ -9,7 +9,7 @@ import type { SessionId, Token } from '../../../src/base/ids.ts'
 import { Caller } from './caller.ts'
 import type { ClientDeps, PreferredNode } from './caller.ts'
 import { isDecided } from '../machines/api.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 

@@ -3,7 +3,7 @@ import { unreachable } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { DiskFaults } from './disk-faults.ts'
 import type { Machine } from '../machines/machine.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { FaultKind } from '../scenario/scenario.ts'
 import type { World } from '../world/world.ts'
 

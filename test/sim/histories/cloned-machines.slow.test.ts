@@ -3,7 +3,7 @@
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
-import { createRandom } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { startClone } from '../machines/clone.ts'
 import { Script } from '../world/script.ts'
 import { isLeader, fixture, work } from './fixture.ts'

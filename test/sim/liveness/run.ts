@@ -3,7 +3,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
-import { createRandom } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { SlowCluster } from './cluster.ts'
 import { drawScenario } from './scenario.ts'
 import type { Scenario } from './scenario.ts'

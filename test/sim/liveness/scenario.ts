@@ -2,7 +2,7 @@
 // of the other nodes stay. In some runs the core stays slow too, within the limits that the guarantees state.
 import type { NodeId } from '../../../src/base/ids.ts'
 import { majority } from '../../../src/raft/quorum.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import { hungMs } from './cluster.ts'
 import type { Fault } from './cluster.ts'
 

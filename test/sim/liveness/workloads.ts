@@ -3,7 +3,7 @@
 import { once } from 'node:events'
 import { assert } from '../../../src/base/assert.ts'
 import { majority } from '../../../src/raft/quorum.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { SlowCluster } from './cluster.ts'
 
 export interface Bounds {

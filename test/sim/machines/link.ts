@@ -5,7 +5,7 @@ import { FrameReader, FrameWriter } from '../../../src/node/links/frame.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkClosed, LinkHandlers } from '../../../src/node/links/wire.ts'
 import type { SimProcess } from './process.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 const frameBytesMax = 16 * 1024 * 1024

@@ -16,7 +16,7 @@ import { addressOf } from './network.ts'
 import type { Attachment } from './network.ts'
 import { ProcessEnd, SimProcess } from './process.ts'
 import type { ClockSkew, ProcessFaults } from './process.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { ReleasePicker } from './releases.ts'
 

@@ -12,7 +12,7 @@ import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import { Connection } from './link.ts'
 import type { LinkNetwork, NetworkFaults, Endpoint } from './link.ts'
 import type { SimProcess } from './process.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 /** Sees every frame when it is sent. Returns a function to call when the process at the other end reads it. */

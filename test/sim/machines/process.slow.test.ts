@@ -1,7 +1,7 @@
 // Tests the clock and timers of a simulated process across pauses and suspensions.
 import t from 'tap'
 import { SimProcess } from './process.ts'
-import { createRandom } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { Timeline } from '../engine/timeline.ts'
 
 /** Sets a timer of 300 ms and calls `stop` at 100 ms. Returns the process's clock and virtual time when it fires. */

@@ -3,7 +3,7 @@
 // phases. Frames that arrive during a pause wait in the sockets and are read only after the timers have fired. A node
 // that ignored this order would expire every session after a pause (DESIGN 7, H2, H5).
 import type { Failure, Host, Report, Timer } from '../../../src/node/host/host.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 /** How a process's monotonic clock differs from virtual time. */

@@ -6,7 +6,7 @@ import { firstRelease } from '../../../src/codec/handshake.ts'
 import type { ClusterVersion } from '../../../src/base/ids.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 
 export const previousRelease: ReleaseInfo = { release: '0.2.0', maxVersion: asClusterVersion(4) }

@@ -1,7 +1,7 @@
 // A simulated Redis lock library. Like redis-semaphore, it uses one value for all its grants. After a timeout it closes
 // its connection and opens another, where it sends the command again or goes on to release the lock.
 import type { Word } from '../../redis/resp.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { RedisCluster } from './cluster.ts'
 import type { Wire } from './wire.ts'
 

@@ -1,8 +1,8 @@
 // Runs seeds of the Redis simulation: lock libraries contend while one fault follows another. The checks take the
 // clients' side, because the log of a cluster that executes an abandoned command is perfectly consistent.
 import { assert } from '../../../src/base/assert.ts'
-import { createRandom } from '../engine/random.ts'
-import type { Random } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
+import type { Random } from '../../support/random.ts'
 import { LockLibrary, patientMs } from './client.ts'
 import { RedisCluster } from './cluster.ts'
 import { OneShotClient } from './one-shot-client.ts'

@@ -4,7 +4,7 @@
 import type { Events } from '../scenario/events.ts'
 import type { Plan } from '../scenario/plan.ts'
 import { isSameData } from '../../support/same-data.ts'
-import { createRandom } from '../engine/random.ts'
+import { createRandom } from '../../support/random.ts'
 import { runSeed, SeedFailed } from './run.ts'
 import type { RunOptions } from './run.ts'
 import { drawScenario } from '../scenario/scenario.ts'

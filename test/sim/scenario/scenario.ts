@@ -4,7 +4,7 @@
 // scenarios have only one or two kinds and inject them often, and a few run longer than the lifetime of tombstones.
 import type { Events } from './events.ts'
 import type { CompactionOptions } from '../../../src/node/checkpoints/compaction.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { NetworkFaults } from '../machines/link.ts'
 
 /** Each scenario draws one or two of these fault kinds, or about a third of them. */

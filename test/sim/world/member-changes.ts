@@ -7,7 +7,7 @@ import type { MemberRequest, MemberResult } from '../../../src/node/operators/me
 import { committedConfiguration, memberIn } from '../../../src/raft/configuration.ts'
 import type { MembersChanged } from '../../../src/raft/entry.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
-import type { Random } from '../engine/random.ts'
+import type { Random } from '../../support/random.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
 import type { SimProcess } from '../machines/process.ts'

@@ -11,9 +11,9 @@ import type { LeaseManager, LeaseHandle, RenewalOptions, Lease } from '../../../
 import { LockClient } from '../../../src/client/lock-client.ts'
 import type { Environment } from '../../../src/client/locks/context.ts'
 import type { ClientOptions } from '../../../src/client/shared/types.ts'
-import { ask, eventually, get } from '../../http/calling.ts'
-import { startOneMember } from '../../http/one-member.ts'
-import type { OneMember } from '../../http/one-member.ts'
+import { ask, eventually, get } from '../http/calling.ts'
+import { startOneMember } from '../http/one-member.ts'
+import type { OneMember } from '../http/one-member.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 

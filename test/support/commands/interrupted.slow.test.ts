@@ -1,11 +1,11 @@
 // Checks that interrupted developer commands remove their temporary files, for each signal.
 import t from 'tap'
 import { once } from 'node:events'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, watch } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readdirSync, watch } from 'node:fs'
 import { join } from 'node:path'
 import { spawnForTest } from '../processes/end-with-test.ts'
 import { compiled } from '../compiled.ts'
+import { temporaryDirectory } from '../temporary-directory.ts'
 
 const commands = [
   { name: 'fuzz:disk', program: 'test/storage/fuzz-disk.js' },
@@ -15,8 +15,7 @@ const commands = [
 for (const { name, program } of commands) {
   for (const signal of ['SIGINT', 'SIGHUP'] as const) {
     t.test(`${name} cleans up when it is ended by ${signal}`, async (t) => {
-      const directory = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-      t.teardown(() => rmSync(directory, { recursive: true, force: true }))
+      const directory = temporaryDirectory(t)
       const temporary = join(directory, 'temporary')
       mkdirSync(temporary)
       const watcher = watch(temporary)

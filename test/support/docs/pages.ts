@@ -2,9 +2,7 @@
 // blocks (`console`, text, diagrams) are not run.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
-import { compiled, root } from '../support/compiled.ts'
-
-export { root }
+import { compiled, root } from '../compiled.ts'
 
 export interface Block {
   readonly page: string

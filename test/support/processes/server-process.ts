@@ -1,13 +1,11 @@
-// Runs PostgreSQL and Redis from Debian's packages for tests, each on a free loopback port with its own data directory,
-// and stops them by pid. The system's own services are not touched.
+// Runs servers such as PostgreSQL and Redis from Debian's packages for tests, each on a free loopback port with its own
+// data directory, and stops them by pid. The system's own services are not touched.
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
-import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
+import { closeSync, openSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { endWithTest } from '../support/processes/end-with-test.ts'
+import { endWithTest } from './end-with-test.ts'
 
 /** The timeout for starting and stopping a server. It is generous, since the machine may be busy. */
 const timeoutMs = 60_000
@@ -16,6 +14,7 @@ export interface ServerOptions {
   readonly name: string
   readonly program: string
   readonly args: readonly string[]
+  /** Create it before the server, so that the server stops before the directory is deleted. */
   readonly folder: string
   /** The signal that requests a graceful shutdown. */
   readonly stopSignal: 'SIGINT' | 'SIGTERM'
@@ -69,23 +68,4 @@ export class ServerProcess {
     await this.#exit
     clearTimeout(patience)
   }
-}
-
-/**
- * Creates a directory that is deleted when the test ends. Call it before creating the server, so the server stops
- * first.
- */
-export function serverDirectory(t: Test): string {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-guards-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  return folder
-}
-
-export async function freePort(): Promise<number> {
-  const probe = createServer()
-  await new Promise<void>((resolve) => probe.listen(0, '127.0.0.1', resolve))
-  const address = probe.address()
-  await new Promise((resolve) => probe.close(resolve))
-  if (address === null || typeof address === 'string') throw new Error('the server has no port')
-  return address.port
 }

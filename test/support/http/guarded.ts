@@ -7,9 +7,9 @@ import { createKey } from '../../../src/access/access-keys.ts'
 import type { ServerOptions } from '../../../src/http/server.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
 import type { AuditEvent } from '../../../src/service/auth/audit.ts'
-import { ask, eventually, lockPath } from '../calling.ts'
-import type { Asked } from '../calling.ts'
-import { createNode, serve } from '../one-member.ts'
+import { ask, eventually, lockPath } from './calling.ts'
+import type { Asked } from './calling.ts'
+import { createNode, serve } from './one-member.ts'
 
 interface Options extends Pick<AccessFile, 'issuers'>, Pick<ServerOptions, 'tls'> {
   readonly mode?: AccessMode

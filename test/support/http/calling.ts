@@ -1,8 +1,8 @@
 // Helpers that send requests to a node in the HTTP API tests, and checks that apply to all its errors.
 import type { Test } from 'tap'
-import { errorRows } from '../../src/api/errors.ts'
-import type { ErrorCode } from '../../src/api/errors.ts'
-import type { App } from '../../src/http/server.ts'
+import { errorRows } from '../../../src/api/errors.ts'
+import type { ErrorCode } from '../../../src/api/errors.ts'
+import type { App } from '../../../src/http/server.ts'
 
 /** A JSON response body. Only the fields that tests use are typed. */
 export interface Body {

@@ -1,7 +1,7 @@
 // HTTP as raw bytes on a connection, for requests that regular clients do not send.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
-import type { App } from '../../src/http/server.ts'
+import type { App } from '../../../src/http/server.ts'
 import type { Answer } from './calling.ts'
 
 /** Starts listening on a free port. The server stops when the application is closed. */

@@ -1,5 +1,5 @@
-// The only source of randomness in a simulation. Streams are forked by name, so an additional draw in one component
-// does not affect the others, and a shrunk or modified scenario stays close to the original.
+// Seeded randomness, and the only source of randomness in a simulation. Streams are forked by name, so an additional
+// draw in one component does not affect the others, and a shrunk or modified scenario stays close to the original.
 
 export interface Random {
   /** A number in [0, 1). */
@@ -41,6 +41,11 @@ export function createRandom(seed: number | string): Random {
     fork: (name) => createRandom(`${seed}/${name}`),
   }
   return random
+}
+
+export function shuffled<Item>(items: readonly Item[], random: Random): readonly Item[] {
+  const keyed = items.map((item) => ({ item, key: random.next() }))
+  return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item)
 }
 
 /** Four 32-bit words that depend on every character of `text` (FNV-1a with four bases). */

@@ -1,13 +1,11 @@
 // Helpers that run the CLI as a real process and inspect its output, exit code and leftover processes.
 import type { ChildProcess } from 'node:child_process'
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { readdirSync, readFileSync } from 'node:fs'
 import type { Test } from 'tap'
-import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { compiled } from '../support/compiled.ts'
-import { call, lockUrl } from '../support/processes/http-client.ts'
-import { until } from '../support/processes/process-cluster.ts'
+import { spawnForTest } from './end-with-test.ts'
+import { compiled } from '../compiled.ts'
+import { call, lockUrl } from './http-client.ts'
+import { until } from './process-cluster.ts'
 
 export const program = compiled('src/cli/main.js')
 
@@ -77,12 +75,6 @@ export function holdfast(
   env: Readonly<Record<string, string>> = {},
 ): Promise<ExitResult> {
   return start(t, args, env).ended
-}
-
-export function temporaryDirectory(t: Test): string {
-  const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  return folder
 }
 
 /** A zombie counts as dead. */
