@@ -17,6 +17,7 @@ import {
 import { groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
+import { probe } from '../common/probe.ts'
 import { Output } from '../output/output.ts'
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
@@ -78,9 +79,7 @@ function whyNoLeader(nodes: readonly NodeStatus[]): string {
 /** Asks a node that has not joined a cluster for the reason, which it reports at /readyz. */
 async function whyNotJoined(environment: Environment, node: NodeStatus, timeoutMs: number): Promise<readonly string[]> {
   if (node.kind === 'silent' || node.view.clusterId !== null) return []
-  const response = await environment
-    .exchange({ endpoint: node.url, method: 'GET', path: '/readyz', timeoutMs })
-    .catch(() => null)
+  const response = await probe(environment, { endpoint: node.url, path: '/readyz', timeoutMs }).catch(() => null)
   const detail = isRecord(response?.body) ? response.body['detail'] : null
   return isString(detail) ? [printable(`${node.view.self}: ${detail}`)] : []
 }

@@ -3,6 +3,7 @@ import { accessSettings } from '../../base/config-source.ts'
 import type { ConfigSourceError, SharedSetting } from '../../base/config-source.ts'
 import { isString, listOf, orAbsent, shapeOf } from '../../client/internal.ts'
 import type { Environment } from '../../client/internal.ts'
+import { probe } from './probe.ts'
 import { groupByMessage } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
@@ -35,9 +36,9 @@ export async function readMemberConfigs(
   const answered = nodes.filter((node) => node.kind === 'answered')
   const asked = answered.find(({ view }) => view.leader !== null) ?? answered[0]
   if (asked === undefined) return []
-  const response = await environment
-    .exchange({ endpoint: asked.url, method: 'GET', path: '/v1/cluster?details=true', timeoutMs })
-    .catch(() => null)
+  const response = await probe(environment, { endpoint: asked.url, path: '/v1/cluster?details=true', timeoutMs }).catch(
+    () => null,
+  )
   const body = response?.body
   const configs = new Map<string, MemberConfig>(
     hasMemberConfigs(body) ? body.members.map((each) => [each.id, each]) : [],

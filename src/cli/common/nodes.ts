@@ -9,6 +9,7 @@ import {
 import type { ClusterStatus, Environment } from '../../client/internal.ts'
 import { Failure } from './failures.ts'
 import type { ConnectionFlags } from './flags.ts'
+import { probe } from './probe.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
 
@@ -71,7 +72,7 @@ function isDown(node: NodeStatus): boolean {
 
 async function queryNode(environment: Environment, url: string, timeoutMs: number): Promise<NodeStatus> {
   try {
-    const response = await environment.exchange({ endpoint: url, method: 'GET', path: '/v1/cluster', timeoutMs })
+    const response = await probe(environment, { endpoint: url, path: '/v1/cluster', timeoutMs })
     const { status, body } = response
     const { code, message: detail } = parseRejection(response, {})?.error ?? {}
     if (detail !== undefined && (status === 401 || status === 403))

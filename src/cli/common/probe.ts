@@ -1,0 +1,25 @@
+// A GET request to one node with a short timeout, from which commands conclude whether the node is up.
+import { elapsedMs, ExchangeError } from '../../client/internal.ts'
+import type { Environment } from '../../client/internal.ts'
+
+/** A timeout that fires this late shows that this process was paused. */
+const pausedAfterMs = 500
+
+/**
+ * Rejects with an ExchangeError. A timeout during a pause of this process says nothing about the node, so the request is
+ * then sent once more.
+ */
+export async function probe(
+  environment: Pick<Environment, 'clock' | 'exchange'>,
+  request: { readonly endpoint: string; readonly path: string; readonly timeoutMs: number },
+): ReturnType<Environment['exchange']> {
+  const send = () => environment.exchange({ method: 'GET', ...request })
+  const from = environment.clock.now()
+  try {
+    return await send()
+  } catch (error) {
+    const lateMs = elapsedMs({ from, to: environment.clock.now() }) - request.timeoutMs
+    if (error instanceof ExchangeError && error.isTimeout && lateMs >= pausedAfterMs) return await send()
+    throw error
+  }
+}
