@@ -1,7 +1,9 @@
-// A minimal HTTP client for tests against real nodes, without retries or a connection pool. If a node dies during a
+// A minimal HTTP client for tests against real nodes, without failover or a connection pool. If a node dies during a
 // call, the call fails.
+import { randomUUID } from 'node:crypto'
 import * as http from 'node:http'
 import * as https from 'node:https'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 export interface HttpResponse {
   readonly status: number
@@ -69,6 +71,24 @@ export function call(
     sent.on('error', reject)
     sent.end(sentText)
   })
+}
+
+/**
+ * Like `call`, but follows the protocol's rule for `no_leader` and `outcome_unknown`, which any call can get after an
+ * election or a stall: it sends the request again, for up to a minute. An acquire or a new session gets a request ID for
+ * this. A test that a waiting call stays open passes `retryOn: ['no_leader']`.
+ */
+export async function callCluster(
+  url: string,
+  { retryOn = ['no_leader', 'outcome_unknown'], ...options }: HttpCall & { readonly retryOn?: readonly string[] } = {},
+): Promise<HttpResponse> {
+  const needsId = options.body !== undefined && /\/(acquire|sessions)$/.test(url)
+  const body = needsId ? { requestId: randomUUID(), ...(options.body as object) } : options.body
+  for (let givenUpAt: number | undefined; ; await sleep(100)) {
+    const response = await call(url, { ...options, body })
+    givenUpAt ??= performance.now() + 60_000
+    if (!retryOn.includes(String(response.body['code'])) || performance.now() > givenUpAt) return response
+  }
 }
 
 export function lockUrl(base: string, lock: string, verb: string): string {

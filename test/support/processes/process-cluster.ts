@@ -17,6 +17,15 @@ const loopback = '127.0.0.1'
 /** The timeout of `until`, excluding time that this process waited for a CPU. */
 const timeoutMs = 60_000
 
+type Flags = Readonly<Record<string, string>>
+
+/**
+ * Election timeouts that outlast a stall of the whole machine, for tests that need a leader at a given moment, as
+ * `holdfast status` does. A leader that stops or is killed is still replaced at once, but the first election takes five
+ * seconds. A single node does not need them, because it never loses its quorum.
+ */
+export const stableLeader: Flags = { 'election-timeout-min-ms': '4500', 'election-timeout-max-ms': '5500' }
+
 export interface NodeAddress {
   readonly id: string
   /** The address to listen on; loopback by default. */
@@ -33,6 +42,8 @@ export interface Installation {
   readonly program?: string
   /** A wrapper command that runs the node, for example in a network namespace. */
   readonly through?: readonly string[]
+  /** Flags for every start. */
+  readonly flags?: Flags
 }
 
 export class ClusterNode {
@@ -40,21 +51,21 @@ export class ClusterNode {
   readonly url: string
   readonly place: NodeAddress
   readonly directory: string
-  readonly #flags: Readonly<Record<string, string>>
+  readonly #flags: Flags
   readonly #command: readonly string[]
   readonly #logPath: string
   #process: ChildProcess | null = null
   #exit: Promise<number | null> = Promise.resolve(null)
 
   constructor(place: NodeAddress, members: string, folder: string, installation: Installation = {}) {
-    const { name = place.id, program = main, through = [] } = installation
+    const { name = place.id, program = main, through = [], flags } = installation
     const http = `${place.host ?? loopback}:${place.httpPort}`
     this.place = place
     this.id = place.id
     this.url = `http://${http}`
     this.directory = join(folder, name)
     this.#logPath = join(folder, `${name}.log`)
-    this.#flags = { id: place.id, members, http, data: this.directory }
+    this.#flags = { id: place.id, members, http, data: this.directory, ...flags }
     this.#command = [...through, process.execPath, program]
   }
 
@@ -70,7 +81,7 @@ export class ClusterNode {
   }
 
   /** Starts the process without waiting for it. `flags` override the defaults. */
-  start(flags: Readonly<Record<string, string>> = {}): void {
+  start(flags: Flags = {}): void {
     const log = openSync(this.#logPath, 'a')
     const given = Object.entries({ ...this.#flags, ...flags }).flatMap(([flag, value]) => [`--${flag}`, value])
     const [command = '', ...words] = [...this.#command, ...given]
@@ -134,26 +145,26 @@ export class ProcessCluster {
   readonly members: string
   readonly directory: string
 
-  private constructor(places: readonly NodeAddress[], folder: string) {
+  private constructor(places: readonly NodeAddress[], folder: string, flags: Flags) {
     this.members = places.map(({ id, peerPort }) => `${id}=${loopback}:${peerPort}`).join(',')
-    this.nodes = places.map((place) => new ClusterNode(place, this.members, folder))
+    this.nodes = places.map((place) => new ClusterNode(place, this.members, folder, { flags }))
     this.directory = folder
   }
 
   /** Starts a cluster and waits until all nodes are ready. Everything is removed when the test ends. */
-  static async start(t: Test, size: number): Promise<ProcessCluster> {
-    const cluster = await ProcessCluster.prepare(t, size)
+  static async start(t: Test, size: number, flags: Flags = {}): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.prepare(t, size, flags)
     for (const node of cluster.nodes) node.start()
     await Promise.all(cluster.nodes.map((node) => node.ready()))
     return cluster
   }
 
-  /** Creates a cluster without starting its nodes. */
-  static async prepare(t: Test, size: number): Promise<ProcessCluster> {
+  /** Creates a cluster without starting its nodes. `flags` apply to every start of a node. */
+  static async prepare(t: Test, size: number, flags: Flags = {}): Promise<ProcessCluster> {
     const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'))
     const places: NodeAddress[] = []
     for (let n = 1; n <= size; n++) places.push({ id: `n${n}`, httpPort: await freePort(), peerPort: await freePort() })
-    const cluster = new ProcessCluster(places, folder)
+    const cluster = new ProcessCluster(places, folder, flags)
     const kill = (): void => {
       for (const node of cluster.nodes) node.signal('SIGKILL')
     }
