@@ -16,10 +16,10 @@ function probeWith(...timedOutAfterMs: number[]) {
 }
 
 t.test('a node that does not respond in time is not asked again', async (t) => {
-  await t.rejects(probeWith(1010), { kind: 'silent' })
+  await t.rejects(probeWith(1010), { message: 'no response' })
 })
 
 t.test('a node is asked once more if the CLI was paused past the timeout', async (t) => {
   t.equal((await probeWith(3000)).status, 200)
-  await t.rejects(probeWith(3000, 3000), { kind: 'silent' })
+  await t.rejects(probeWith(3000, 3000), { message: 'no response' })
 })
