@@ -18,6 +18,7 @@ const histories = [
   { release: '0.2.0', version: 4, events: '9038c919dff2ff86a7d6b92a9645760bca2a3392' },
   { release: '0.3.0', version: 5, events: 'fdd13b96c3c20354cf2ee6f20e136bb4544330a1' },
   { release: '0.4.0', version: 6, events: '9769fe2ae8f99dd004b783354efd42bc37bb86d8' },
+  { release: '0.5.0', version: 7, events: '25ad124e29ae721cc6707fda85ba6ff475bc5ead' },
 ]
 
 /** A line is `MILLISECONDS PAYLOAD` for an entry, `digest NUMBER`, or `reset` to continue with an empty table. */
