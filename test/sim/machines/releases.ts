@@ -12,10 +12,11 @@ import type { Timeline } from '../engine/timeline.ts'
 export const previousRelease: ReleaseInfo = { release: '0.2.0', maxVersion: asClusterVersion(4) }
 const release030: ReleaseInfo = { release: '0.3.0', maxVersion: asClusterVersion(5) }
 const release040: ReleaseInfo = { release: '0.4.0', maxVersion: asClusterVersion(6) }
+const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion(7) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
 /** A release that supports the newest cluster version would be simulated exactly like the newest release. */
-const earlierReleases = [firstRelease, previousRelease, release030, release040].filter(
+const earlierReleases = [firstRelease, previousRelease, release030, release040, release050].filter(
   ({ maxVersion }) => maxVersion < newestClusterVersion,
 )
 
