@@ -90,7 +90,13 @@ export const linux = {
 /** @type {Need} The earlier releases, compiled from the git history. */
 export const releases = {
   obstacle: () => (existsSync('.git') && !existsSync('.git/shallow') ? null : 'it needs the full git history'),
-  install: () => run(process.execPath, 'build/test/released/builds.js'),
+  install: () => run(process.execPath, 'build/test/released/compile.js'),
+}
+
+/** @type {Need} */
+export const latestRelease = {
+  obstacle: releases.obstacle,
+  install: () => run(process.execPath, 'build/test/released/compile.js', '--latest'),
 }
 
 /** @type {Need} The packages of test/applications, in the cache. */

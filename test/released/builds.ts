@@ -1,5 +1,5 @@
-// The builds under test: the current one, and every release. Importing this module compiles the releases from the git
-// history, unless they are cached.
+// The builds under test: the current one, and every release. A release is compiled from the git history when its files
+// are first needed, unless it is cached.
 import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,6 +13,7 @@ const history = [
   { version: '0.2.0', commit: '6fd39095830e83d23c729d039d229e39225edf65', clusterVersion: 4 },
   { version: '0.3.0', commit: 'ccb39533e7a816823a68901636cacb1ecd2e319e', clusterVersion: 5 },
   { version: '0.4.0', commit: '1054e690b2ae2f10aa5058ccb0e3c99c29112b81', clusterVersion: 6 },
+  { version: '0.5.0', commit: 'dd3ec4e1d751251d21d7be1070cd3186a22fbc90', clusterVersion: 7 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */
@@ -49,11 +50,18 @@ export const current: Build = {
 }
 
 /** Oldest first. */
-export const releases: readonly Build[] = history.map(({ commit, ...release }) => {
-  const directory = join(root, 'node_modules/.cache/holdfast-releases', release.version)
-  if (!existsSync(directory)) compile(commit, directory)
-  return { ...release, directory }
-})
+export const releases: readonly Build[] = history.map(({ commit, ...release }) => ({
+  ...release,
+  get directory() {
+    const directory = join(root, 'node_modules/.cache/holdfast-releases', release.version)
+    if (!existsSync(directory)) compile(commit, directory)
+    return directory
+  },
+}))
+
+/** The only release that CI compiles. */
+export const latestRelease = releaseOf(history.at(-1)?.version ?? '')
+export const olderReleases = releases.slice(0, -1)
 
 export function releaseOf(version: string): Build {
   const release = releases.find((build) => build.version === version)

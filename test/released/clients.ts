@@ -27,6 +27,7 @@ const cases: readonly (readonly [since: string, title: string, run: (t: Test, us
   ['0.3.0', 'revocation and kept runs', useRevocation],
   ['0.3.0', 'a partition group', usePartitions],
   ['0.4.0', 'requested runs, and the commands that inspect a cluster', useRequestedRuns],
+  ['0.5.0', 'pauses, retirement and the list of identities', usePauses],
 ]
 
 export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
@@ -290,6 +291,19 @@ async function useRequestedRuns(t: Test, { client, cluster, build }: User): Prom
   t.same(runs, [run])
   for (const command of [['history', job], ['partitions'], ['deadlocks']])
     t.has(await holdfast(...command), { code: 0 })
+}
+
+async function usePauses(t: Test, { client, cluster, build }: User): Promise<void> {
+  await client.pause('frozen/', { reason: 'freeze' })
+  t.equal(await client.tryAcquire('frozen/a'), null)
+  t.has(await client.inspect('frozen/a'), { pause: { scope: 'frozen/', reason: 'freeze' } })
+  t.ok((await client.listPauses()).some(({ scope }) => scope === 'frozen/'))
+  await client.resume('frozen/')
+  await (await client.acquire('frozen/a', { waitMs: 0 })).release()
+  await client.retireSchedule(`requested-${build.version}`)
+  await client.retireGroup('missing')
+  for (const command of ['pause frozen/', 'resume frozen/', 'identity ls'])
+    t.has(await cluster.startCli(build, command.split(' ')).exit, { code: 0 }, command)
 }
 
 async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<void> {

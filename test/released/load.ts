@@ -28,7 +28,14 @@ const holders: readonly (readonly [since: string, kind: string, acquire: Acquire
   ['0.2.0', 'multi-lock', async (client, name) => (await client.acquireAll([name, `${name}-2`])).locks[0]],
   ['0.2.0', 'job', (client, name) => client.acquire(name, { once: 'today' })],
   ['0.3.0', 'partition', holdPartition],
+  ['0.5.0', 'paused', holdPaused],
 ]
+
+async function holdPaused(client: LockClient, name: string): Promise<Lock> {
+  const lock = await client.acquire(name)
+  await client.pause(name)
+  return lock
+}
 
 function holdPartition(client: LockClient, group: string): Promise<Lock> {
   return new Promise((resolve) =>

@@ -80,6 +80,28 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
     for (const verb of ['retry', 'run-now']) await records.send(`${job}/${verb}`, 200, { body: {} })
     await records.query(job, 200)
   },
+
+  async '0.5.0'(records) {
+    await records.acquire('paused-held', 200, { ttlMs: hourMs })
+    await records.send('/v1/pauses', 200, { body: { scope: records.name('paused-*'), reason: 'freeze' } })
+    await records.acquire('paused-free', 202, { session: await records.openSession(), ...wait })
+
+    const session = await records.openSession()
+    const member = records.path(`group%2Fworkers%2F${session}`)
+    const token = tokenIn(await records.send(`${member}/acquire`, 200, { body: { session } }))
+    const metadata = { partitions: 2, isNumbered: true, status: 'active', round: 1 }
+    await records.send(`${member}/proclaim`, 200, { body: { token, metadata } })
+    await records.send(`/v1/sessions/${session}`, 204, { method: 'DELETE' })
+    await records.query(`/v1/partitions/${records.name('group')}`, 200)
+
+    if (records.cluster.credentials === null) return
+    await records.send('/v1/access/replicate', 200, { body: {} })
+    const { body } = await records.send(`/v1/identities/${records.name('team')}/keys`, 200, { body: { hold: ['a/'] } })
+    await records.query('/v1/access', 200, {
+      method: 'GET',
+      headers: { authorization: `Bearer ${String(body['key'])}` },
+    })
+  },
 }
 
 /** Stores one record of each kind that the build supports, with lock names that begin with `prefix`. */
@@ -126,8 +148,12 @@ export class Records {
     t.strictSame(found, this.#expected, `${member.id} has all records named ${this.#prefix}-*`)
   }
 
+  name(suffix: string): string {
+    return `${this.#prefix}-${suffix}`
+  }
+
   path(lock: string): string {
-    return `/v1/locks/${this.#prefix}-${lock}`
+    return `/v1/locks/${this.name(lock)}`
   }
 
   async send(path: string, status: number, request: HttpCall): Promise<HttpResponse> {
@@ -154,7 +180,7 @@ export class Records {
     for (const lock of [locks].flat()) await this.query(this.path(lock), 200)
     const body = { requestId: crypto.randomUUID(), ...options }
     if (typeof locks === 'string') return this.query(this.path(`${locks}/acquire`), status, { body })
-    const names = locks.map((lock) => `${this.#prefix}-${lock}`)
+    const names = locks.map((lock) => this.name(lock))
     return this.query('/v1/locks/acquire', status, { body: { locks: names, ...body } })
   }
 
@@ -165,7 +191,7 @@ export class Records {
   }
 
   async setKey(name: string, value: Buffer, ...options: readonly (string | number)[]): Promise<void> {
-    const key = `${this.#prefix}-${name}`
+    const key = this.name(name)
     const reply = await this.cluster.member(0).redis('SET', key, value, 'NX', ...options)
     if (reply !== 'OK') throw new Error(`${key} was not set`)
     this.#keys.push(key)
