@@ -49,7 +49,7 @@ export class NamespacedNetwork implements PeerNetwork {
     }
     const members = ids.map((id) => `${id}=${hostOf(id)}:${peerPort}`).join(',')
     const nodes = ids.map((id) => {
-      const installation = { through: inside(id), ...(program === null ? {} : { program }) }
+      const installation = { through: inside(id), isOptimized: true, ...(program === null ? {} : { program }) }
       return new ClusterNode({ id, host: hostOf(id), httpPort, peerPort }, members, directory, installation)
     })
     return new NamespacedNetwork(nodes)

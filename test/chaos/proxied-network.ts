@@ -65,7 +65,8 @@ export class ProxiedNetwork implements PeerNetwork {
         const way = ways.find(({ from, to }) => from === place.id && to === id)
         return `${id}=127.0.0.1:${way?.proxy.address.port ?? peerPort}`
       })
-      return new ClusterNode(place, members.join(','), directory, program === null ? {} : { program })
+      const installation = { isOptimized: true, ...(program === null ? {} : { program }) }
+      return new ClusterNode(place, members.join(','), directory, installation)
     })
     return new ProxiedNetwork(nodes, ways)
   }

@@ -44,6 +44,8 @@ export interface Installation {
   readonly through?: readonly string[]
   /** Flags for every start. */
   readonly flags?: Flags
+  /** Keeps V8's optimizing compiler, for a node under sustained load. In a short test, it only adds CPU time. */
+  readonly isOptimized?: boolean
 }
 
 export class ClusterNode {
@@ -58,7 +60,7 @@ export class ClusterNode {
   #exit: Promise<number | null> = Promise.resolve(null)
 
   constructor(place: NodeAddress, members: string, folder: string, installation: Installation = {}) {
-    const { name = place.id, program = main, through = [], flags } = installation
+    const { name = place.id, program = main, through = [], flags, isOptimized = false } = installation
     const http = `${place.host ?? loopback}:${place.httpPort}`
     this.place = place
     this.id = place.id
@@ -66,7 +68,7 @@ export class ClusterNode {
     this.directory = join(folder, name)
     this.#logPath = join(folder, `${name}.log`)
     this.#flags = { id: place.id, members, http, data: this.directory, ...flags }
-    this.#command = [...through, process.execPath, program]
+    this.#command = [...through, process.execPath, ...(isOptimized ? [] : ['--no-opt']), program]
   }
 
   get pid(): number {
