@@ -1,6 +1,7 @@
 // `npm test -- explore` model-checks the real code: every interleaving of small Raft clusters, and every order of a few
 // lock table commands. It explores the models of models.ts, one per core at a time. `--only NAME` selects one of them;
-// `--terms 3`, `--crashes 2` and so on change its bounds. The exit code is 1 if an exploration is interrupted, or if an
+// `--terms 3`, `--crashes 2` and so on change its bounds. `--seed S` starts each exploration after a random walk.
+// `--seconds` and `--states` limit each exploration. The exit code is 1 if an exploration is interrupted, or if an
 // invariant is violated, which prints a shortest counterexample.
 import { availableParallelism } from 'node:os'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
@@ -13,6 +14,7 @@ import { checkFlag, readFlags } from '../support/commands/flags.ts'
 const { values } = readFlags(import.meta.url, {
   options: {
     only: { type: 'string' },
+    seed: { type: 'string' },
     states: { type: 'string', default: '10000000' },
     seconds: { type: 'string', default: '120' },
     jobs: { type: 'string', default: String(availableParallelism()) },
@@ -41,7 +43,9 @@ async function work(): Promise<void> {
     const [name, world] = next
     console.log(`${name.padEnd(10)} ${boundsOf(world)}`)
     try {
-      const report = await startExploration({ world, ...limits }, (soFar) => printProgress(name, soFar)).report
+      const report = await startExploration({ world, seed: values.seed, ...limits }, (soFar) =>
+        printProgress(name, soFar),
+      ).report
       console.log(line(name, report))
       if (report.violation === null) continue
       console.log(`${report.violation.message}\n${report.violation.script.map((step) => `  ${step}`).join('\n')}`)

@@ -1,7 +1,8 @@
 // Tests the breadth-first search on a simple state space: a counter that grows by 1 or by 3.
 import t from 'tap'
 import { AssertionFailure } from '../../src/base/assert.ts'
-import { explore } from './search.ts'
+import { createRandom } from '../support/random.ts'
+import { afterRandomWalk, explore } from './search.ts'
 import type { Space } from './search.ts'
 
 /** Numbers up to `max`. The state `forbidden` is a violation, and so is a step beyond `wall`. */
@@ -56,6 +57,24 @@ t.test('equivalent states are visited once, and the trace shows the real steps',
 t.test('a search that reaches its state limit reports that it is incomplete', async (t) => {
   const { states, isComplete } = explore(counting(100), 50)
   t.same({ states, isComplete }, { states: 50, isComplete: false })
+})
+
+t.test('a search after a random walk starts where the walk leads, and the seed decides where', async (t) => {
+  const { space, script } = afterRandomWalk(counting(100), createRandom(1))
+  const [start = 0] = space.start()
+  t.equal(
+    start,
+    script.reduce((sum, step) => sum + Number(step.at(-1)), 0),
+  )
+  t.equal(explore(space, 1000).states, 101 - start)
+  t.same(afterRandomWalk(counting(100), createRandom(1)).script, script)
+  t.notSame(afterRandomWalk(counting(100), createRandom(2)).script, script)
+})
+
+t.test('a random walk that passes a violation stops before it, so that the search reports it', async (t) => {
+  const { space } = afterRandomWalk(counting(100, { wall: 50 }), createRandom(1))
+  const { violation } = explore(space, 1000)
+  t.same([violation?.message, violation?.script.length], ['a step beyond 50', 1])
 })
 
 t.test('an error other than a violation ends the search', async (t) => {

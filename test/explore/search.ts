@@ -1,6 +1,7 @@
 // Visits every reachable state of a state space breadth first, so the first violation found has a shortest trace. It is
 // independent of Raft and locks: a state is a row of integers that only the `Space` interprets.
 import { assert, AssertionFailure } from '../../src/base/assert.ts'
+import type { Random } from '../support/random.ts'
 import { Rows } from './rows.ts'
 import type { Row } from './rows.ts'
 
@@ -38,6 +39,39 @@ export interface Violation {
 
 /** How many states are expanded between two reports. */
 const reportEvery = 1024
+const walkStepsMax = 100
+
+/**
+ * Takes a random walk, and returns the space that starts at a state in its first half, with the steps to that state. A
+ * search from there reaches histories that are too long for a search from the beginning. If the walk passes a
+ * violation, the space starts just before it.
+ */
+export function afterRandomWalk(space: Space, random: Random): { space: Space; script: readonly string[] } {
+  const walk: { readonly from: Row; readonly choice: number }[] = []
+  let state = space.start()
+  let steps = stepsFrom(space, state)
+  const isViolated = (): boolean => steps.some(({ violation }) => violation !== null)
+  while (steps.length > 0 && !isViolated() && walk.length < walkStepsMax) {
+    const { choice, next } = random.pick(steps)
+    walk.push({ from: state, choice })
+    state = next
+    steps = stepsFrom(space, state)
+  }
+  const length = isViolated() ? walk.length : random.whole(0, Math.ceil(walk.length / 2))
+  const start = walk[length]?.from ?? state
+  return {
+    script: walk.slice(0, length).map(({ from, choice }) => space.describe(from, choice)),
+    space: {
+      width: space.width,
+      start: () => start.slice(),
+      choices: space.choices.bind(space),
+      perform: space.perform.bind(space),
+      canonicalize: space.canonicalize.bind(space),
+      check: space.check.bind(space),
+      describe: space.describe.bind(space),
+    },
+  }
+}
 
 /** Searches until all states are visited, an invariant is violated, or the state limit is reached. */
 export function explore(space: Space, statesMax: number): Report {
