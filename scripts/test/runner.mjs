@@ -88,7 +88,7 @@ function failure(suite, name, output) {
 }
 
 /**
- * A job is a batch of test files, or one run of a program. Missing programs are installed in the background, one after
+ * A job is a batch of test files, or a program. Missing programs are installed in the background, one after
  * the other, while earlier suites run.
  */
 function jobsOf(selected, isDone) {
@@ -104,24 +104,12 @@ function jobsOf(selected, isDone) {
       (error) => error.message,
     )
     if (suite.program === undefined) {
-      return roundsOf(suite).flatMap((round) => {
-        const left = suite.files.filter((file) => !isDone(suite, nameIn(round, file)))
-        return batchesOf(suite, left).map((batch) => ({ suite: round, files: batch, installError }))
-      })
+      const left = suite.files.filter((file) => !isDone(suite, sourceOf(file)))
+      return batchesOf(suite, left).map((files) => ({ suite, files, installError }))
     }
-    return Object.entries(suite.runs ?? { [sourceOf(suite.program)]: [] })
-      .filter(([name]) => !isDone(suite, name))
-      .map(([name, args]) => ({ suite, name, args, installError }))
+    const name = sourceOf(suite.program)
+    return isDone(suite, name) ? [] : { suite, name, installError }
   })
-}
-
-/** A copy of the suite for each time that its files run. */
-function roundsOf(suite) {
-  return suite.rounds?.map((env, at) => ({ ...suite, env, round: at + 1 })) ?? [suite]
-}
-
-function nameIn({ round }, file) {
-  return round === undefined ? sourceOf(file) : `${sourceOf(file)}, round ${round}`
 }
 
 /** Neighbors load the same modules. The batches depend only on the list of files, so that a failure is repeatable. */
@@ -133,19 +121,19 @@ function batchesOf({ phase }, files) {
   return Array.from({ length: count }, (_, batch) => sorted.slice(start(batch), start(batch + 1)))
 }
 
-async function runJob({ suite, files, name, args, installError }, context) {
+async function runJob({ suite, files, name, installError }, context) {
   if (isInterrupted) return
   const error = await installError
   if (error !== null) context.report(failure(suite.name, name ?? sourceOf(files[0]), error))
-  else if (files === undefined) context.report(await runProgram(suite, name, args, context))
+  else if (files === undefined) context.report(await runProgram(suite, name, context))
   else await runFiles(suite, files, context)
 }
 
-async function runProgram(suite, name, args, context) {
+async function runProgram(suite, name, context) {
   const resume = context.isResumed && suite.resumes ? ['--resume'] : []
   const { exitCode, output, stalled, ...times } = await runLogged(
     suite,
-    [`build/${suite.program}`, ...args, ...resume],
+    [`build/${suite.program}`, ...(suite.args ?? []), ...resume],
     context,
   )
   if (exitCode === 0) process.stdout.write(output)
@@ -169,7 +157,7 @@ export async function runFiles(suite, files, context) {
         ...result,
         suite: suite.name,
         tier: suite.tier,
-        name: nameIn(suite, left[at]),
+        name: sourceOf(left[at]),
         output: excerpt(result.output) + repeat,
       })
     }

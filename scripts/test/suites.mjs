@@ -1,6 +1,5 @@
 // The table of test suites. A suite is a subject: it says which programs its tests need, and how much CPU time they may use
 // in CI. The tier of a test file is in its name (files.mjs). Suites start in the order of the table.
-import { randomInt } from 'node:crypto'
 import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
@@ -27,9 +26,9 @@ import {
  * @property {{ prefixes?: string[], except?: string[], calling?: RegExp }} [repeats] It runs files of other suites again
  * in the release tier: those with these prefixes, in which this call occurs directly or in imported test code.
  * @property {Record<string, string>} [env] Environment variables for its processes.
- * @property {Record<string, string>[]} [rounds] Its files run once with each of these sets of variables.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
- * @property {Record<string, string[]>} [runs] The flags of each run of the program, by name. The default is one run.
+ * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
+ * @property {'none'} [tier] The program runs only when it is named.
  * @property {true} [resumes] The program takes `--resume`.
  * @property {'deadlines'} [phase] The program runs alone, because it has real deadlines or uses all cores.
  * @property {number} [hoursMax] The time limit of each process, if it needs more than a few minutes.
@@ -257,8 +256,9 @@ export const suites = [
   },
   {
     name: 'chaos',
-    about: 'real processes that are killed, paused, partitioned and wiped, for two minutes',
+    about: 'real processes that are killed, paused, partitioned and wiped; the release tier has this in its hunt',
     program: 'test/chaos/main.js',
+    tier: 'none',
     needs: [...namespaces, debian('python3')],
     phase: 'deadlines',
     coverage: false,
@@ -278,31 +278,20 @@ export const suites = [
     coverage: false,
   },
   {
-    name: 'properties',
-    about: 'every property test with 20 fresh seeds',
-    repeats: { calling: /\bfc\.(assert|check|sample)\(/ },
-    rounds: Array.from({ length: 20 }, () => ({ PROPERTY_SEED: `${randomInt(2, 2 ** 31)}` })),
-    needs: [postgresql, debian('redis-server')],
-    coverage: false,
-  },
-  {
     name: 'explore',
     about: 'every interleaving of small clusters',
     program: 'test/explore/main.js',
+    args: ['--seconds', '12'],
     phase: 'deadlines',
-    hoursMax: 1,
     coverage: false,
   },
   {
-    name: 'seeds',
-    about: '2,000 new seeds each for the simulation of clusters, of Redis clients and of faults that stay',
-    program: 'test/sim/main.js',
-    runs: {
-      ...freshSeeds('clusters', []),
-      ...freshSeeds('Redis clients', ['--redis']),
-      ...freshSeeds('liveness', ['--liveness']),
-    },
-    hoursMax: 1,
+    name: 'hunt',
+    about: 'the simulator, the properties, the explorer and chaos with fresh seeds, for a given time',
+    program: 'test/hunt/main.js',
+    args: ['--minutes', '8'],
+    needs: [...namespaces, ...[debian('python3'), postgresql, debian('redis-server')].map(optional)],
+    phase: 'deadlines',
     coverage: false,
   },
   {
@@ -310,7 +299,7 @@ export const suites = [
     about: 'deliberate bugs, each of which a test must catch',
     program: 'test/mutants/main.js',
     // Simulator seeds for each mutant measure the simulator, and would take hours more.
-    runs: { 'all mutants': ['--seeds', '0'] },
+    args: ['--seeds', '0'],
     resumes: true,
     phase: 'deadlines',
     hoursMax: 6,
@@ -325,14 +314,6 @@ export const suites = [
     coverage: false,
   },
 ]
-
-/** The seeds are split into parts that take one core each, so that an interrupted run loses little. */
-function freshSeeds(name, mode) {
-  const parts = 8
-  const from = () => `${randomInt(10_000_000, 2_000_000_000)}`
-  const flags = () => [...mode, '--quiet', '--jobs', '1', '--seeds', '250', '--from', from()]
-  return Object.fromEntries(Array.from({ length: parts }, (_, part) => [`${name}, ${part + 1} of ${parts}`, flags()]))
-}
 
 /** Packing rewrites files in `build`, so it cannot run beside tests. */
 async function pack() {

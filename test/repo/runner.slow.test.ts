@@ -97,18 +97,18 @@ t.test('a resumed run repeats only what has not passed, and its summary covers b
     import { openJournal } from './scripts/test/results.mjs'
     import { runSuites } from './scripts/test/runner.mjs'
     const [journal, program, exitCode, isResumed] = process.argv.slice(1)
-    const suite = { name: 'checks', program, runs: { sound: ['0'], broken: [exitCode] } }
+    const suites = [{ name: 'sound', program, args: ['0'] }, { name: 'broken', program, args: [exitCode] }]
     const options = { required: [], coverage: null, journal: openJournal(journal, { isResumed }) }
-    process.exitCode = await runSuites([suite], options)`
+    process.exitCode = await runSuites(suites, options)`
   const paths = [join(directory, 'journal'), relative(join(root, 'build'), join(directory, 'check.mjs'))]
   const run = (...args: string[]) =>
     spawnSync(process.execPath, ['--input-type=module', '-e', program, ...paths, ...args], {
       cwd: root,
       encoding: 'utf8',
     })
-  t.match(run('1'), { status: 1, stdout: /^not ok checks: broken\n.*\n1 passed, 1 failed\n$/m })
+  t.match(run('1'), { status: 1, stdout: /^not ok broken: .*\n.*\n1 passed, 1 failed\n$/m })
   const resumed = run('0', 'resume')
   t.match(resumed, { status: 0, stdout: /^Results from earlier runs: 1,.*\n.*CPU time\.\n2 passed, 0 failed\n$/m })
-  t.notMatch(resumed.stdout, /checks: sound/)
-  t.match(run('0').stdout, /checks: sound/, 'a run that is not resumed starts over')
+  t.notMatch(resumed.stdout, /sound: /)
+  t.match(run('0').stdout, /sound: /, 'a run that is not resumed starts over')
 })

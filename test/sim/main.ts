@@ -10,8 +10,8 @@
 //   run of many seeds shrinks its first few failures automatically.
 // - `--calls` simulates real HTTP servers and clients, with their connections and leases. It can be combined with `--seeds`,
 //   `--seed`, `--twice` and `--quiet`.
-// - `--redis` simulates Redis clients that time out and resend. It can be combined with `--seeds` and `--seed`.
-// - `--liveness` simulates slow nodes and faults that stay. It can be combined with `--seeds` and `--seed`.
+// - `--redis` simulates Redis clients that time out and resend. It can be combined with `--seeds`, `--seed` and `--quiet`.
+// - `--liveness` simulates slow nodes and faults that stay. It can be combined with `--seeds`, `--seed` and `--quiet`.
 import { availableParallelism } from 'node:os'
 import { runSeeds } from './runner/workers.ts'
 import type { SeedOptions } from './runner/workers.ts'
@@ -57,12 +57,12 @@ else if (values.seed !== undefined) runOne(values.seed)
 else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs') })
 
 async function runInThisThread(
-  run: (from: number, count: number, log?: (line: string) => void) => Promise<boolean>,
+  run: (from: number, count: number, output: { quiet: boolean; log?: (line: string) => void }) => Promise<boolean>,
 ): Promise<void> {
   const hasPassed =
     values.seed === undefined
-      ? await run(integerFlag('from'), integerFlag('seeds'))
-      : await run(integerFlag('seed'), 1, console.log)
+      ? await run(integerFlag('from'), integerFlag('seeds'), values)
+      : await run(integerFlag('seed'), 1, { quiet: true, log: console.log })
   if (!hasPassed) process.exitCode = 1
 }
 

@@ -17,14 +17,21 @@ const slowBounds: Bounds = { callMs: 10_000, noticeMs: 10_000, ttlStretch: 2 }
 type Log = (line: string) => void
 
 /** Runs `count` seeds and prints their failures. Returns whether all passed. */
-export async function runLivenessSeeds(from: number, count: number, log?: Log): Promise<boolean> {
+export async function runLivenessSeeds(
+  from: number,
+  count: number,
+  { quiet, log }: { quiet: boolean; log?: Log },
+): Promise<boolean> {
   const servers = new SharedServers()
   const failed: number[] = []
   for (let seed = from; seed < from + count; seed++) {
-    await runLivenessSeed(seed, servers, log).catch((error: Error) => {
+    try {
+      const { majority } = await runLivenessSeed(seed, servers, log)
+      if (!quiet) console.log(`seed ${seed}: the majority is ${majority}`)
+    } catch (error) {
       failed.push(seed)
-      console.log(error.message)
-    })
+      console.log(error instanceof Error ? error.message : error)
+    }
   }
   await servers.close()
   console.log(`${count} seeds, ${failed.length} failed ${failed.join(' ')}`)

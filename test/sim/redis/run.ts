@@ -136,13 +136,18 @@ function check(now: number, client: LockLibrary, clients: readonly LockLibrary[]
 }
 
 /** Implements `npm run sim -- --redis`. Returns whether all seeds passed. */
-export async function runRedisSeeds(from: number, count: number, log?: (line: string) => void): Promise<boolean> {
+export async function runRedisSeeds(
+  from: number,
+  count: number,
+  { quiet, log }: { quiet: boolean; log?: (line: string) => void },
+): Promise<boolean> {
   const totals = { grants: 0, timeouts: 0, closes: 0, failedCalls: 0, stuckKeys: 0, failed: 0 }
   for (let seed = from; seed < from + count; seed++) {
     try {
       const counts = await runRedisSeed(seed, log)
       for (const name of ['grants', 'timeouts', 'closes', 'failedCalls', 'stuckKeys'] as const)
         totals[name] += counts[name]
+      if (!quiet) console.log(`seed ${seed}: ${counts.grants} grants, ${counts.timeouts} timeouts`)
     } catch (error) {
       totals.failed++
       console.log(error instanceof Error ? error.message : error)

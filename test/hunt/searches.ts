@@ -1,0 +1,90 @@
+// The searches of a hunt. Each turn starts the program that also repeats its failures.
+import { spawnSync } from 'node:child_process'
+import { whyNoNamespaces } from '../chaos/sandbox.ts'
+import { models } from '../explore/models.ts'
+import { postgresProgram } from '../guards-real/programs.ts'
+import { compiled } from '../support/compiled.ts'
+import type { Search } from './hunt.ts'
+import { propertyFiles, propertySearch } from './properties.ts'
+
+const simulatorModes = {
+  sim: [],
+  'sim-calls': ['--calls'],
+  'sim-disk': ['--faults', 'disk'],
+  'sim-members': ['--faults', 'members'],
+  'sim-calm': ['--calm'],
+  'sim-redis': ['--redis'],
+  'sim-liveness': ['--liveness'],
+}
+
+/** Chaos injects every fault in each of two rounds, so a shorter run would not end sooner. */
+const chaosMinutesMin = 2
+
+export function searchesFor(minutes: number): readonly Search[] {
+  const installed = { 'redis-server': canRun('redis-server'), initdb: canRun(postgresProgram('initdb')) }
+  return [
+    propertySearch(propertyFiles(), installed),
+    ...Object.entries(simulatorModes).map(([name, flags]) => simulatorSearch(name, flags)),
+    explorerSearch(),
+    chaosSearch(minutes),
+  ]
+}
+
+export function simulatorSearch(name: string, flags: readonly string[]): Search {
+  return {
+    name,
+    unit: 'seeds',
+    next: (from) => ({
+      args: [compiled('test/sim/main.js'), ...flags, '--jobs', '1', '--from', `${from}`, '--seeds', '1000000'],
+      passLine: /^seed \d+: /,
+      hangMs: 180_000,
+      repeat: (position) => ['npm run sim --', ...flags, '--seed', from + position].join(' '),
+    }),
+  }
+}
+
+function explorerSearch(): Search {
+  const names = Object.keys(models)
+  return {
+    name: 'explore',
+    unit: 'explorations',
+    next(seed, sliceMs) {
+      const flags = ['--only', names[seed % names.length] ?? '', '--seed', `${seed}`]
+      return {
+        args: [compiled('test/explore/main.js'), ...flags, '--seconds', `${Math.ceil(sliceMs / 4000)}`],
+        failureLine: /BROKEN$/,
+        hangMs: 180_000,
+        repeat: () => `npm test -- explore ${flags.join(' ')}`,
+      }
+    },
+  }
+}
+
+function chaosSearch(huntMinutes: number): Search {
+  const isTooShort = huntMinutes < 2 * chaosMinutesMin
+  const tooShort = `it needs a hunt of at least ${2 * chaosMinutesMin} minutes`
+  return {
+    name: 'chaos',
+    unit: 'runs',
+    isAlone: true,
+    obstacle: isTooShort ? tooShort : canRun('python3') ? null : 'python3 is missing',
+    omissions() {
+      const why = whyNoNamespaces()
+      return why === null ? [] : [`no packets were dropped and no disk was filled, because namespaces fail: ${why}`]
+    },
+    next(seed, sliceMs) {
+      const minutes = Math.max(chaosMinutesMin, Math.floor(sliceMs / 60_000))
+      const flags = ['--minutes', `${minutes}`, '--seed', `${seed}`]
+      return {
+        args: [compiled('test/chaos/main.js'), ...flags],
+        failureLine: /^ +BREACH: /,
+        hangMs: (2 * minutes + 3) * 60_000,
+        repeat: () => `npm test -- chaos ${flags.join(' ')}`,
+      }
+    },
+  }
+}
+
+function canRun(program: string): boolean {
+  return spawnSync(program, ['--version']).status === 0
+}
