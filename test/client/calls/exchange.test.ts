@@ -1,34 +1,26 @@
 import { createServer } from 'node:http'
 import t from 'tap'
 import type { Test } from 'tap'
-import { Addresses } from '../../../src/client/calls/connections.ts'
 import { exchangeOverHttp } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
-import { systemTimers } from '../../../src/client/shared/clock.ts'
 import { freePort, until } from '../../support/processes/process-cluster.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
+import { startTransports } from '../../support/client/virtual-transports.ts'
 import type { Responder } from '../../support/client/hostile-server.ts'
 
 const name = 'ExchangeError'
 const html = '<html><body>502 Bad Gateway</body></html>'
 
-/** The timeout of an exchange is held back until `isDue`, because a busy machine could let it overtake the request. */
-function start(
-  t: Test,
-  isDue = () => true,
-): (endpoint: string, more?: Partial<ExchangeRequest>) => ReturnType<typeof exchangeOverHttp> {
-  const addresses = new Addresses(systemTimers)
-  t.teardown(() => addresses.close())
-  return (endpoint, more = {}) =>
+/** Returns a function that makes an exchange. Its timeouts fire only when the test advances its property `time`. */
+function start(t: Test) {
+  const { addresses, time } = startTransports(t)
+  const exchange = (endpoint: string, more: Partial<ExchangeRequest> = {}) =>
     exchangeOverHttp(
       { endpoint, method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000, ...more },
       addresses.of(endpoint),
-      {
-        ...systemTimers,
-        setTimer: (ms, run) =>
-          systemTimers.setTimer(ms, () => void until('the timeout is due', async () => isDue()).then(run)),
-      },
+      time,
     )
+  return Object.assign(exchange, { time })
 }
 
 t.test('a response has a status, a JSON body, the cluster, the leader and the Retry-After time', async (t) => {
@@ -111,16 +103,11 @@ t.test('a partial response counts as lost if the connection ends, and as silent 
     'only 100 Continue comes': (socket) => void socket.write('HTTP/1.1 100 Continue\r\n\r\n'),
   }
   for (const [what, manners] of Object.entries(silences)) {
-    let hasArrived = false
-    const server = await startHostileServer(t, (...request) => {
-      hasArrived = true
-      manners(...request)
-    })
-    await t.rejects(
-      start(t, () => hasArrived)(server.url, { timeoutMs: 200 }),
-      { name, kind: 'silent', mayBeDone: true },
-      what,
-    )
+    const server = await startHostileServer(t, manners)
+    const exchange = start(t)
+    const call = exchange(server.url, { timeoutMs: 200 })
+    await until('the request has arrived', async () => server.requests.length > 0)
+    await t.rejects(exchange.time.run(call, 200), { name, kind: 'silent', mayBeDone: true }, what)
     await until('the connection is gone', async () => server.open() === 0)
   }
 })
@@ -135,8 +122,13 @@ t.test('a response that trickles in is cut off at the timeout', async (t) => {
     }, 10)
     socket.once('close', () => clearInterval(drip))
   })
-  await t.rejects(start(t, () => drops > 1)(server.url, { timeoutMs: 500 }), { name, kind: 'silent', mayBeDone: true })
-  t.ok(drops > 1)
+  const exchange = start(t)
+  const call = exchange(server.url, { timeoutMs: 500 })
+  await until('the response has begun', async () => drops > 1)
+  await exchange.time.pass(400)
+  const dropsBefore = drops
+  await until('more of it has arrived', async () => drops > dropsBefore + 1)
+  await t.rejects(exchange.time.run(call, 100), { name, kind: 'silent', mayBeDone: true })
   await until('the connection is gone', async () => server.open() === 0)
 })
 
@@ -149,7 +141,7 @@ t.test('if no connection can be made, the request has not taken effect', async (
   await t.rejects(exchange(`http://localhost:${free}`), { message: /ECONNREFUSED/ })
   await t.rejects(exchange('http://nobody.invalid:7101'), { name, kind: 'refused', mayBeDone: false })
   const plain = await startHostileServer(t, (socket) => void socket.write(http()))
-  await t.rejects(exchange(`https://127.0.0.1:${plain.port}`, { timeoutMs: 1000 }), {
+  await t.rejects(exchange.time.run(exchange(`https://127.0.0.1:${plain.port}`, { timeoutMs: 1000 })), {
     name,
     kind: 'refused',
     mayBeDone: false,
@@ -163,7 +155,7 @@ t.test('if no connection can be made, the request has not taken effect', async (
       message: /TLS failed; does this node speak http:\/\/\? \(\w+\)$/,
     })
   const deaf = await startHostileServer(t, () => {})
-  await t.rejects(exchange(`https://127.0.0.1:${deaf.port}`), {
+  await t.rejects(exchange.time.run(exchange(`https://127.0.0.1:${deaf.port}`)), {
     kind: 'refused',
     message: /no connection within 2000 ms/,
   })

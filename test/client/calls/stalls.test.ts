@@ -9,13 +9,11 @@ import { createInterface } from 'node:readline'
 import type { Duplex } from 'node:stream'
 import t from 'tap'
 import type { Test } from 'tap'
-import { Addresses } from '../../../src/client/calls/connections.ts'
 import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { Operations } from '../../../src/client/calls/operations.ts'
-import { Transports } from '../../../src/client/calls/transport.ts'
-import { systemTimers } from '../../../src/client/shared/clock.ts'
+import type { Transports } from '../../../src/client/calls/transport.ts'
 import { resolveOptions } from '../../../src/client/shared/options.ts'
-import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
+import { startTransports } from '../../support/client/virtual-transports.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 
 const renewal = { overdueMs: 1000, timeoutMs: 10_000 }
@@ -61,9 +59,7 @@ class Backend {
 }
 
 async function start(t: Test) {
-  const time = new VirtualEnvironment(() => 'silence')
-  const addresses = new Addresses(systemTimers)
-  const client = new Transports({ clock: time.clock, setTimer: time.setTimer.bind(time), addresses })
+  const { transports: client, time, addresses } = startTransports(t)
   const backends: Backend[] = []
   const plain: ServerResponse[] = []
   const server = createServer((_, response) => plain.push(response.setHeader('content-type', 'application/json')))
@@ -73,7 +69,6 @@ async function start(t: Test) {
   await once(server.listen(0, '127.0.0.1'), 'listening')
   t.teardown(() => {
     server.close()
-    client.close()
     for (const socket of sockets) socket.destroy()
   })
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`

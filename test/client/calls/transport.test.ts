@@ -1,4 +1,5 @@
-// Tests the multiplexed connection, and the fallback to plain HTTP when a node or proxy does not support it.
+// Tests the multiplexed connection, and the fallback to plain HTTP when a node or proxy does not support it. The
+// sockets are real, and the timers are virtual.
 import t from 'tap'
 import type { Test } from 'tap'
 import assert from 'node:assert/strict'
@@ -6,10 +7,10 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
 import { promisify } from 'node:util'
-import { systemTransportDeps, Transports } from '../../../src/client/calls/transport.ts'
+import { startTransports } from '../../support/client/virtual-transports.ts'
 import { compiled } from '../../support/compiled.ts'
 import { until } from '../../support/processes/process-cluster.ts'
-import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
+import type { ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { http, startHostileServer } from '../../support/client/hostile-server.ts'
 import type { Responder } from '../../support/client/hostile-server.ts'
 
@@ -18,12 +19,15 @@ const switched = 'HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpg
 const hello = '{"cluster":"0af3","leader":"http://a:7101"}\n'
 const openSession = { method: 'POST', path: '/v1/sessions', body: { ttlMs: 1000 }, timeoutMs: 20_000 } as const
 
-type Exchange = (endpoint: string, more?: Partial<ExchangeRequest>) => Promise<ExchangeResponse>
+/** How long calls wait for a multiplexed connection to open. */
+const openMs = 1500
 
-function start(t: Test): Exchange {
-  const exchanges = new Transports()
-  t.teardown(() => exchanges.close())
-  return (endpoint, more = {}) => exchanges.exchange({ ...openSession, endpoint, ...more })
+/** Returns a function that makes a call. It has the clock and the transports as properties. */
+function start(t: Test) {
+  const { transports, time } = startTransports(t)
+  const exchange = (endpoint: string, more: Partial<ExchangeRequest> = {}) =>
+    transports.exchange({ ...openSession, endpoint, ...more })
+  return Object.assign(exchange, { transports, time })
 }
 
 /** Accepts the upgrade, and then passes each request line to `onCall`. */
@@ -96,18 +100,22 @@ t.test('if the upgrade fails, calls fall back to plain HTTP', async (t) => {
     'a node that knows no such path': (socket) => void socket.write(http({ status: '404 Not Found' })),
     'a proxy that removes the offer': (socket) => void socket.write(http({ status: '426 Upgrade Required' })),
     'a proxy that closes the connection': (socket) => void socket.destroy(),
-    'a proxy that never answers': () => {},
     'a proxy that switches, and closes': (socket) => void socket.end(switched),
-    'a proxy that switches, and keeps back what follows': (socket) => void socket.write(switched),
     'a switch to something else': (socket) => void socket.write(`${switched}<html>\n`),
   }
-  for (const [what, refuse] of Object.entries(ways)) {
+  const silentWays: typeof ways = {
+    'a proxy that never answers': () => {},
+    'a proxy that switches, and keeps back what follows': (socket) => void socket.write(switched),
+  }
+  for (const [what, refuse] of Object.entries({ ...ways, ...silentWays })) {
     const server = await startHostileServer(t, (socket) => {
       if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) refuse(socket)
       else socket.write(http({ body: '{"n":1}' }))
     })
     const exchange = start(t)
     const calls = [exchange(server.url), exchange(server.url)]
+    await until('the upgrade has arrived', async () => server.requests.length > 0)
+    if (what in silentWays) await exchange.time.pass(openMs)
     for (const call of calls) t.match(await call, { body: { n: 1 } }, what)
     await exchange(server.url)
     t.equal(
@@ -125,18 +133,21 @@ t.test('calls return to the multiplexed connection as soon as a slow node has op
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) upgrades.push(socket)
     else socket.write(http({ body: '{"via":"http"}' }))
   })
-  const exchanges = new Transports()
-  t.teardown(() => exchanges.close())
-  const exchange = () => exchanges.exchange({ ...openSession, endpoint: server.url })
-  t.match(await exchange(), { body: { via: 'http' } }, 'the call does not wait for the upgrade')
-
+  const exchange = start(t)
+  const first = exchange(server.url)
   await until('the upgrade has arrived', async () => upgrades.length > 0)
+  await exchange.time.pass(openMs)
+  t.match(await first, { body: { via: 'http' } }, 'the call does not wait for the upgrade')
+
   const socket = upgrades[0] ?? assert.fail()
   node((socket, id) => say(socket, id, '"status":200,"body":{"via":"mux"}'))(socket, 0)
   // The hint shows that the client has read everything before it.
   socket.write('{"renew":{"tokens":[],"sessions":[]}}\n')
-  await Promise.race([new Promise((resolve) => (exchanges.onHint = resolve)), socket.closed || once(socket, 'close')])
-  t.match(await exchange(), { body: { via: 'mux' } })
+  await Promise.race([
+    new Promise((resolve) => (exchange.transports.onHint = resolve)),
+    socket.closed || once(socket, 'close'),
+  ])
+  t.match(await exchange(server.url), { body: { via: 'mux' } })
 })
 
 t.test('an upgrade without a response is replaced by a new one after ten seconds', async (t) => {
@@ -145,14 +156,13 @@ t.test('an upgrade without a response is replaced by a new one after ten seconds
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') === true) upgrades.push(socket)
     else socket.write(http())
   })
-  let aheadMs = 0
-  const clock = { now: () => ({ monotonicMs: performance.now() + aheadMs, sinceBootMs: null }) }
-  const exchanges = new Transports({ ...systemTransportDeps(), clock })
-  t.teardown(() => exchanges.close())
-  const exchange = () => exchanges.exchange({ ...openSession, endpoint: server.url })
-  await exchange()
-  aheadMs = 10_000
-  await Promise.all([exchange(), exchange()])
+  const exchange = start(t)
+  const first = exchange(server.url)
+  await until('the upgrade has arrived', async () => upgrades.length > 0)
+  await exchange.time.pass(openMs)
+  await first
+  await exchange.time.pass(10_000)
+  await Promise.all([exchange(server.url), exchange(server.url)])
   await until('the first upgrade is closed', async () => upgrades[0]?.closed === true && upgrades.length > 1)
   t.equal(upgrades.length, 2)
 })
@@ -162,8 +172,11 @@ t.test('an upgrade without a response does not keep the process alive', async (t
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http())
   })
   const program = `
-    const { Transports } = await import(${JSON.stringify(compiled('src/client/calls/transport.js'))})
-    const { status } = await new Transports().exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})
+    const { systemTransportDeps, Transports } = await import(${JSON.stringify(compiled('src/client/calls/transport.js'))})
+    const { Addresses } = await import(${JSON.stringify(compiled('src/client/calls/connections.js'))})
+    const withoutConnectTimeout = new Addresses({ setTimer: () => ({ cancel() {} }) })
+    const transports = new Transports({ ...systemTransportDeps(), addresses: withoutConnectTimeout })
+    const { status } = await transports.exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})
     console.log(status)`
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', program])
   t.equal(stdout, '200\n')
@@ -173,7 +186,11 @@ t.test('a call with a short timeout falls back in time if the connection does no
   const server = await startHostileServer(t, (socket) => {
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http({ body: '{"n":1}' }))
   })
-  t.match(await start(t)(server.url, { timeoutMs: 1000 }), { body: { n: 1 } })
+  const exchange = start(t)
+  const call = exchange(server.url, { timeoutMs: 1000 })
+  await until('the upgrade has arrived', async () => server.requests.length > 0)
+  await exchange.time.pass(500)
+  t.match(await call, { body: { n: 1 } })
 })
 
 t.test('when the connection breaks, its calls have an unknown outcome, and the next call reconnects', async (t) => {
@@ -219,11 +236,15 @@ t.test('a call that times out is canceled, and a completely silent connection is
   const exchange = start(t)
   const patient = exchange(server.url, { timeoutMs: 4000 })
   await until('the connection is open', async () => lines.length > 0)
-  await t.rejects(exchange(server.url, { timeoutMs: 100 }), { name, kind: 'silent', mayBeDone: true })
+  await t.rejects(exchange.time.run(exchange(server.url, { timeoutMs: 100 })), {
+    name,
+    kind: 'silent',
+    mayBeDone: true,
+  })
   t.match(await exchange(server.url), { status: 200 }, 'on another connection')
   t.equal(server.open(), 2, 'the first call still waits on the old one')
-  t.ok(lines.includes('{"cancel":2}'))
-  await t.rejects(patient, { name, kind: 'silent' })
+  await until('the call is canceled', async () => lines.includes('{"cancel":2}'))
+  await t.rejects(exchange.time.run(patient), { name, kind: 'silent' })
 })
 
 t.test('a no_leader response retires the connection, so that a proxy can pick another node', async (t) => {

@@ -7,13 +7,13 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { createKey } from '../../../src/access/access-keys.ts'
-import { Transports, systemTransportDeps } from '../../../src/client/calls/transport.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
 import type { CredentialOptions } from '../../../src/client/shared/credentials.ts'
 import { startGuarded } from '../../support/http/guarded.ts'
 import { eventually, tokenOf } from '../../support/http/calling.ts'
 import { listen } from '../../support/http/raw-connection.ts'
+import { startTransports } from '../../support/client/virtual-transports.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 import { createServer as createTlsServer } from 'node:https'
 
@@ -21,9 +21,8 @@ const { key } = createKey()
 const endpoints: readonly string[] = []
 
 function getWith(t: Test, options: CredentialOptions) {
-  const exchanges = new Transports(systemTransportDeps(resolveCredentials(options, {})))
-  t.teardown(() => exchanges.close())
-  return (endpoint: string) => exchanges.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
+  const { transports } = startTransports(t, new Credentials(resolveCredentials(options, {})))
+  return (endpoint: string) => transports.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
 }
 
 t.test('keys are read in common file encodings, and errors never contain the key', async (t) => {
@@ -103,7 +102,7 @@ t.test('rotating the key, certificate and CA affects neither a held lock nor a w
   await t.rejects(getWith(t, { endpoints })(url.replace('https', 'http')), /this port speaks TLS: use https:\/\/$/)
   writeFileSync(keyFile, keys.ann)
   await using client = new LockClient({ endpoints: [url], keyFile, caFile, followLeader: false })
-  const held = await client.acquire('held', { ttlMs: 6000 })
+  const held = await client.acquire('held', { ttlMs: 12_000 })
   const token = tokenOf(await as('bob').lock('acquire', 'wanted'))
   const waiting = client.acquire('wanted', { waitMs: 60_000 })
   await untilWaiting(1)

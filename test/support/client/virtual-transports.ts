@@ -1,0 +1,15 @@
+// The client's transports with real sockets and virtual timers. No timeout fires until the test lets time pass, so a stall
+// of the machine cannot overtake a response.
+import type { Test } from 'tap'
+import { Addresses } from '../../../src/client/calls/connections.ts'
+import { Transports } from '../../../src/client/calls/transport.ts'
+import type { Credentials } from '../../../src/client/shared/credentials.ts'
+import { VirtualEnvironment } from './virtual-environment.ts'
+
+export function startTransports(t: Test, credentials?: Credentials) {
+  const time = new VirtualEnvironment(() => 'silence')
+  const addresses = new Addresses(time, credentials)
+  const transports = new Transports({ clock: time.clock, setTimer: time.setTimer.bind(time), addresses })
+  t.teardown(() => transports.close())
+  return { transports, time, addresses }
+}
