@@ -1,0 +1,83 @@
+// Tests how the runner treats the phases: which jobs run alone, which it stalls, and that a budget only warns.
+import t from 'tap'
+import type { Test } from 'tap'
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { root } from '../support/compiled.ts'
+
+const { groupsOf } = await import(join(root, 'scripts/test/files.mjs'))
+const { suiteTable } = await import(join(root, 'scripts/test/results.mjs'))
+
+/** Runs one test file with each of these bodies in its phase, with frequent stalls. Returns the output. */
+async function runStalled(t: Test, jobs: readonly { phase: string; body: string }[]): Promise<string> {
+  const imports = "import t from 'tap'; import * as fs from 'node:fs'; import { spawn } from 'node:child_process'"
+  const directory = t.testdir(Object.fromEntries(jobs.map(({ body }, at) => [`${at}.mjs`, `${imports}\n${body}`])))
+  const groups = jobs.map(({ phase }, at) => ({ name: phase, phase, files: [join(directory, `${at}.mjs`)] }))
+  const program = `
+    import { runSuites } from './scripts/test/runner.mjs'
+    await runSuites(${JSON.stringify(groups)}, { required: [], coverage: null, stalls: { seed: '1', everySeconds: 2 } })`
+  return (await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: root })).stdout
+}
+
+t.test('the name of a file decides its tier and phase, and its directory decides its suite', async (t) => {
+  const placeOf = (file: string) =>
+    groupsOf([`test/${file}.test.ts`]).map(({ name, tier, phase }: Record<string, string>) => [name, tier, phase])
+  t.strictSame(placeOf('redis/lua'), [['unit', 'quick', 'in-process']])
+  t.strictSame(placeOf('redis/lua.slow'), [['slow-unit', 'long', 'in-process']])
+  t.strictSame(placeOf('redis/lua.process'), [['redis', 'long', 'processes']])
+  t.strictSame(placeOf('cli/flock/loss.deadline'), [['flock', 'long', 'deadlines']])
+  t.strictSame(placeOf('released/upgrade-0.1.0.release'), [['released', 'release', 'processes']])
+  t.strictSame(placeOf('new/loss.deadline.release'), [['system', 'release', 'deadlines']])
+  t.throws(() => placeOf('cli/run.proces'), { message: /unknown suffix "proces"/ })
+})
+
+t.test('a stall stops orphans too, and does not continue a process that the test has stopped', async (t) => {
+  const body = `
+    const stopped = spawn('sleep', ['600'])
+    stopped.kill('SIGSTOP')
+    // The shell ends at once. Its orphan keeps the pipe open until it has been continued.
+    const orphan = "(trap 'exit' CONT; while :; do sleep 0.1; done) &"
+    await new Promise((resolve) => spawn('bash', ['-c', orphan]).on('close', resolve))
+    t.match(fs.readFileSync('/proc/' + stopped.pid + '/status', 'utf8'), /^State:\\s+T/m)
+    stopped.kill('SIGKILL')
+    t.fail('to see the report')`
+  const output = await runStalled(t, [{ phase: 'processes', body }])
+  t.match(output, /^With --stall 1, its process was stopped after [\d.]+(, [\d.]+)* s\.$/m)
+  t.match(output, /^1 passed, 1 failed$/m)
+})
+
+t.test('tests of deadlines run after all others, one at a time and without stalls', async (t) => {
+  const log = join(t.testdirName, 'log')
+  const job = (phase: string, more = '') => ({
+    phase,
+    body: `
+      fs.appendFileSync(${JSON.stringify(log)}, 'start ${phase}\\n')
+      await new Promise((resolve) => setTimeout(resolve, 300))
+      fs.appendFileSync(${JSON.stringify(log)}, 'end ${phase}\\n')
+      t.pass(); ${more}`,
+  })
+  // A failure reports its stalls. This one outlasts the longest possible time between two of them.
+  const outlastsStalls = "await new Promise((resolve) => setTimeout(resolve, 4000)); t.fail('to see the report')"
+  const output = await runStalled(t, [job('deadlines', outlastsStalls), job('deadlines'), job('processes')])
+  t.strictSame(
+    readFileSync(log, 'utf8').trim().split('\n'),
+    ['processes', 'deadlines', 'deadlines'].flatMap((phase) => [`start ${phase}`, `end ${phase}`]),
+  )
+  t.match(output, /^3 passed, 1 failed$/m)
+  t.notMatch(output, /With --stall/)
+})
+
+t.test('a suite gets a warning only if its files in the long tier exceed its budget', async (t) => {
+  const result = (suite: string, tier: string, cpu: number) => ({ suite, tier, cpu, passed: 1, failed: 0, seconds: 1 })
+  const results = [result('lean', 'long', 50), result('lean', 'release', 900), result('costly', 'long', 51)]
+  const groups = ['lean', 'costly'].map((name) => ({ name, budget: 0.5 }))
+  const warnings = (quickCpu: number) =>
+    suiteTable(results, groups, quickCpu)
+      .join('\n')
+      .match(/(?<=Warning: the suite )\w+/g)
+  t.strictSame(warnings(100), ['costly'])
+  t.equal(warnings(200), null, 'on a slower machine')
+  t.equal(warnings(0), null, 'before the quick tier has run')
+})
