@@ -13,10 +13,11 @@ import { TestCluster } from '../../src/testing/index.ts'
 /** Blocks its event loop until its lock is renewed or lost. */
 const program = `
 import { LockClient } from './src/client/index.js'
-const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 12_000 })
-client.acquire('bundled').then(async (lock) => {
+const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 18_000 })
+client.acquire(process.argv[1]).then(async (lock) => {
   let [leastMs, leftMs] = [Infinity, Infinity]
   while (leftMs > 0 && leftMs <= leastMs + 1000) {
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)
     leftMs = lock.remainingMs()
     leastMs = Math.min(leastMs, leftMs)
   }
@@ -33,14 +34,12 @@ t.test('a bundled application renews its locks while its event loop is blocked',
   const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
   await packing.writeWorkerText(join(directory, 'src/client'))
   await using cluster = await TestCluster.start({ nodes: 1 })
-  for (const [format, file] of [
-    ['cjs', 'out/program.cjs'],
-    ['esm', 'out/program.mjs'],
-  ] as const) {
+  const run = async (format: 'cjs' | 'esm', file: string) => {
     const outfile = join(directory, file)
     const entryPoints = [join(directory, 'program.js')]
     buildSync({ entryPoints, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile, cluster.endpoints[0] ?? ''])
     t.same([stdout.trim(), stderr], ['renewed', ''], format)
   }
+  await Promise.all([run('cjs', 'out/program.cjs'), run('esm', 'out/program.mjs')])
 })

@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { compiled } from '../../support/compiled.ts'
 import { hangWorkerThread } from '../../support/processes/hang-thread.ts'
+import { until } from '../../support/processes/process-cluster.ts'
 import { copyClient } from '../deployed.ts'
 import { systemClock } from '../../../src/client/shared/clock.ts'
 import type { HoldfastError } from '../../../src/client/shared/errors.ts'
@@ -30,7 +31,7 @@ class Renewals {
   status = 200
   headers = {}
   beforeResponse = () => {}
-  answer: object = { token: 7, validForMs: 29_000 }
+  answer: object = { token: 7, validForMs: 290_000 }
   readonly #server = createServer((request, answer) => {
     // Behave like a node that does not support multiplexed connections.
     if (request.url === '/v1/calls') return void answer.writeHead(404).end()
@@ -67,9 +68,9 @@ function isPort(address: string | AddressInfo | null): address is AddressInfo {
 function hold(leases: LeaseManager, lease: Partial<Lease> = {}): LeaseHandle {
   return leases.hold({
     what: { kind: 'lock', lock: 'a/b', token: 7 },
-    ttlMs: 30_000,
+    ttlMs: 300_000,
     sentAt: systemClock.now(),
-    validForMs: 29_000,
+    validForMs: 290_000,
     onLost: 'abort',
     lost: () => {},
     ...lease,
@@ -79,7 +80,11 @@ function hold(leases: LeaseManager, lease: Partial<Lease> = {}): LeaseHandle {
 /** A send time so far in the past that the renewal is already due. */
 function longAgo(): Lease['sentAt'] {
   const { monotonicMs, sinceBootMs } = systemClock.now()
-  return { monotonicMs: monotonicMs - 15_000, sinceBootMs: sinceBootMs === null ? null : sinceBootMs - 15_000 }
+  return { monotonicMs: monotonicMs - 150_000, sinceBootMs: sinceBootMs === null ? null : sinceBootMs - 150_000 }
+}
+
+function untilRenewed(handle: LeaseHandle): Promise<true> {
+  return until('the lease is renewed', async () => handle.remainingMs() > 250_000)
 }
 
 t.test('the renewal thread renews a lease that is due, and the main thread learns of it', async (t) => {
@@ -87,9 +92,9 @@ t.test('the renewal thread renews a lease that is due, and the main thread learn
   const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
   const renewal = server.next()
   const handle = hold(leases, { sentAt: longAgo() })
-  t.ok(handle.remainingMs() < 14_000)
+  t.ok(handle.remainingMs() < 140_000)
   t.same(await renewal, { path: '/v1/locks/a%2Fb/renew', body: { token: 7 } })
-  while (handle.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
+  await untilRenewed(handle)
   t.equal(server.seen.length, 1)
   await leases.close()
   t.equal(handle.remainingMs(), 0)
@@ -101,7 +106,7 @@ t.test('a new lock is renewed, and the short-lived locks before it are not', asy
   const shortLived = { what: { kind: 'lock', lock: 'short', token: 8 }, ttlMs: 1000, validForMs: 1000 } as const
   for (let count = 0; count < 5000; count++) hold(leases, shortLived).forget()
   const renewal = server.next()
-  hold(leases, { ttlMs: 6000, validForMs: 6000 })
+  hold(leases, { ttlMs: 12_000, validForMs: 12_000 })
   await renewal
   t.same(new Set(server.seen.map(({ path }) => path)), new Set(['/v1/locks/a%2Fb/renew']))
   await leases.close()
@@ -111,11 +116,12 @@ t.test('a running thread takes over a new lock although the event loop is blocke
   const server = new Renewals()
   const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
   const first = hold(leases, { sentAt: longAgo() })
-  while (first.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
+  await untilRenewed(first)
   const reports: string[] = []
   const handle = hold(leases, { ttlMs: 12_000, validForMs: 12_000, late: ({ kind }) => reports.push(kind) })
   // This loop also blocks the server and the pings. Only the thread can report that its renewals get no response.
-  while (handle.remainingMs() > 0) if (reports.length > 0) break
+  while (handle.remainingMs() > 0 && reports.length === 0)
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
   t.same(reports, ['renewal_late'])
   await leases.close()
 })
@@ -176,7 +182,7 @@ t.test('a renewal thread that hangs is replaced, with a warning', async (t) => {
   const server = new Renewals()
   const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
   const first = hold(leases, { sentAt: longAgo() })
-  while (first.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
+  await untilRenewed(first)
   const warned = once(process, 'warning')
   await hangWorkerThread()
   t.match(await warned, [{ message: /the thread that renews locks has not responded for 5000 ms; starting another/ }])
@@ -200,7 +206,7 @@ t.test('if no thread can be started, the main thread renews, and a warning says 
   const handle = hold(leases, { sentAt: longAgo() })
   t.match(await warned, [{ message: /no thread could be started .*uv_cwd/ }])
   t.match(await renewal, { path: '/v1/locks/a%2Fb/renew' })
-  while (handle.remainingMs() < 25_000) await new Promise((resolve) => setImmediate(resolve))
+  await untilRenewed(handle)
   await leases.close()
 })
 
