@@ -194,6 +194,16 @@ async function observe(call: CallName, options: object, isBusy: boolean): Promis
   return JSON.stringify([trace, requests, leases.all.map(({ ttlMs, onLost }) => [ttlMs, onLost])])
 }
 
+/** The observations without the option under test, which most options of a call share. */
+const controls = new Map<string, Promise<string>>()
+
+function observeControl(...args: Parameters<typeof observe>): Promise<string> {
+  const key = JSON.stringify(args)
+  const control = controls.get(key) ?? observe(...args)
+  controls.set(key, control)
+  return control
+}
+
 async function verdictOf(call: CallName, name: string, sample: unknown): Promise<'effect' | 'rejected' | 'ignored'> {
   const value = call === 'elect' && name === 'onLost' ? note('onLost') : sample
   // A multi-lock ignores `retryMs`, but would reject its companion.
@@ -201,7 +211,7 @@ async function verdictOf(call: CallName, name: string, sample: unknown): Promise
   for (const isBusy of [false, true]) {
     const given = await observe(call, { ...companion, [name]: value }, isBusy)
     if (given.includes('invalid_option')) return 'rejected'
-    if (given !== (await observe(call, { ...companion }, isBusy))) return 'effect'
+    if (given !== (await observeControl(call, { ...companion }, isBusy))) return 'effect'
   }
   return 'ignored'
 }
