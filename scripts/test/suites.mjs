@@ -235,10 +235,11 @@ export const suites = [
     directory: '',
     suffix: 'slow',
     budget: 1,
+    env: reducedCounts,
   },
   {
     name: 'full-counts',
-    about: 'the property tests that the quick tier shortens, with their full run counts',
+    about: 'the property tests that CI shortens, with their full run counts',
     repeats: { calling: /\brunCount\(/ },
     coverage: false,
   },

@@ -8,6 +8,7 @@ import type { ClientLock, LockClient, PartitionWorker } from '../../src/client/i
 import { TestCluster } from '../../src/testing/index.ts'
 import { eventBlocker } from '../support/client/event-blocker.ts'
 import { fc } from '../support/fast-check.ts'
+import { runCount } from '../support/run-count.ts'
 
 t.setTimeout(300_000)
 
@@ -297,7 +298,7 @@ t.test('a partition never runs twice, and the group returns to balance with the 
       await measure(world, change)
     }
   })
-  await fc.assert(property, { numRuns: 25, endOnFailure: true })
+  await fc.assert(property, { numRuns: runCount(25), endOnFailure: true })
 })
 
 const plain: Settings = { maxPartitions: undefined, drainMs: 0, clockAheadMs: 0 }
@@ -369,5 +370,5 @@ t.test("every partition runs while a healthy worker has room, and a bad host cos
   // A crashed process must not count as healthy merely because its successor has joined.
   const host = { kind: 'crash loop', livesMs: 3100, downMs: 1000, owners: 'random' } as const
   const known = { count: 16, workerCount: 3, host, afterward: 'stop' } as const
-  await fc.assert(property, { numRuns: 15, endOnFailure: true, examples: [[known]] })
+  await fc.assert(property, { numRuns: runCount(15), endOnFailure: true, examples: [[known]] })
 })

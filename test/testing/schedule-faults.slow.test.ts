@@ -6,6 +6,7 @@ import { isHoldfastError } from '../../src/client/index.ts'
 import type { LockClient, RunInfo, ScheduledWork } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { fc } from '../support/fast-check.ts'
+import { runCount } from '../support/run-count.ts'
 
 const [periodMs, periods, ttlMs, retryMs, maxHoldMs] = [20_000, 3, 2_000, 1_000, 28_000]
 const epoch = Date.parse('2030-01-01T00:00:00Z')
@@ -213,5 +214,5 @@ async function play({ skews, workMs, faults }: Scenario): Promise<void> {
 
 t.test('every due run is completed or reported, and no attempt is wasted', async (t) => {
   t.setTimeout(300_000)
-  await t.resolves(fc.assert(fc.asyncProperty(scenarios, play), { numRuns: 12, endOnFailure: true }))
+  await t.resolves(fc.assert(fc.asyncProperty(scenarios, play), { numRuns: runCount(12), endOnFailure: true }))
 })
