@@ -299,11 +299,9 @@ export const suites = [
     name: 'mutants',
     about: 'deliberate bugs, each of which a test must catch',
     program: 'test/mutants/main.js',
-    // Simulator seeds for each mutant measure the simulator, and would take hours more.
-    args: ['--seeds', '0'],
-    resumes: true,
     phase: 'deadlines',
-    hoursMax: 6,
+    hoursMax: 2,
+    usesRegistry: true,
     coverage: false,
   },
   {

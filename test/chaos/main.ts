@@ -6,7 +6,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
-import { compiled, root } from '../support/compiled.ts'
+import { compiled } from '../support/compiled.ts'
 import { runInSandbox, whyNoNamespaces } from './sandbox.ts'
 import type { RunPlan } from './run.ts'
 import { mutants } from '../mutants/catalog.ts'
@@ -29,7 +29,7 @@ const { seed, report } = values
 
 const stop = new AbortController()
 whenInterrupted(() => stop.abort())
-using mistaken = values.mutant === undefined ? null : serverWith(values.mutant)
+using mistaken = values.mutant === undefined ? null : await serverWith(values.mutant)
 const obstacle = whyNoNamespaces()
 const hasNamespaces = obstacle === null
 if (!hasNamespaces) {
@@ -46,10 +46,11 @@ try {
 }
 
 /** Creates a copy of the compiled server with the named mutant applied. */
-function serverWith(name: string): Disposable & { readonly program: string } {
+async function serverWith(name: string): Promise<Disposable & { readonly program: string }> {
   const mutant = mutants.find((each) => each.name === name)
   checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/*.ts`)
-  const workshop = new BuildCopy(root)
+  const workshop = new BuildCopy()
   workshop.apply(mutant.edits)
-  return { program: join(workshop.root, 'build/src/main.js'), [Symbol.dispose]: () => workshop.dispose() }
+  await workshop.bundle()
+  return { program: join(workshop.root, 'build/src/main.js'), [Symbol.dispose]: () => workshop[Symbol.dispose]() }
 }

@@ -104,7 +104,6 @@ export const backlogMutants: readonly Mutant[] = [
       ' || cost + command.cost > entryCostMax',
       '',
     ),
-    unseen: 'simulated entries take no time',
   },
   {
     ...mutant(
@@ -114,6 +113,5 @@ export const backlogMutants: readonly Mutant[] = [
       ' && this.#unappliedCost() < unappliedCostMax',
       '',
     ),
-    unseen: 'simulated entries take no time',
   },
 ]

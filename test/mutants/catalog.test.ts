@@ -1,12 +1,12 @@
 // Checks that every mutant still applies to the compiled code, and that all numbered bugs of other systems are covered.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
+import { filesNamed } from './candidates.ts'
 import { mutants } from './catalog.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
-import { testsFor } from './unit-tests.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
@@ -38,6 +38,7 @@ t.test('no mutant is caught merely because of a syntax error or an undefined nam
   writeFileSync(join(directory, '.oxlintrc.json'), JSON.stringify(rules))
   for (const { name, edits } of mutants) {
     for (const [file, ofFile] of byFile(edits)) {
+      if (!/\.(ts|mjs)$/.test(file)) continue
       const text = edited(readFileSync(join(root, compiledPath(file)), 'utf8'), ofFile)
       writeFileSync(join(directory, `${`${name} ${file}`.replaceAll(/\W/g, '-')}.mjs`), text)
     }
@@ -64,11 +65,11 @@ t.test('every numbered bug of other systems has a mutant, or the README says why
   t.ok(mutants.length - made.length >= 24, 'there are at least as many of our own')
 })
 
-t.test('every mutant has a unique name, and the tests that are run for it exist', async (t) => {
+t.test('every mutant has a unique name, and the tests that it lists exist', async (t) => {
   t.equal(new Set(mutants.map(({ name }) => name)).size, mutants.length)
-  const tests = mutants.flatMap((mutant) => testsFor(root, mutant))
+  const listed = new Set(mutants.flatMap(({ tests = [] }) => tests))
   t.same(
-    tests.filter((test) => !existsSync(join(root, 'test', test.replace(/\.js$/, '.ts')))),
+    [...listed].filter((test) => filesNamed(`test/${test}`).length === 0),
     [],
   )
 })

@@ -8,6 +8,7 @@ import { commandMutants } from './commands.ts'
 import { diskMutants } from './disks.ts'
 import { electionMutants } from './elections.ts'
 import { eventMutants } from './events.ts'
+import { fixMutants } from './fixes.ts'
 import { ownerMutants } from './owners.ts'
 import { holdTimeMutants } from './hold-times.ts'
 import { identityMutants } from './identities.ts'
@@ -63,16 +64,5 @@ export const mutants: readonly Mutant[] = [
   ...identityMutants,
   ...pauseMutants,
   ...slowNodeMutants,
+  ...fixMutants,
 ]
-
-const sampled = new Set([
-  'a granted vote is not stored',
-  'half of the members are a majority',
-  'everything ends a millisecond after its deadline',
-  'any token releases the lock',
-  'the rejection of one copy of a command counts for all copies',
-  'the chain of the log is not verified',
-])
-
-/** A small cross-section of the mutants, which sample.slow.test.ts runs to test the harness itself. */
-export const sample: readonly Mutant[] = mutants.filter(({ name }) => sampled.has(name))

@@ -61,7 +61,6 @@ export const diskMutants: readonly Mutant[] = [
       },
     ],
     tests: ['sim/histories/replaced-disks', 'sim/histories/lost-nodes'],
-    faults: 'disk',
   },
   {
     name: 'a new disk votes as soon as its replacement is in its log',
@@ -73,7 +72,6 @@ export const diskMutants: readonly Mutant[] = [
         put: '',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'messages from a replaced disk still count',
@@ -85,7 +83,6 @@ export const diskMutants: readonly Mutant[] = [
         put: 'return voter !== null;',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'a re-registered disk counts toward quorums because of an earlier entry',
@@ -102,7 +99,6 @@ export const diskMutants: readonly Mutant[] = [
         put: ';',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'a member is replaced while another replacement is not committed',
@@ -114,7 +110,6 @@ export const diskMutants: readonly Mutant[] = [
         put: 'null',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'a member is replaced before the leader has committed an entry of its term',
@@ -126,7 +121,6 @@ export const diskMutants: readonly Mutant[] = [
         put: '',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'entries are trimmed while they are read',

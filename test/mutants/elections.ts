@@ -85,7 +85,6 @@ export const electionMutants: readonly Mutant[] = [
         put: "{ kind: 'candidate', voteWrite, grantedBy: new Set([state.self]),",
       },
     ],
-    unseen: 'its clusters have three or five members, and votes are only requested after the own vote is stored',
   },
   {
     name: 'the longer log gets the vote, whatever its last term',

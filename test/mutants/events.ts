@@ -48,7 +48,6 @@ export const eventMutants: readonly Mutant[] = [
     name: 'the token of a cooldown can proclaim a value',
     breaks: 'a cooldown has no holder',
     tests: ['lockfsm/rules/grants'],
-    unseen: 'simulated clients use only their own tokens',
     edits: [
       {
         file: 'src/lockfsm/rules/grants.ts',
@@ -67,7 +66,6 @@ export const eventMutants: readonly Mutant[] = [
     name: 'listeners silently skip events that have left the history',
     breaks: 'H60',
     tests: ['node/events/feed'],
-    unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/node/events/history.ts', find: 'this.#start = cursorOf(oldest)', put: '' }],
   },
   {
@@ -98,21 +96,18 @@ export const eventMutants: readonly Mutant[] = [
     name: 'events in the middle of a reset have a cursor',
     breaks: 'H60',
     tests: ['node/events/feed'],
-    unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/node/events/reader.ts', find: 'this.#state === null ? page :', put: 'true ? page :' }],
   },
   {
     name: 'the state sent in a reset skips waiters when their queue advances',
     breaks: 'B115',
     tests: ['node/events/feed'],
-    unseen: 'no simulated state or history is that long',
     edits: [{ file: 'src/lockfsm/views/current-state-events.ts', find: 'index >= 0', put: 'false' }],
   },
   {
     name: 'a cursor is validated without a linearizable read',
     breaks: 'H61',
     tests: ['http/routes/events'],
-    unseen: 'the simulator has no HTTP',
     edits: [
       { file: 'src/service/service.ts', find: 'const stale = ', put: "const stale = operation.name === 'listen' || " },
     ],
@@ -121,14 +116,12 @@ export const eventMutants: readonly Mutant[] = [
     name: 'a partitioned node keeps its listeners',
     breaks: 'H63',
     tests: ['node/events/feed'],
-    unseen: 'simulated listeners leave by themselves',
     edits: [{ file: 'src/node/events/feed.ts', find: 'now - this.#readyAt >= listenersCutOffAfterMs', put: 'false' }],
   },
   {
     name: 'events pile up for a listener that does not read',
     breaks: 'bounded memory',
     tests: ['node/events/feed'],
-    unseen: 'simulated listeners have no buffers',
     edits: [{ file: 'src/node/events/feed.ts', find: 'if (sink.isFull)', put: 'if (false)' }],
   },
 ]

@@ -74,28 +74,24 @@ export const holdTimeMutants: readonly Mutant[] = [
     name: 'the client trusts session renewals beyond a maximum hold time',
     breaks: 'H58',
     tests: ['testing/hold-limits'],
-    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/lock.ts', find: 'maxHold === null', put: 'true' }],
   },
   {
     name: 'the client closes the session at the maximum hold time, which skips the lock delay',
     breaks: 'a time guarantee',
     tests: ['testing/hold-limits'],
-    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/session.ts', find: "endedBy !== 'max_hold'", put: 'true' }],
   },
   {
     name: 'the client only counts the locks of its session to find one that was broken',
     breaks: 'H49',
     tests: ['testing/hold-limits'],
-    unseen: 'simulated clients do not use this part of the client library',
     edits: [{ file: 'src/client/locks/taken-locks.ts', find: 'renewal.lost > this.count || ', put: '' }],
   },
   {
     name: 'the client retries a break whose response was lost',
     breaks: 'H57',
     tests: ['client/locks/lost-responses'],
-    unseen: 'simulated clients do not use this part of the client library',
     edits: [
       {
         file: 'src/client/calls/operations.ts',

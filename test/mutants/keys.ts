@@ -19,7 +19,6 @@ export const keyMutants: readonly Mutant[] = [
     name: 'a condition on a key ignores its revision',
     breaks: 'S6',
     ...inTable,
-    unseen: 'only one simulated client updates a key',
     edits: [{ file: conditions, find: ' && actual.revision === expected.revision', put: '' }],
   },
   {
@@ -38,7 +37,6 @@ export const keyMutants: readonly Mutant[] = [
     name: 'the TTL of a key is capped at a day',
     breaks: 'H77',
     ...inService,
-    unseen: 'no simulated TTL is that long',
     edits: [{ file: rules, find: 'Math.min(ttlMs, keyTtlMaxMs)', put: 'Math.min(ttlMs, 86400000)' }],
   },
   {
@@ -63,7 +61,6 @@ export const keyMutants: readonly Mutant[] = [
     name: 'a delayed command creates a key',
     breaks: 'H15',
     ...inTable,
-    unseen: 'a late key is indistinguishable from one whose outcome is unknown',
     edits: [{ file: rules, find: 'isTooOld(state, command.submittedAt)', put: 'false' }],
   },
   {
@@ -82,14 +79,12 @@ export const keyMutants: readonly Mutant[] = [
     name: 'a deletion of a key by name takes the key of the next holder',
     breaks: 'H79',
     ...inService,
-    unseen: 'simulated clients compare the value before they delete a key',
     edits: [{ file: transaction, find: 'this.#deletable ??= steps', put: 'this.#deletable = null' }],
   },
   {
     name: 'a deletion of a key by name gives up after one conflict',
     breaks: 'H79',
     ...inService,
-    unseen: 'simulated clients compare the value before they delete a key',
     edits: [
       { file: transaction, find: 'this.#isFresh && this.#request.deletesByName', put: 'this.#request.deletesByName' },
     ],
@@ -106,7 +101,6 @@ export const keyMutants: readonly Mutant[] = [
     name: 'the keys that a transaction only reads are not authorized',
     breaks: 'permissions',
     ...inPermissions,
-    unseen: 'simulated Redis clients may hold every lock',
     edits: [
       {
         file: transaction,

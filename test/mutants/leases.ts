@@ -2,7 +2,7 @@
 import type { Mutant } from './mutant.ts'
 
 const atRenewer = 'src/client/renewal/state-machine.ts'
-const inSimulation = { breaks: 'S5', tests: ['sim/calls/seeds'], faults: 'calls' } as const
+const inSimulation = { breaks: 'S5', tests: ['sim/calls/seeds'] } as const
 
 export const leaseMutants: readonly Mutant[] = [
   {

@@ -163,7 +163,6 @@ export const lockMutants: readonly Mutant[] = [
     edits: [
       { file: 'src/lockfsm/rules/admission.ts', find: 'rangeOf(state, node) * epochsPerDisk + stored', put: 'stored' },
     ],
-    faults: 'disk',
   },
   {
     name: 'an unattended grant is kept as long as its session',

@@ -5,7 +5,7 @@ const changes = 'src/raft/member-changes.ts'
 const tests = ['raft/member-changes', 'raft/scripts', 'sim/histories/members']
 
 function mutant(name: string, breaks: string, edit: Edit, more: Partial<Mutant> = {}): Mutant {
-  return { name, breaks, edits: [edit], tests, faults: 'members', ...more }
+  return { name, breaks, edits: [edit], tests, ...more }
 }
 
 export const memberMutants: readonly Mutant[] = [
@@ -91,18 +91,16 @@ export const memberMutants: readonly Mutant[] = [
     find: '(this.#memberSince ?? Infinity) < index',
     put: 'index > 0',
   }),
-  mutant(
-    'a re-registered disk acts as a voter before its snapshot is durable',
-    'H28',
-    { file: 'src/raft/durability.ts', find: '    durability.awaitedWrite = writeNumber;', put: '' },
-    { unseen: 'it takes a crash in that very write, while the others need the vote' },
-  ),
-  mutant(
-    'a learner is promoted however far behind it is',
-    'B96',
-    { file: 'src/node/membership/reconfiguration.ts', find: 'progress.voterMatchIndex >= round.target', put: 'true' },
-    { unseen: 'it only slows commits down' },
-  ),
+  mutant('a re-registered disk acts as a voter before its snapshot is durable', 'H28', {
+    file: 'src/raft/durability.ts',
+    find: '    durability.awaitedWrite = writeNumber;',
+    put: '',
+  }),
+  mutant('a learner is promoted however far behind it is', 'B96', {
+    file: 'src/node/membership/reconfiguration.ts',
+    find: 'progress.voterMatchIndex >= round.target',
+    put: 'true',
+  }),
   mutant('a member announces its new address before the move is committed', 'H71', {
     file: 'src/node/membership/roster.ts',
     find: ' && !isYetToMove',

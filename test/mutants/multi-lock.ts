@@ -116,14 +116,12 @@ export const multiLockMutants: readonly Mutant[] = [
     name: 'a multi-lock reports the longest lease of its locks',
     breaks: 'S5',
     tests: ['http/routes/several'],
-    unseen: 'its clients do not use HTTP',
     edits: [{ file: 'src/service/operations/locks.ts', find: 'Math.min(', put: 'Math.max(' }],
   },
   {
     name: 'the client requests a multi-lock again without releasing its remaining locks',
     breaks: 'H56',
     tests: ['client/locks/lost-responses'],
-    unseen: 'simulated clients do not use this part of the client library',
     edits: [
       { file: 'src/client/calls/acquisition.ts', find: 'if (this.#request.others !== undefined)', put: 'if (false)' },
     ],

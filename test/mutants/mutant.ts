@@ -1,12 +1,12 @@
-// A mutant is Holdfast with one deliberate bug: one that another system shipped, or one that a design rule prevents. It
-// is a list of text edits to the compiled code, so it needs no compilation. An edit that does not match its file
-// exactly once is an error; it is never skipped.
+// A mutant is Holdfast with one deliberate bug: one that Holdfast or another system had, or one that a design rule
+// prevents. It is a list of text edits to the compiled code, so it needs no compilation. An edit that does not match its
+// file exactly once is an error; it is never skipped.
 import { assert } from '../../src/base/assert.ts'
 
 export interface Edit {
-  /** The source file. The edit applies to its compiled text. */
+  /** A path in the repository. The edit of a TypeScript file applies to its compiled text. */
   readonly file: string
-  /** Must occur exactly once in the compiled text. */
+  /** Must occur exactly once in that text. */
   readonly find: string
   readonly put: string
 }
@@ -14,24 +14,19 @@ export interface Edit {
 export interface Mutant {
   /** What the broken code does. */
   readonly name: string
-  /** References to what the mutant violates: guarantees (S1), histories (H10), or known bugs of other systems (B25). */
+  /** What the mutant violates: guarantees (S1), histories (H10), known bugs of other systems (B25), or a commit. */
   readonly breaks: string
   /** The number of a bug that another system shipped (README.md); absent for Holdfast-specific mutants. */
   readonly number?: number
   /** Usually one edit; more if several safeguards prevent the bug. */
   readonly edits: readonly Edit[]
-  /** Test files below `test`, without their extension, to run first. */
+  /** Test files below `test`, without their suffix and extension, in which a search starts. */
   readonly tests?: readonly string[]
-  /**
-   * The simulator mode to use: only disk faults, membership changes, or multiplexed connections. The default is whole
-   * clusters with all faults.
-   */
-  readonly faults?: 'disk' | 'members' | 'calls'
-  /** Why the simulator cannot detect this mutant. If set, the simulator is skipped. */
-  readonly unseen?: string
+  /** It reverts the commit in `breaks`. Tests in CI must catch nine in ten of these. */
+  readonly isPastFix?: true
+  /** The past fix concerns safety, so a test in CI must catch it. */
+  readonly isSafety?: true | undefined
 }
-
-const unseen = 'simulated clients do not use this part of the client library'
 
 /** Mutants of one file of the client, by name. */
 export function mutantsOf(
@@ -39,17 +34,12 @@ export function mutantsOf(
   { breaks, tests }: Pick<Mutant, 'breaks'> & { readonly tests: readonly string[] },
   edits: Readonly<Record<string, readonly [find: string, put: string]>>,
 ): readonly Mutant[] {
-  return Object.entries(edits).map(([name, [find, put]]) => ({
-    name,
-    breaks,
-    tests,
-    unseen,
-    edits: [{ file, find, put }],
-  }))
+  return Object.entries(edits).map(([name, [find, put]]) => ({ name, breaks, tests, edits: [{ file, find, put }] }))
 }
 
+/** The file that runs: the compiled one for TypeScript, and any other file itself. */
 export function compiledPath(file: string): string {
-  return `build/${file.replace(/\.ts$/, '.js')}`
+  return file.endsWith('.ts') ? `build/${file.replace(/\.ts$/, '.js')}` : file
 }
 
 /** Applies the edits to the text. Throws if one does not match. */

@@ -15,27 +15,23 @@ export const muxMutants: readonly Mutant[] = [
       },
     ],
     tests: ['sim/calls/seeds'],
-    faults: 'calls',
   },
   {
     name: 'an abandoned call is reported as not executed',
     breaks: 'H14',
     edits: [{ file: atClient, find: '{ mayBeDone: isSent }', put: '{ mayBeDone: false }' }],
     tests: ['sim/calls/seeds'],
-    faults: 'calls',
   },
   {
     name: 'calls do not end with their connection',
     breaks: 'L3',
     edits: [{ file: atClient, find: 'for (const id of this.#pending.keys()) {', put: 'for (const id of []) {' }],
     tests: ['sim/calls/seeds'],
-    faults: 'calls',
   },
   {
     name: 'a line that arrives in several chunks loses its beginning',
     breaks: 'S4',
     edits: [{ file: 'src/base/line-reader.ts', find: 'this.#partialBytes === 0 ? complete', put: 'true ? complete' }],
     tests: ['sim/calls/seeds'],
-    faults: 'calls',
   },
 ]

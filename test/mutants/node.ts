@@ -56,7 +56,6 @@ export const nodeMutants: readonly Mutant[] = [
         put: 'false',
       },
     ],
-    faults: 'disk',
   },
   {
     name: 'a legitimate truncation is reported as lost entries',
@@ -82,7 +81,6 @@ export const nodeMutants: readonly Mutant[] = [
       { file: 'src/node/checkpoints/compaction.ts', find: 'held === Infinity ? null : asIndex(held)', put: 'null' },
     ],
     tests: ['sim/histories/snapshots'],
-    faults: 'disk',
   },
   {
     name: 'a restored cluster continues with the counters of the backup',
@@ -95,7 +93,6 @@ export const nodeMutants: readonly Mutant[] = [
       },
     ],
     tests: ['node/checkpoints/backup'],
-    unseen: 'its clocks are never behind a backup',
   },
   {
     name: 'a backup of a restored cluster restores to the same counters each time',
@@ -145,13 +142,11 @@ export const nodeMutants: readonly Mutant[] = [
         put: 'return null;',
       },
     ],
-    unseen: 'its states never differ',
   },
   {
     name: 'a frame with a wrong checksum is accepted',
     breaks: 'B126',
     edits: [{ file: 'src/node/links/frame.ts', find: 'if (crc32(frame) !== crc)', put: 'if (false)' }],
-    unseen: 'frames with a wrong bit are rare there, and hardly any of them can be decoded',
   },
   {
     name: 'a process epoch is sent before it is stored',
@@ -224,7 +219,6 @@ export const nodeMutants: readonly Mutant[] = [
         put: 'if (false)',
       },
     ],
-    unseen: 'it damages records only by their checksums',
   },
   {
     name: 'a silent link never times out',
@@ -248,7 +242,6 @@ export const nodeMutants: readonly Mutant[] = [
       },
     ],
     tests: ['sim/histories/replaced-disks'],
-    faults: 'disk',
   },
   {
     name: 'renewals wake the node although the leader is unreachable',
@@ -261,7 +254,6 @@ export const nodeMutants: readonly Mutant[] = [
       },
     ],
     tests: ['sim/histories/idle-cluster'],
-    unseen: 'it only wastes processor time',
   },
   {
     name: 'a late handshake takes a peer back to an earlier bootstrap stage',
@@ -325,6 +317,5 @@ export const nodeMutants: readonly Mutant[] = [
         put: 'false',
       },
     ],
-    faults: 'members',
   },
 ]

@@ -4,7 +4,6 @@ import type { Mutant } from './mutant.ts'
 const quotas = {
   breaks: 'one identity cannot stop the others',
   tests: ['lockfsm/rules/quotas'],
-  unseen: 'no simulated client fills a pool in order to stop another',
 }
 const accounts = { breaks: 'H25', tests: ['lockfsm/rules/quotas'] }
 const scope = { breaks: 'S4', tests: ['lockfsm/rules/request-scope'] }
@@ -27,7 +26,6 @@ export const quotaMutants: readonly Mutant[] = [
     name: 'quotas: shares are enforced before cluster version 5',
     ...quotas,
     breaks: 'S7',
-    unseen: 'all simulated releases run the same code',
     edits: [{ file: 'src/lockfsm/rules/quotas.ts', find: ' || state.version < since.quotas', put: '' }],
   },
   {
@@ -82,7 +80,6 @@ export const quotaMutants: readonly Mutant[] = [
   {
     name: "request scope: another identity's unscoped tombstone hides a scoped request",
     ...scope,
-    unseen: 'simulated clients never share a request id',
     edits: [{ file: scopeFile, find: ' && findRecord(state, named, scoped) === null', put: '' }],
   },
   {

@@ -8,13 +8,12 @@ const watch = 'src/redis/port-watch.ts'
 const transaction = 'src/service/key-transaction.ts'
 const cutoffs = 'src/node/core/cutoffs.ts'
 const rules = 'src/lockfsm/rules/keys.ts'
-const unseen = 'only the Redis simulation has connections'
 
 const historiesOf = (breaks: string): string =>
   ['H86', 'H87', 'H88'].includes(breaks) ? 'sim/redis/stalls' : 'sim/redis/histories'
 
 function mutant(breaks: string, name: string, edit: Edit, test = historiesOf(breaks)): Mutant {
-  return { name, breaks, edits: [edit], tests: [test], unseen }
+  return { name, breaks, edits: [edit], tests: [test] }
 }
 
 export const redisMutants: readonly Mutant[] = [
@@ -22,7 +21,6 @@ export const redisMutants: readonly Mutant[] = [
     name: 'a Redis connection may write at any time, as in 0.3.0',
     breaks: 'H82',
     tests: ['sim/redis/seeds'],
-    unseen,
     edits: [{ file: 'src/redis/lock-commands.ts', find: 'owner, watched, window,', put: 'owner, watched,' }],
   },
   mutant('H82', 'the window of a write begins when the node reads it', {

@@ -3,10 +3,9 @@ import type { Mutant } from './mutant.ts'
 
 const revoking = 'src/lockfsm/rules/revoke.ts'
 const inTable = { tests: ['lockfsm/rules/revoke'] }
-const unseen = 'simulated clients do not use this part of the client library'
-const inClient = { tests: ['testing/revoking'], unseen }
-const inRenewer = { tests: ['client/renewal/state-machine-revocation'], unseen }
-const withLostAnswers = { tests: ['client/locks/lost-responses'], unseen }
+const inClient = { tests: ['testing/revoking'] }
+const inRenewer = { tests: ['client/renewal/state-machine-revocation'] }
+const withLostAnswers = { tests: ['client/locks/lost-responses'] }
 
 export const revokingMutants: readonly Mutant[] = [
   {
@@ -49,7 +48,6 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'a revoked grant is evicted from a full list of taken grants',
     breaks: 'H72',
     ...inTable,
-    unseen: 'its sessions never lose so many locks',
     edits: [
       { file: 'src/lockfsm/rules/taken-grants.ts', find: 'taken.find((each) => !isRevoked(each))', put: 'taken[0]' },
     ],
@@ -58,7 +56,6 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'an operator of one lock revokes a session with other locks',
     breaks: 'permissions',
     ...inTable,
-    unseen: 'it does not check who may revoke',
     edits: [{ file: revoking, find: '!mayRevokeAnySession', put: 'false' }],
   },
   {
@@ -89,7 +86,6 @@ export const revokingMutants: readonly Mutant[] = [
     name: 'the renewer does not know the locks of a session whose loss ends the process',
     breaks: 'onLost',
     tests: ['cluster/revoking'],
-    unseen,
     edits: [{ file: 'src/client/locks/taken-locks.ts', find: "onLost !== 'abort'", put: 'false' }],
   },
   {

@@ -1,8 +1,6 @@
 // Mutants of job runs, in the lock table and in the client.
 import type { Mutant } from './mutant.ts'
 
-const unseen = 'simulated programs do not run jobs through the client library'
-
 export const runMutants: readonly Mutant[] = [
   {
     name: 'a run that is done is granted again',
@@ -114,14 +112,12 @@ export const runMutants: readonly Mutant[] = [
     name: 'a closing client reports its run as done',
     breaks: 'H50',
     tests: ['testing/runs'],
-    unseen,
     edits: [{ file: 'src/client/locks/lock.ts', find: '...reportOf(null, stopRequestOf(reason)), ', put: '' }],
   },
   {
     name: 'aborted work completes its run',
     breaks: 'H50',
     tests: ['testing/runs'],
-    unseen,
     edits: [
       { file: 'src/client/locks/with-lock.ts', find: 'lock.run !== null && lock.outcome === undefined', put: 'false' },
     ],
@@ -130,14 +126,12 @@ export const runMutants: readonly Mutant[] = [
     name: 'a grant that was not used finishes its run',
     breaks: 'H50',
     tests: ['testing/runs'],
-    unseen,
     edits: [{ file: 'src/client/calls/operations.ts', find: 'granted.run === null', put: 'true' }],
   },
   {
     name: 'a run is named by the time at which it starts',
     breaks: 'H52',
     tests: ['testing/schedules'],
-    unseen,
     edits: [
       {
         file: 'src/client/jobs/decision.ts',
@@ -186,63 +180,54 @@ export const runMutants: readonly Mutant[] = [
     name: 'a run can be interrupted without limit',
     breaks: 'H53',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'no simulated run is interrupted ten times',
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'interruptions >= interruptionsMax', put: 'false' }],
   },
   {
     name: 'the run history is never evicted',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/apply.ts', find: 'evictRuns(state);', put: '' }],
   },
   {
     name: 'a run with keep is evicted',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: 'run.keep || job.requests', put: 'job.requests' }],
   },
   {
     name: 'a run is evicted while it has a standby',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: 'run.keep || job.requests.has(run.name)', put: 'run.keep' }],
   },
   {
     name: 'the newest dated run of a job is evicted first',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/state/jobs.ts', find: "'newestDated' : 'dated'", put: "'dated' : 'dated'" }],
   },
   {
     name: 'an earlier run that executes again becomes the newest of its job',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/state/run-record.ts', find: 'firstToken ?? token', put: 'token' }],
   },
   {
     name: 'the identity with the smallest share of the history loses its runs',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/state/state.ts', find: 'a.bytes > b.bytes', put: 'a.bytes < b.bytes' }],
   },
   {
     name: 'runs with keep can fill the memory',
     breaks: 'H54',
     tests: ['lockfsm/rules/run-history'],
-    unseen: 'simulated runs never fill the history',
     edits: [{ file: 'src/lockfsm/rules/run-history.ts', find: 'state.jobs.keptBytes >= max', put: 'false' }],
   },
   {
     name: 'a starting scheduler ignores an unfinished run',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [
       {
         file: 'src/client/jobs/decision.ts',
@@ -255,35 +240,30 @@ export const runMutants: readonly Mutant[] = [
     name: 'a missed run is not reported',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: 'result.late.push(name)', put: '' }],
   },
   {
     name: 'a starting scheduler ignores the runs that the cluster expected',
     breaks: 'H51',
     tests: ['client/jobs/decision'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: '...expected.runs, ', put: '' }],
   },
   {
     name: 'a scheduler waits for work that has lost its lock',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/schedule.ts', find: 'reject(reason)', put: '' }],
   },
   {
     name: 'a stopping scheduler abandons work that is cleaning up after the loss of its lock',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/schedule.ts', find: 'delayMs <= 0', put: 'true' }],
   },
   {
     name: 'a changed schedule repeats a run that is done',
     breaks: 'H52',
     tests: ['testing/schedules'],
-    unseen,
     edits: [
       {
         file: 'src/client/jobs/decision.ts',
@@ -296,14 +276,12 @@ export const runMutants: readonly Mutant[] = [
     name: 'a period that an earlier schedule completed is announced as due',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: 'runFor(plan, next, runs) === runNameOf(next)', put: 'true' }],
   },
   {
     name: 'the run of an earlier schedule does not meet the announced time',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [
       { file: 'src/client/jobs/decision.ts', find: 'Date.parse(name) >= earliest', put: 'Date.parse(name) >= planned' },
     ],
@@ -312,14 +290,12 @@ export const runMutants: readonly Mutant[] = [
     name: 'an extra run hides the scheduled run that it overtook',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: '{ ...history, runs, reopened }', put: 'history' }],
   },
   {
     name: 'scheduled runs overtake a requested one',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [
       { file: 'src/client/jobs/decision.ts', find: '[...requested, period.run]', put: '[period.run, ...requested]' },
     ],
@@ -328,70 +304,60 @@ export const runMutants: readonly Mutant[] = [
     name: 'a retired schedule keeps running',
     breaks: 'H51',
     tests: ['testing/schedules'],
-    unseen,
     edits: [{ file: 'src/client/jobs/schedule.ts', find: 'schedule.name === name', put: 'false' }],
   },
   {
     name: 'a retried run becomes the latest',
     breaks: 'H51',
     tests: ['lockfsm/rules/schedules'],
-    unseen,
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'isBegunBefore(last, run)', put: 'false' }],
   },
   {
     name: 'a shutdown uses the attempt that an operator added',
     breaks: 'H51',
     tests: ['lockfsm/rules/schedules'],
-    unseen,
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: 'Math.max(maxAttempts, attempt)', put: 'maxAttempts' }],
   },
   {
     name: 'a paused job is overdue',
     breaks: 'H51',
     tests: ['testing/paused-jobs'],
-    unseen,
     edits: [{ file: 'src/lockfsm/views/jobs.ts', find: 'schedule !== null && !isPaused', put: 'schedule !== null' }],
   },
   {
     name: 'a paused job is failing',
     breaks: 'H51',
     tests: ['testing/paused-jobs'],
-    unseen,
     edits: [{ file: 'src/lockfsm/views/jobs.ts', find: 'false && !isPaused', put: 'false' }],
   },
   {
     name: 'a run that a pause skipped makes the job overdue',
     breaks: 'H51',
     tests: ['testing/paused-jobs'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: 'history.pause === undefined ?', put: 'true ?' }],
   },
   {
     name: 'a deployment during a pause loses the waiting run',
     breaks: 'H51',
     tests: ['testing/paused-jobs'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: 'isWithheld && ', put: 'false && ' }],
   },
   {
     name: 'the runs that a pause skipped are not reported',
     breaks: 'H51',
     tests: ['testing/paused-jobs'],
-    unseen,
     edits: [{ file: 'src/client/jobs/decision.ts', find: 'runs: skipped, pause', put: 'runs: [], pause' }],
   },
   {
     name: 'the runs of cron pile up during a pause',
     breaks: 'H51',
     tests: ['cli/jobs'],
-    unseen,
     edits: [{ file: 'src/cli/commands/run.ts', find: 'isSkipped ? 0 : flags.wait', put: 'flags.wait' }],
   },
   {
     name: 'a stopped command completes its run',
     breaks: 'H50',
     tests: ['cli/jobs'],
-    unseen,
     edits: [{ file: 'src/cli/supervise/under-lock.ts', find: 'stops.push(signal)', put: '' }],
   },
 ]

@@ -1,84 +1,88 @@
-// Tests the mutation harness: runs a few mutants without the simulator, and checks how results are saved, resumed and
-// printed. `npm test -- mutants` runs all mutants.
-import t from 'tap'
-import { appendFileSync } from 'node:fs'
+// Tests the mutation harness with a few mutants. `npm test -- mutants` runs all of them.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import t from 'tap'
+import { assert } from '../../src/base/assert.ts'
 import { build, root } from '../support/compiled.ts'
-import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { mutants, sample } from './catalog.ts'
-import type { Mutant } from './mutant.ts'
-import { row, summary, survived } from './table.ts'
-import { tryMutant } from './trial.ts'
-import { ResultStore } from './result-store.ts'
+import { Baselines } from './baselines.ts'
 import { BuildCopy } from './build-copy.ts'
+import { mutants } from './catalog.ts'
+import type { TestSelection } from './catchers.ts'
+import type { Mutant } from './mutant.ts'
+import { problems, row } from './table.ts'
+import { runTest } from './test-process.ts'
+import { tryMutant } from './trial.ts'
 
-const [first] = sample
-if (first === undefined) throw new Error('there is a sample')
-const caught = { title: 'a test', file: 'raft/election.test.js' }
-
-t.test('the tests of the mutated code catch every mutant of the sample', async (t) => {
-  build()
-  const workshop = new BuildCopy(root)
-  t.teardown(() => workshop.dispose())
-  const verdicts = new ResultStore(temporaryDirectory(t))
-  const options = { repository: root, seeds: 0, withTests: true, verdicts, resume: false }
-  const found = []
-  for (const mutant of sample) found.push(await tryMutant(mutant, workshop, options))
-  t.equal(found.length, 6)
-  t.same(found.filter(survived).map(row), [])
+build()
+const copy = new BuildCopy()
+const baselines = new Baselines()
+t.teardown(() => {
+  copy[Symbol.dispose]()
+  baselines[Symbol.dispose]()
 })
 
-t.test('saved results survive a restart, even if the last line is incomplete', async (t) => {
-  const directory = temporaryDirectory(t)
-  const before = new ResultStore(directory)
-  const said = before.saveTests(first, caught)
-  const hunted = before.saveSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
-  appendFileSync(join(directory, '.holdfast/mutants.jsonl'), '{"mutant":')
-  const after = new ResultStore(directory)
-  t.same(after.tests(first), said)
-  t.same(after.simulator(first, 60), hunted)
+const file = 'test/cli/process-tree.test.ts'
+const shellFirst = mutantOf('ff899460')
+
+function mutantOf(commit: string): Mutant {
+  const mutant = mutants.find(({ breaks }) => breaks === commit)
+  assert(mutant !== undefined, `no mutant reverts ${commit}`)
+  return mutant
+}
+
+t.test('if the recorded test is gone, a search finds one that also catches the mutant by itself', async (t) => {
+  const attempt = (recorded: TestSelection) => tryMutant(shellFirst, { copy, baselines, recorded })
+  const found = await attempt({ file: 'test/cli/gone.test.ts', title: 'a test' })
+  assert(found !== null, 'the mutant is caught')
+  t.same([found.file, typeof found.title, found.hasHung], [file, 'string', false])
+  t.same(await attempt({ ...found, file: 'test/cli/process-tree.slow.test.ts' }), found, 'its tier may change')
+  t.equal(baselines.resultOf(found), baselines.resultOf({ ...found }), 'it runs only once without a mutant')
 })
 
-t.test('a result only counts for the same edits, and for the simulator only for the same seeds', async (t) => {
-  const verdicts = new ResultStore(temporaryDirectory(t))
-  const other: Mutant = { ...first, edits: [{ file: 'src/x.ts', find: 'a', put: 'b' }] }
-  verdicts.saveTests(first, caught)
-  t.equal(verdicts.tests(first)?.caught?.title, 'a test')
-  t.equal(verdicts.tests(other), null)
-  verdicts.saveTests(first, null)
-  t.equal(verdicts.tests(first), null, 'a mutant that survived is tried again')
-  verdicts.saveSimulator(first, { budget: 60, seeds: 7, why: 'S1' })
-  t.equal(verdicts.simulator(other, 60), null)
-  t.equal(verdicts.simulator(first, 7)?.seeds, 7)
-  t.equal(verdicts.simulator(first, 6), null, 'fewer seeds would not have found it')
-  t.equal(verdicts.simulator({ ...first, faults: 'disk' }, 60), null)
-  verdicts.saveSimulator(first, { budget: 60, seeds: null, why: '' })
-  t.equal(verdicts.simulator(first, 60)?.seeds, null)
-  t.equal(verdicts.simulator(first, 61), null, 'the next seed might find it')
-  t.equal(verdicts.cleared(first), 60, 'seeds that passed are not repeated')
-  t.equal(verdicts.cleared(other), 0)
+t.test('a test that also fails without the mutant does not catch it', async (t) => {
+  const recorded = { file, title: 'a test' }
+  const mutant = { ...shellFirst, tests: [], edits: [{ file: 'package.json', find: '"name":', put: '"name"' }] }
+  const failing = new Baselines()
+  const checked = new Set<string | null>()
+  failing.resultOf = async ({ title }) => {
+    checked.add(title)
+    return { kind: 'failed', title, silenceMs: 0 }
+  }
+  t.equal(await tryMutant(mutant, { copy, baselines: failing, recorded }), null)
+  t.same([...checked], ['a test', null], 'the whole file is tried after the title')
 })
 
-t.test(
-  'the summary counts mutants that the simulator missed as more seeds than it ran, and names survivors',
-  async (t) => {
-    const verdicts = new ResultStore(temporaryDirectory(t))
-    const [a, b, c] = mutants
-      .filter(({ unseen }) => unseen === undefined)
-      .slice(0, 3)
-      .map((mutant, position) => ({
-        mutant,
-        tests: verdicts.saveTests(mutant, position === 0 ? caught : null),
-        simulator: verdicts.saveSimulator(mutant, { budget: 60, seeds: [null, 9, null][position] ?? null, why: '' }),
-      }))
-    if (a === undefined || b === undefined || c === undefined) throw new Error('there are three')
-    t.same([a, b, c].map(survived), [false, false, true])
-    t.match(
-      summary([a, b, c], 60),
-      /3 mutants: 1 caught by a test, 1 by the simulator within 60 seeds, 1 survived both/,
-    )
-    t.match(summary([a, b, c], 60), /median of seeds: above 60 over the 3 in reach of the simulator/)
-    t.match(summary([a, b], 60), /median of seeds: 9 /)
-    t.match(row(c), /\| - \| >60 \|/)
-  },
-)
+t.test('a mutant reaches the bundles and files that are not compiled, and only in the copy', async (t) => {
+  const [cli, python] = [mutantOf('bc8f652b'), mutantOf('2ba5e367')]
+  const paths = ['build/bundled/cli/start.js', 'clients/python/src/holdfast/_transport.py']
+  const read = (directory: string) => paths.map((path) => readFileSync(join(directory, path), 'utf8'))
+  const originals = read(root)
+  const edits = cli.edits.map((edit) => ({ ...edit, put: "console.log('mutated')" }))
+  copy.apply([...edits, ...python.edits.map((edit) => ({ ...edit, put: "print('mutated')" }))])
+  await copy.prepare('test/cli/run.process.test.ts')
+  for (const text of read(copy.root)) t.ok(/['"]mutated['"]/.test(text))
+  copy.apply([])
+  for (const directory of [root, copy.root]) t.ok(read(directory).every((text, at) => text === originals[at]))
+})
+
+t.test('a process that hangs is killed, and the test that hung is named', async (t) => {
+  const started = join(copy.root, 'started')
+  const program = `import fs from 'node:fs'; fs.writeSync(1, '# Subtest: loop\\n'); fs.writeFileSync('started', ''); for (;;);`
+  writeFileSync(join(copy.root, 'build/test/loop.test.js'), program)
+  const result = await runTest(copy.root, { file: 'test/loop.test.ts', title: null }, () => existsSync(started))
+  t.same([result.kind, result.title], ['hung', 'loop'])
+})
+
+t.test('a run fails for a survivor, and if CI misses a safety fix or over a tenth of the other fixes', async (t) => {
+  const inRelease = (mutant: Mutant) => ({
+    mutant,
+    caught: { file: 'test/cli/x.release.test.ts', title: 'a test', hasHung: false },
+  })
+  const fix = (name: string): Mutant => ({ name, breaks: 'abc', edits: [], isPastFix: true })
+  const all = Array.from({ length: 10 }, (_, at) => fix(`${at}`))
+  t.same(problems([{ mutant: fix('a'), caught: null }], all), ['survived: a'])
+  t.same(problems([inRelease({ ...fix('a'), isSafety: true })], all), ['caught only in the release tier: a'])
+  t.same(problems([inRelease(fix('a'))], all), [])
+  t.equal(problems([inRelease(fix('a')), inRelease(fix('b'))], all).length, 2)
+  t.equal(row(inRelease(fix('a'))), '| a | abc | release | test/cli/x.release.test.ts | a test |')
+})

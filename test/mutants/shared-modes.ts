@@ -80,7 +80,6 @@ export const sharedModeMutants: readonly Mutant[] = [
     name: 'one entry grants a shared lock to all waiters',
     breaks: 'H43',
     edits: [{ file: 'src/lockfsm/rules/old-versions.ts', find: 'step.joinsLeft -= 1;', put: '' }],
-    unseen: 'the simulator never has a thousand queued readers',
   },
   {
     name: 'shared waiters deferred by the work limit are not scheduled',

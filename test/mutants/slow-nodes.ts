@@ -1,10 +1,8 @@
 // Mutants of the rules by which a cluster works with slow nodes, and around them.
 import type { Edit, Mutant } from './mutant.ts'
 
-const unseen = 'it needs a fault that stays, which only the liveness mode has'
-
 function mutant(breaks: string, name: string, edit: Edit, test = 'sim/liveness/histories'): Mutant {
-  return { name, breaks, edits: [edit], tests: [test], unseen }
+  return { name, breaks, edits: [edit], tests: [test] }
 }
 
 export const slowNodeMutants: readonly Mutant[] = [

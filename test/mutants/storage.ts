@@ -2,8 +2,6 @@
 // of them.
 import type { Mutant } from './mutant.ts'
 
-const unseen = 'it has its own disks'
-
 export const storageMutants: readonly Mutant[] = [
   {
     number: 14,
@@ -16,7 +14,6 @@ export const storageMutants: readonly Mutant[] = [
         put: 'if (false)',
       },
     ],
-    unseen,
   },
   {
     number: 15,
@@ -30,7 +27,6 @@ export const storageMutants: readonly Mutant[] = [
       },
     ],
     tests: ['storage/level-crash'],
-    unseen,
   },
   {
     number: 19,
@@ -49,7 +45,6 @@ export const storageMutants: readonly Mutant[] = [
       },
     ],
     tests: ['storage/crash-points'],
-    unseen,
   },
   {
     name: 'a write to the log is confirmed without a sync',
@@ -62,13 +57,11 @@ export const storageMutants: readonly Mutant[] = [
       },
     ],
     tests: ['storage/level-sync'],
-    unseen,
   },
   {
     name: "LevelDB's recovery report is ignored",
     breaks: 'B119',
     edits: [{ file: 'src/storage/level-recovery.ts', find: 'if (line !== undefined)', put: 'if (false)' }],
-    unseen,
   },
   {
     name: 'writing continues after a failed write',
@@ -81,20 +74,17 @@ export const storageMutants: readonly Mutant[] = [
       },
     ],
     tests: ['storage/level-crash', 'storage/level-log-store'],
-    unseen,
   },
   {
     name: 'a small file is renamed before it is synced',
     breaks: 'B123',
     edits: [{ file: 'src/storage/durable-file.ts', find: 'await file.sync();', put: '' }],
-    unseen,
   },
   {
     name: 'the chain of the log is not verified',
     breaks: 'B119',
     edits: [{ file: 'src/storage/read-log.ts', find: 'if (chainBefore !== before.chain)', put: 'if (false)' }],
     tests: ['storage/verify-log'],
-    unseen,
   },
   {
     name: 'the checkpoint of another log is loaded',
@@ -113,6 +103,5 @@ export const storageMutants: readonly Mutant[] = [
     breaks: 'H30',
     edits: [{ file: 'src/storage/startup-checks.ts', find: 'if (term <= currentTerm)', put: 'if (true)' }],
     tests: ['storage/state-against-log'],
-    faults: 'disk',
   },
 ]

@@ -1,47 +1,47 @@
-// Formats the results as a Markdown table with one row per mutant, and a summary.
-import type { TrialResult } from './trial.ts'
+// Formats the results as a Markdown table with one row per mutant, and decides whether the run has failed.
+import { groupOf } from './groups.ts'
+import type { Mutant } from './mutant.ts'
+import type { Catch } from './trial.ts'
 
-export const head = '| mutant | breaks | caught by | seeds | the simulator said |\n| --- | --- | --- | --- | --- |'
+export interface TrialResult {
+  readonly mutant: Mutant
+  readonly caught: Catch | null
+}
 
-const saidMax = 90
+export const head = '| mutant | breaks | tier | file | test |\n| --- | --- | --- | --- | --- |'
 
-export function row({ mutant, tests, simulator }: TrialResult): string {
-  const number = mutant.number === undefined ? '' : `${mutant.number}. `
-  const why = simulator?.why ?? ''
-  const said = why.length > saidMax ? `${why.slice(0, saidMax)}…` : why
-  const seeds = simulator === null ? '-' : `${simulator.seeds ?? `>${simulator.budget}`}`
-  const cells = [number + mutant.name, mutant.breaks, tests?.caught?.title ?? '-', seeds, mutant.unseen ?? said]
+export function row({ mutant, caught }: TrialResult): string {
+  const name = mutant.number === undefined ? mutant.name : `${mutant.number}. ${mutant.name}`
+  const breaks = mutant.isSafety ? `${mutant.breaks} (safety)` : mutant.breaks
+  const test = `${caught?.title ?? 'the whole file'}${caught?.hasHung === true ? ' (hangs)' : ''}`
+  const cells = [name, breaks, ...(caught === null ? ['-', '-', '-'] : [groupOf(caught.file).tier, caught.file, test])]
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`
 }
 
-export function survived({ tests, simulator }: TrialResult): boolean {
-  return (tests?.caught ?? null) === null && (simulator?.seeds ?? null) === null
-}
-
-/**
- * Returns the median number of seeds needed to detect a mutant. An undetected mutant counts as more than the budget.
- */
-function medianSeeds(findings: readonly TrialResult[], budget: number): string {
-  const needed = findings.map(({ simulator }) => simulator?.seeds ?? Infinity)
-  const ascending = needed.toSorted((a, b) => a - b)
-  const median = ascending[Math.floor((ascending.length - 1) / 2)] ?? Infinity
-  return median === Infinity ? `above ${budget}` : `${median}`
-}
-
-export function summary(findings: readonly TrialResult[], budget: number): string {
-  const byTest = findings.filter(({ tests }) => (tests?.caught ?? null) !== null).length
-  const bySeed = findings.filter(({ simulator }) => (simulator?.seeds ?? null) !== null).length
-  const visible = findings.filter(({ mutant }) => mutant.unseen === undefined)
-  const revisions = new Set(
-    findings.flatMap(({ tests, simulator }) => [tests, simulator]).map((each) => each?.revision),
+export function summary(results: readonly TrialResult[]): string {
+  const fixes = results.filter(({ mutant }) => mutant.isPastFix)
+  const safety = fixes.filter(({ mutant }) => mutant.isSafety)
+  const inCi = (some: readonly TrialResult[]): string => `${some.filter(isCaughtInCi).length} of ${some.length}`
+  return (
+    `${results.filter(({ caught }) => caught !== null).length} of ${results.length} mutants were caught. Tests in CI ` +
+    `caught ${inCi(results)} mutants, ${inCi(fixes)} past fixes, and ${inCi(safety)} past fixes that concern safety.`
   )
-  revisions.delete(undefined)
-  const caught =
-    `${findings.length} mutants: ${byTest} caught by a test, ${bySeed} by the simulator within ${budget} seeds, ` +
-    `${findings.filter(survived).length} survived both`
-  const median =
-    `median of seeds: ${medianSeeds(visible, budget)} over the ${visible.length} in reach of the simulator, ` +
-    `${medianSeeds(findings, budget)} over all`
-  const told = `tested at ${[...revisions].join(', ') || 'no commit, because nothing was run'}`
-  return (budget === 0 ? [caught, told] : [caught, median, told]).join('\n')
+}
+
+/** The reasons for which the run fails. `all` also has the mutants that were not tried. */
+export function problems(results: readonly TrialResult[], all: readonly Mutant[]): readonly string[] {
+  const survivors = results.filter(({ caught }) => caught === null)
+  const late = results.filter((result) => result.mutant.isPastFix && result.caught !== null && !isCaughtInCi(result))
+  const isOrdinaryFix = ({ isPastFix, isSafety }: Mutant): boolean => isPastFix === true && !isSafety
+  const areTooMany = late.filter(({ mutant }) => isOrdinaryFix(mutant)).length * 10 > all.filter(isOrdinaryFix).length
+  return [
+    ...survivors.map(({ mutant }) => `survived: ${mutant.name}`),
+    ...late
+      .filter(({ mutant }) => mutant.isSafety ?? areTooMany)
+      .map(({ mutant }) => `caught only in the release tier: ${mutant.name}`),
+  ]
+}
+
+function isCaughtInCi({ caught }: TrialResult): boolean {
+  return caught !== null && groupOf(caught.file).tier !== 'release'
 }

@@ -97,7 +97,6 @@ export const timeMutants: readonly Mutant[] = [
     breaks: 'H9, L1',
     edits: [{ file: 'src/node/replica.ts', find: 'const leaderTickMs = 100;', put: 'const leaderTickMs = 1000;' }],
     tests: ['node/node'],
-    unseen: 'its heartbeats come every 75 ms, and each is a step',
   },
   {
     name: 'everything ends a millisecond after its deadline',

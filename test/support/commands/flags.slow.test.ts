@@ -7,7 +7,7 @@ t.test('--help prints the opening comment of a command’s file', async (t) => {
     ['sim', '--seeds N'],
     ['explore', '--only NAME'],
     ['chaos', '--minutes M'],
-    ['mutants', '--resume'],
+    ['mutants', '--update'],
   ] as const) {
     const program = compiled(`test/${command}/main.js`)
     const { status, stdout } = spawnSync(process.execPath, [program, '--help'], { encoding: 'utf8' })

@@ -1,0 +1,77 @@
+// Runs one test file, or one of its tests, in a process of its own, and ends it at the first failure.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createInterface } from 'node:readline'
+import type { TestSelection } from './catchers.ts'
+import { groupOf } from './groups.ts'
+import { compiledPath } from './mutant.ts'
+
+/** Silence is counted in ticks of a timer, so that a stall of the whole machine counts as a single tick. */
+const tickMs = 100
+
+/** As in scripts/test/runner.mjs: a short process gains nothing from early optimization. */
+const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '--interrupt-budget=1000000'] : []
+
+export interface TestResult {
+  readonly kind: 'passed' | 'failed' | 'hung'
+  /** The title of the last top-level test that started. */
+  readonly title: string | null
+  /** The longest time in which the process printed nothing. */
+  readonly silenceMs: number
+}
+
+/** The process is killed once `isHung` accepts the time for which it has printed nothing. */
+export async function runTest(
+  directory: string,
+  test: TestSelection,
+  isHung: (silentMs: number) => boolean,
+): Promise<TestResult> {
+  const child = spawn(process.execPath, [...v8Flags, compiledPath(test.file)], {
+    cwd: directory,
+    env: environmentFor(test),
+    stdio: ['ignore', 'pipe', 'ignore'],
+  })
+  const kill = (): void => void child.kill('SIGKILL')
+  process.once('exit', kill)
+  const state = { hasFailed: false, hasHung: false, title: null as string | null, silentMs: 0, silenceMs: 0 }
+  const timer = setInterval(() => {
+    state.silentMs += tickMs
+    state.silenceMs = Math.max(state.silenceMs, state.silentMs)
+    state.hasHung ||= isHung(state.silentMs)
+    if (state.hasHung) kill()
+  }, tickMs)
+  const hasProcesses = groupOf(test.file).phase !== 'in-process'
+  createInterface({ input: child.stdout }).on('line', (line) => {
+    state.silentMs = 0
+    if (!state.hasFailed) state.title = titleIn(line) ?? state.title
+    state.hasFailed ||= /^\s*not ok /.test(line)
+    // A test that starts processes must reach its teardown, which precedes its top-level result.
+    if (hasProcesses ? line.startsWith('not ok ') : state.hasFailed) kill()
+  })
+  const [code, signal] = await once(child, 'close').finally(() => {
+    clearInterval(timer)
+    process.off('exit', kill)
+  })
+  const { hasFailed, hasHung, title, silenceMs } = state
+  // An external kill, such as by the OOM killer, says nothing about the mutant.
+  if (signal === 'SIGKILL' && !child.killed) throw new Error(`${test.file} was killed from outside`)
+  if (hasHung && !hasFailed) return { kind: 'hung', title, silenceMs }
+  return { kind: code === 0 && !hasFailed ? 'passed' : 'failed', title, silenceMs }
+}
+
+/** Tap prints the title of a test before its assertions, or with its result if tests run concurrently. */
+function titleIn(line: string): string | undefined {
+  const [, title] = /^# Subtest: (.*)$/.exec(line) ?? /^not ok \d+ - (.*) # time=\S+ \{$/.exec(line) ?? []
+  return title?.replaceAll(/\\([\\#])/g, '$1')
+}
+
+function environmentFor({ file, title }: TestSelection): NodeJS.ProcessEnv {
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(_?TAP|TEST_RUNS$)/.test(name))
+  return {
+    ...Object.fromEntries(inherited),
+    TAP_TIMEOUT: '0',
+    TAP_GREP: title === null ? undefined : `/^${title.replaceAll(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$/`,
+    // Loading these certificates can double the start time of every Node.js process.
+    ...(groupOf(file).usesRegistry ? {} : { NODE_EXTRA_CA_CERTS: undefined }),
+  }
+}
