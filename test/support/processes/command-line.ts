@@ -1,6 +1,7 @@
 // Helpers that run the CLI as a real process and inspect its output, exit code and leftover processes.
 import type { ChildProcess } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
+import { pathToFileURL } from 'node:url'
 import type { Test } from 'tap'
 import { spawnForTest } from './end-with-test.ts'
 import { compiled } from '../compiled.ts'
@@ -55,6 +56,15 @@ export function exitOf(child: ChildProcess): Promise<Pick<ExitResult, 'code' | '
   return new Promise((resolve) =>
     child.once('exit', (code, signal) => setImmediate(() => setImmediate(resolve, { code, signal }))),
   )
+}
+
+/** The environment that points the CLI at these nodes, and keeps a stall from expiring its short timeouts. */
+export function environmentFor(...endpoints: readonly string[]): Record<'HOLDFAST_ENDPOINTS' | 'NODE_OPTIONS', string> {
+  const preload = pathToFileURL(compiled('test/support/processes/stall-tolerance.js')).href
+  return {
+    HOLDFAST_ENDPOINTS: endpoints.join(),
+    NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${preload}`,
+  }
 }
 
 /** Starts `holdfast` with these arguments, and kills it when the test is over. */
