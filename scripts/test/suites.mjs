@@ -83,7 +83,7 @@ export const suites = [
     about: '`holdfast run` beside flock in bash, dash and zsh, with and without a terminal',
     directory: 'cli/flock/',
     budget: 0.15,
-    needs: [debian('zsh'), debian('make'), debian('git')],
+    needs: ['zsh', 'make', 'git', 'python3'].map((name) => debian(name)),
     coverage: false,
   },
   {

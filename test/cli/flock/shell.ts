@@ -7,6 +7,7 @@ import { sendSignal } from '../../../src/cli/supervise/process-tree.ts'
 import { ProcFs } from '../../../src/cli/supervise/procfs.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
+import { spawnOnTerminal } from '../../support/processes/terminal.ts'
 import { pidIn, program, RunningProcess, waitersOf } from '../../support/processes/command-line.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
@@ -19,7 +20,7 @@ export interface Setting {
 
 /** Programs that the scripts can use. Each gives up when the test has removed its directory. */
 const programs = {
-  await: '#!/bin/sh\nuntil [ -e "$1" ]; do [ -e main ] || exit 1; sleep 0.05; done',
+  await: `#!/usr/bin/perl\nuntil (-e $ARGV[0]) { -e 'main' or exit 1; select(undef, undef, undef, 0.05) }`,
   // Prints every signal, and exits when the file `finish` exists. A shell would merge signals that arrive close together.
   signals: `#!/usr/bin/perl
     $| = 1;
@@ -44,9 +45,9 @@ export class Script {
       writeFileSync(join(cwd, name), `${content}\n`, { mode: 0o755 })
     // Like a login shell, this one survives the script. `cat` ends when every process has closed the script's output.
     const login = `echo $$ >login.pid; trap : INT HUP; { trap : INT HUP; ${shell} main; echo $? >status; } | { trap '' INT HUP; cat >out; }`
-    const env = { PATH: `${cwd}:${process.env['PATH']}`, HOME: cwd, SHELL: '/bin/sh', HOLDFAST_ENDPOINTS: url }
+    const env = { PATH: `${cwd}:${process.env['PATH']}`, HOME: cwd, HOLDFAST_ENDPOINTS: url }
     const child = hasTerminal
-      ? spawnForTest('script', ['-qec', login, '/dev/null'], { cwd, env, detached: true })
+      ? spawnOnTerminal(['sh', '-c', login], { cwd, env, detached: true })
       : spawnForTest('sh', ['-c', login], { cwd, env, detached: true })
     t.teardown(() => child.kill('SIGKILL'))
     this.process = new RunningProcess(child)
