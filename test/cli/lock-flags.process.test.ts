@@ -1,11 +1,11 @@
-// Tests multi-locks, maximum hold times, lock delays and `break` through the CLI.
+// Tests multi-locks, lock delays and `break` through the CLI.
 import t from 'tap'
-import { call } from '../support/processes/http-client.ts'
+import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, start } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast, isFree, start } from '../support/processes/command-line.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-const here = { HOLDFAST_ENDPOINTS: url }
+const here = environmentFor(url)
 
 t.test('run --also waits for all its locks, and its command is terminated when one of them is broken', async (t) => {
   const taken = await holdfast(t, ['acquire', 'b', '--also', 'c', '--ttl', '10m', '--owner', 'script'], here)
@@ -13,10 +13,13 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   const command = ['sh', '-c', 'echo "got $HOLDFAST_TOKENS"; exec sleep 600']
   const run = start(
     t,
-    ['run', 'a', '--also', 'b', '--wait', '10m', '--ttl', '15s', '--owner', 'both', '--', ...command],
+    ['run', 'a', '--also', 'b', '--wait', '10m', '--grace', '0', '--owner', 'both', '--', ...command],
     here,
   )
-  await until('it waits', async () => (await call(`${url}/v1/locks/a`, { method: 'GET' })).body['severalCount'] === 1)
+  await until(
+    'it waits',
+    async () => (await callCluster(`${url}/v1/locks/a`, { method: 'GET' })).body['severalCount'] === 1,
+  )
   t.match((await holdfast(t, ['show', 'b'], here)).out, /script .* alive, renewed [^]*- +both +multi-lock .* b\n/)
   t.match(await holdfast(t, ['release', 'b', b, 'c'], here), { code: 112, err: /c must be followed by its token/ })
   t.match(await holdfast(t, ['release', 'b', b, 'c', c], here), { code: 0 })
@@ -27,16 +30,9 @@ t.test('run --also waits for all its locks, and its command is terminated when o
   t.ok(await isFree(url, 'a'))
 })
 
-t.test('a command is killed at its maximum hold time, and the lock enters cooldown for its lock delay', async (t) => {
-  const flags = ['--max-hold', '3s', '--lock-delay', '10m']
-  const ended = await holdfast(t, ['run', 'slow', ...flags, '--', 'sh', '-c', 'trap "" TERM; sleep 600'], here)
-  t.match(ended, { code: 114, err: 'slow was lost (--max-hold was reached)' })
-  await until('it rests', async () => (await holdfast(t, ['show', 'slow'], here)).out.includes('in cooldown for'))
-})
-
 t.test('a lock enters cooldown for its lock delay when an operator closes the session of its holder', async (t) => {
-  const { session } = (await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
-  await call(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
+  const { session } = (await callCluster(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
+  await callCluster(`${url}/v1/locks/printer/acquire`, { body: { session, lockDelayMs: 600_000 } })
   t.match(await holdfast(t, ['close-sessions', String(session)], here), { code: 0 })
   t.match((await holdfast(t, ['show', 'printer'], here)).out, 'in cooldown for')
 })

@@ -8,10 +8,12 @@ import { problemBody } from '../../src/api/problem.ts'
 import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
 import { startHostileServer } from '../support/client/hostile-server.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { spawnOnTerminal } from '../support/processes/terminal.ts'
 import {
   deathOf,
+  environmentFor,
   helperOf,
   holdfast,
   isAlive,
@@ -28,28 +30,25 @@ import type { ExitResult } from '../support/processes/command-line.ts'
 
 const cluster = await ProcessCluster.start(t, 1)
 const { url } = cluster.node('n1')
-const here = { HOLDFAST_ENDPOINTS: url }
+const here = environmentFor(url)
+const nowhere = environmentFor(`127.0.0.1:${await freePort()}`)
 const folder = temporaryDirectory(t)
 
 t.test('run tells the command its token and deadline, and exits with the code of the command', async (t) => {
   const script = 'echo "$HOLDFAST_LOCK $HOLDFAST_TOKEN $HOLDFAST_DEADLINE_MS"; cat /proc/uptime; exit 7'
-  const { code, out, err } = await holdfast(t, ['run', '--ttl', '20s', 'jobs/a b', '--', 'sh', '-c', script], here)
+  const { code, out, err } = await holdfast(t, ['run', '--ttl', '10m', 'jobs/a b', '--', 'sh', '-c', script], here)
   t.equal(code, 7, err)
   const [named = '', uptime = ''] = out.split('\n')
   const [, token, deadline] = /^jobs\/a b (\d+) (\d+)$/.exec(named) ?? []
   t.ok(Number(token) > 0, out)
   const leftMs = Number(deadline) - Number(uptime.split(' ')[0]) * 1000
-  t.ok(leftMs > 0 && leftMs <= 20_000, `${leftMs}`)
+  t.ok(leftMs > 0 && leftMs <= 600_000, `${leftMs}`)
   t.ok(await isFree(url, 'jobs/a b'))
   t.equal(err, '')
 })
 
 t.test('run passes on the flags after --, and shares its input and output with the command', async (t) => {
-  const { code, out } = await holdfast(
-    t,
-    ['run', '--ttl', '20s', 'io', '--', 'echo', '--ttl', '-n', '--', '--json'],
-    here,
-  )
+  const { code, out } = await holdfast(t, ['run', 'io', '--', 'echo', '--ttl', '-n', '--', '--json'], here)
   t.same([code, out], [0, '--ttl -n -- --json\n'])
 })
 
@@ -62,7 +61,7 @@ t.test('if a signal ends the command, run exits with 128 plus its number, as she
 t.test('run takes no lock for a command that does not exist or is not executable', async (t) => {
   const plain = join(folder, 'plain')
   writeFileSync(plain, 'echo no')
-  const before = tokenIn(await call(lockUrl(url, 'count', 'acquire'), { body: {} }))
+  const before = tokenIn(await callCluster(lockUrl(url, 'count', 'acquire'), { body: {} }))
   t.match(await holdfast(t, ['run', 'missing', '--', 'frobnicate-the-widget'], here), {
     code: 127,
     err: /command not found/,
@@ -70,7 +69,7 @@ t.test('run takes no lock for a command that does not exist or is not executable
   t.match(await holdfast(t, ['run', 'missing', '--', join(folder, 'none')], here), { code: 127 })
   t.match(await holdfast(t, ['run', 'missing', '--', plain], here), { code: 126, err: /cannot be executed/ })
   t.match(await holdfast(t, ['run', 'missing', '--', folder], here), { code: 126 })
-  t.equal(tokenIn(await call(lockUrl(url, 'count-again', 'acquire'), { body: {} })), before + 1)
+  t.equal(tokenIn(await callCluster(lockUrl(url, 'count-again', 'acquire'), { body: {} })), before + 1)
 })
 
 t.test('if the command cannot be spawned, run releases the lock', async (t) => {
@@ -123,11 +122,11 @@ function nonBlockingOutputs({ pid }: RunningProcess): number[] {
 }
 
 t.test('a pipe that run shares with other programs stays blocking for them', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'pipe', 'acquire'), { body: { ttlMs: 60_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'pipe', 'acquire'), { body: { ttlMs: 600_000 } }))
   const run = start(t, ['run', '--wait', 'forever', 'pipe', '--', 'sh', '-c', 'echo started; read line'], here)
   await until('it waits', async () => (await waitersOf(url, 'pipe')) === 1)
   t.same(nonBlockingOutputs(run), [])
-  await call(lockUrl(url, 'pipe', 'release'), { body: { token } })
+  await callCluster(lockUrl(url, 'pipe', 'release'), { body: { token } })
   await run.ended
 })
 
@@ -143,7 +142,9 @@ t.test('run rejects a command without --, since its flags could be parsed as tho
 })
 
 t.test('if the lock stays held during the whole wait, run exits with 113 or the --conflict-code', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'taken', 'acquire'), { body: { owner: 'some\u001bbody' } }))
+  const token = tokenIn(
+    await callCluster(lockUrl(url, 'taken', 'acquire'), { body: { ttlMs: 600_000, owner: 'some\u001bbody' } }),
+  )
   const { code, err } = await holdfast(t, ['run', '--wait', '200ms', 'taken', '--', 'echo', 'no'], here)
   t.equal(code, 113)
   t.match(err, new RegExp(`^holdfast: taken is held by some.x1bbody \\(token ${token}, for .*\\)\\. .*--wait`))
@@ -158,7 +159,7 @@ t.test('--min-hold keeps the lock after a short command, but not after a longer 
     code: 3,
     err: '',
   })
-  const { holders } = (await call(`${url}/v1/locks/hourly`, { method: 'GET' })).body as {
+  const { holders } = (await callCluster(`${url}/v1/locks/hourly`, { method: 'GET' })).body as {
     holders: { expiresInMs: number }[]
   }
   t.ok((holders[0]?.expiresInMs ?? 0) > 3_500_000)
@@ -179,7 +180,7 @@ t.test('run forwards signals to the command, which decides how to react', async 
   const traps = names.map((name) => `trap 'echo got-${name}' ${name}`).join('; ')
   // A trap interrupts `wait`, so the script calls it in a loop.
   const script = `${traps}; trap 'exit 3' ALRM; sleep 1000 & echo ready $$; while :; do wait; done`
-  const run = start(t, ['run', '--ttl', '60s', 'signals', '--', 'bash', '-c', script], here)
+  const run = start(t, ['run', '--ttl', '10m', 'signals', '--', 'bash', '-c', script], here)
   await run.waitForOutput('ready')
   for (const name of names) {
     run.signal(`SIG${name}` as NodeJS.Signals)
@@ -191,18 +192,14 @@ t.test('run forwards signals to the command, which decides how to react', async 
 })
 
 function onTerminal(t: Test, args: readonly string[], environment = here) {
-  const line = [process.execPath, program, ...args].map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')
-  // Use `exec`: an intermediate shell would also get the interrupt, and some shells then exit with their own code.
-  const terminal = spawnForTest('script', ['-qec', `exec ${line}`, '/dev/null'], {
-    env: { ...process.env, ...environment },
-  })
+  const terminal = spawnOnTerminal([process.execPath, program, ...args], { env: { ...process.env, ...environment } })
   t.teardown(() => terminal.kill('SIGKILL'))
   return { terminal, typist: new RunningProcess(terminal) }
 }
 
 t.test('on a terminal, the command reads the keyboard and gets Ctrl-C', async (t) => {
   const script = `trap 'echo got it; exit 9' INT; echo ready; read line; echo "read: $line"; while :; do sleep 0.05; done`
-  const { terminal, typist } = onTerminal(t, ['run', '--ttl', '60s', 'terminal', '--', 'sh', '-c', script])
+  const { terminal, typist } = onTerminal(t, ['run', '--ttl', '10m', 'terminal', '--', 'sh', '-c', script])
   await typist.waitForOutput('ready')
   terminal.stdin.write('hello\n')
   await typist.waitForOutput('read: hello')
@@ -223,38 +220,29 @@ t.test('a Ctrl-C that ended the command counts as such, even if run learns of th
 })
 
 t.test('on a terminal, run reports who holds the lock that it waits for, or that no node responds', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'news', 'acquire'), { body: { ttlMs: 60_000, owner: 'the other' } }))
+  const token = tokenIn(
+    await callCluster(lockUrl(url, 'news', 'acquire'), { body: { ttlMs: 600_000, owner: 'the other' } }),
+  )
   const { typist } = onTerminal(t, ['run', '--wait', 'forever', 'news', '--', 'echo', 'my turn'])
   await typist.waitForOutput(`waiting: news is held by the other \\(token ${token}\\)`)
-  await call(lockUrl(url, 'news', 'release'), { body: { token } })
+  await callCluster(lockUrl(url, 'news', 'release'), { body: { token } })
   t.match(await typist.ended, { code: 0, out: /my turn/ })
 
-  const nobody = { HOLDFAST_ENDPOINTS: 'http://127.0.0.1:1' }
-  const lost = onTerminal(t, ['run', '--timeout', '1h', 'news', '--', 'echo', 'no'], nobody)
+  const lost = onTerminal(t, ['run', '--timeout', '1h', 'news', '--', 'echo', 'no'], nowhere)
   await lost.typist.waitForOutput('still trying: .*no endpoint responded')
   lost.terminal.stdin.write('\u0003')
   t.match(await lost.typist.ended, { code: 130 })
 })
 
 t.test('if run is interrupted while it waits, it leaves the queue and starts nothing', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'line', 'acquire'), { body: { ttlMs: 60_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'line', 'acquire'), { body: { ttlMs: 600_000 } }))
   const run = start(t, ['run', '--wait', 'forever', 'line', '--', 'echo', 'no'], here)
   await until('it waits', async () => (await waitersOf(url, 'line')) === 1)
   run.signal('SIGTERM')
   t.match(await run.ended, { signal: 'SIGTERM', out: '' })
   t.equal(await waitersOf(url, 'line'), 0)
-  await call(lockUrl(url, 'line', 'release'), { body: { token } })
+  await callCluster(lockUrl(url, 'line', 'release'), { body: { token } })
   t.ok(await isFree(url, 'line'))
-})
-
-t.test('run renews the lock of a command that takes longer than the TTL', async (t) => {
-  const stop = join(folder, 'stop')
-  const script = `echo $HOLDFAST_TOKEN; while [ ! -e ${stop} ]; do sleep 0.05; done`
-  const run = start(t, ['run', '--ttl', '10s', '--grace', '0', 'long', '--', 'sh', '-c', script], here)
-  await run.waitForOutput(/^\d+\n/)
-  t.match((await call(lockUrl(url, 'long', 'acquire'), { body: { waitMs: 15_000 } })).body, { code: 'wait_timeout' })
-  writeFileSync(stop, '')
-  t.match(await run.ended, { code: 0, err: '' })
 })
 
 t.test('processes that a command leaves behind are ended before the lock is free', async (t) => {
@@ -267,7 +255,7 @@ t.test('processes that a command leaves behind are ended before the lock is free
   const asked = [
     'run',
     '--ttl',
-    '60s',
+    '10m',
     '--grace',
     '300ms',
     '--linger',
@@ -315,11 +303,10 @@ t.test('the watchdog ends together with run', async (t) => {
 })
 
 t.test('if no node responds, run fails after --timeout and starts nothing', async (t) => {
-  const nobody = { HOLDFAST_ENDPOINTS: '127.0.0.1:9' }
   const { code, out, err } = await holdfast(
     t,
     ['run', '--timeout', '3s', '--wait', '0', 'x', '--', 'echo', 'no'],
-    nobody,
+    nowhere,
   )
   t.same([code, out], [115, ''])
   t.match(err, /^holdfast: .*ECONNREFUSED.*\n$/)

@@ -1,5 +1,8 @@
-// The scripts that differential.process.test.ts runs under both flock(1) and `holdfast run`.
-import type { Script, Setting } from './shell.ts'
+// The scripts that differential.process.test.ts runs under both flock(1) and `holdfast run`, and the steps that other
+// tests share.
+import type { Test } from 'tap'
+import { Script } from './shell.ts'
+import type { Setting } from './shell.ts'
 
 export interface Scenario {
   readonly title: string
@@ -10,11 +13,13 @@ export interface Scenario {
   readonly outcome: string
   /** The outcome under `run` if it differs. The title is then a row of the table in docs/reference/run.md. */
   readonly underRun?: string
+  /** The shell matters only for signals, job control and its own syntax, so most scenarios run only in bash. */
   readonly only?: (setting: Omit<Setting, 'tool'>) => boolean
 }
 
-const atTerminal: Scenario['only'] = ({ hasTerminal }) => hasTerminal
 const inBash: Scenario['only'] = ({ shell }) => shell === 'bash'
+const inBashWithoutTerminal: Scenario['only'] = ({ shell, hasTerminal }) => !hasTerminal && shell === 'bash'
+const inBashAtTerminal: Scenario['only'] = ({ shell, hasTerminal }) => hasTerminal && shell === 'bash'
 
 async function interrupt(script: Script): Promise<void> {
   await script.ready()
@@ -29,6 +34,21 @@ export async function finishAfter(script: Script, signal: string): Promise<void>
   script.create('finish')
 }
 
+// `setsid --fork --wait env -i` does what `su -` does, and needs no root.
+const withBystanders = `
+  echo 'trap "" TERM; echo $$ >$1; exec ./await finish' >stubborn
+  { await su; (sh stubborn bystander &); } &
+  lock a sh -c '(env -i sh stubborn orphan &); setsid --fork --wait env -i sh -c "sh stubborn su; true"' | sh stubborn reader
+  echo continued`
+
+/** Starts a command with an orphan and a job under su, beside two other processes of the calling script. */
+export async function startWithBystanders(t: Test, setting: Pick<Setting, 'hasTerminal' | 'url'>, flags: string) {
+  const script = new Script(t, { tool: 'run', shell: 'bash', ...setting }, `export FLAGS='${flags}'${withBystanders}`)
+  const pidsIn = (...files: string[]) => Promise.all(files.map((file) => script.pidIn(file)))
+  const [bystanders, descendants] = [await pidsIn('bystander', 'reader'), await pidsIn('orphan', 'su')]
+  return { script, run: await script.pidIn('a.pid'), bystanders, descendants }
+}
+
 /** Creates `ready` without a shell, which could lose a SIGINT that arrives while it starts a child. */
 const idle = `perl -e 'open(my $f, ">", "ready"); select(undef, undef, undef, 0.05) while -e "main" && !-e "finish"'`
 
@@ -37,6 +57,7 @@ export const scenarios: readonly Scenario[] = [
     title: 'arguments, stdin, stderr and the exit code pass through',
     script: `echo in | lock a sh -c 'cat; printf "[%s]\\n" "$@" >&2; exit 7' - '' 'a  b' --help 2>&1`,
     outcome: 'in, [], [a  b], [--help], exit 7',
+    only: inBash,
   },
   {
     title: 'a command that interrupts itself does not stop the script',
@@ -60,6 +81,7 @@ export const scenarios: readonly Scenario[] = [
       script.create('finish')
     },
     outcome: 'exit 130',
+    only: inBash,
   },
   {
     title: 'Ctrl-C reaches the command of nested locks once',
@@ -76,6 +98,7 @@ export const scenarios: readonly Scenario[] = [
     title: 'a pipeline ends when its reader does, and its other processes are left alone',
     script: '{ lock a yes; echo $? >code; touch done; } | { head -1; exec <&-; await done; cat code; }',
     outcome: 'y, 141, exit 0',
+    only: inBash,
   },
   {
     title: 'an output filter finishes before the next holder starts',
@@ -94,7 +117,7 @@ export const scenarios: readonly Scenario[] = [
     title: 'the command reads a process substitution',
     script: 'lock a cat <(echo one) <(echo two)',
     outcome: 'one, two, exit 0',
-    only: ({ shell }) => shell !== 'dash',
+    only: ({ shell, hasTerminal }) => (hasTerminal ? shell === 'zsh' : shell === 'bash'),
   },
   {
     title: 'the command inherits open descriptors, and no others',
@@ -103,13 +126,14 @@ export const scenarios: readonly Scenario[] = [
       lock a sh -c 'cat <&3 >&7; echo log >&9; for n in $(seq 5 30); do [ ! -e /dev/fd/$n ] || [ /dev/fd/$n -ef /dev/urandom ] || echo $n; done' 3<file 7>&1 9>log
       cat log`,
     outcome: 'secret, 7, 9, log, exit 0',
+    only: inBash,
   },
   {
     title: 'a recursive make keeps its job server',
     script: `printf 'all:\\n\\t+lock a make one two\\none:\\n\\ttouch 1; await 2\\ntwo:\\n\\ttouch 2; await 1; echo parallel\\n' >Makefile
       make -s -j2 2>&1`,
     outcome: 'parallel, exit 0',
-    only: inBash,
+    only: inBashWithoutTerminal,
   },
   {
     title: 'nohup protects the command from a hangup',
@@ -142,7 +166,7 @@ export const scenarios: readonly Scenario[] = [
       script.type('secret\n')
     },
     outcome: 'password=secret, exit 0',
-    only: atTerminal,
+    only: inBashAtTerminal,
   },
   {
     title: 'a background job that reads the terminal is stopped until it is in the foreground',
@@ -193,13 +217,13 @@ export const scenarios: readonly Scenario[] = [
     script: `lock a sh -c 'kill -40 $$'`,
     outcome: 'exit 168',
     underRun: 'exit 0',
-    only: inBash,
+    only: inBashWithoutTerminal,
   },
   {
     title: "The command changes the terminal's settings.",
     script: `lock a stty -echo; stty -a | grep -oE -- '-?echo\\b'`,
     outcome: '-echo, exit 0',
     underRun: 'echo, exit 0',
-    only: ({ shell, hasTerminal }) => hasTerminal && shell === 'bash',
+    only: inBashAtTerminal,
   },
 ]

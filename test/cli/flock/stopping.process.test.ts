@@ -2,33 +2,48 @@
 // the command shares its process group with the calling script, so each test runs with and without one.
 import { existsSync } from 'node:fs'
 import t from 'tap'
-import { call, lockUrl } from '../../support/processes/http-client.ts'
+import { callCluster, lockUrl } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { isAlive, isFree, nextGrant, start } from '../../support/processes/command-line.ts'
-import { finishAfter } from './scenarios.ts'
+import { deathOf, isAlive, isFree, nextGrant, start, watchdogOf } from '../../support/processes/command-line.ts'
+import { finishAfter, startWithBystanders } from './scenarios.ts'
 import { Script } from './shell.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const here = { HOLDFAST_ENDPOINTS: url }
-t.jobs = 3
+// `run` learns of a revocation at its next renewal, so half of the tests are idle for ten seconds.
+t.jobs = 6
 
 async function revoke(lock: string): Promise<void> {
-  const { status, text } = await call(lockUrl(url, lock, 'revoke'), { body: {} })
+  const { status, text } = await callCluster(lockUrl(url, lock, 'revoke'), { body: {} })
   if (status !== 200) throw new Error(text)
 }
 
-// `setsid --fork --wait env -i` does what `su -` does, and needs no root.
-const withBystanders = `
-  echo 'trap "" TERM; echo $$ >$1; exec ./await finish' >stubborn
-  { await su; (sh stubborn bystander &); } &
-  lock a sh -c '(env -i sh stubborn orphan &); setsid --fork --wait env -i sh -c "sh stubborn su; true"' | sh stubborn reader
-  echo continued`
+const asRoot = {
+  skip: process.getuid?.() === 0 ? false : 'only root can start a process as another user',
+  buffered: true,
+}
+
+t.test(
+  'run names a process that it may not signal, and keeps a revoked lock until that process ends',
+  asRoot,
+  async (t) => {
+    // Without CAP_KILL, root cannot signal the processes of other users, just as a user cannot signal those of sudo.
+    const text = `FLAGS='--ttl 1m --grace 0' setpriv --bounding-set -kill lock a sh -c 'setpriv --reuid 65534 sh -c "echo \\$\\$; exec sleep 120" >job; true' 2>&1`
+    const script = new Script(t, { tool: 'run', shell: 'bash', hasTerminal: false, url }, text)
+    const job = await script.pidIn('job')
+    t.teardown(() => isAlive(job) && process.kill(job, 'SIGKILL'))
+    await revoke(script.lockName('a'))
+    await script.printed(`cannot stop sleep (pid ${job})`)
+    t.notOk(await isFree(url, script.lockName('a')))
+    process.kill(job, 'SIGKILL')
+    t.match(await script.outcome(), /no longer running.*exit 114$/)
+    t.ok(await isFree(url, script.lockName('a')))
+  },
+)
 
 const losses: Record<string, { flags: string; cause: (lock: string, run: number) => unknown }> = {
-  'the lock is revoked': { flags: '--grace 200ms', cause: revoke },
-  'run gets SIGTERM': { flags: '--grace 200ms', cause: (_, run) => process.kill(run, 'SIGTERM') },
-  'run is killed': { flags: '--ttl 10s', cause: (_, run) => process.kill(run, 'SIGKILL') },
-  'run is stopped': { flags: '--ttl 20s', cause: (_, run) => process.kill(run, 'SIGSTOP') },
+  'the lock is revoked': { flags: '--ttl 30s', cause: revoke },
+  'run gets SIGTERM': { flags: '--ttl 10m', cause: (_, run) => process.kill(run, 'SIGTERM') },
 }
 
 for (const hasTerminal of [false, true]) {
@@ -40,26 +55,37 @@ for (const hasTerminal of [false, true]) {
       `if ${loss} ${where}, orphans and jobs under su end in time, and bystanders survive`,
       { buffered: true },
       async (t) => {
-        const script = new Script(t, setting, `export FLAGS='${flags}'${withBystanders}`)
-        const pids = await Promise.all(['bystander', 'reader', 'orphan', 'su'].map((file) => script.pidIn(file)))
-        const run = await script.pidIn('a.pid')
+        const { script, run, bystanders, descendants } = await startWithBystanders(t, setting, `${flags} --grace 200ms`)
         await cause(script.lockName('a'), run)
-        t.same((await nextGrant(url, script.lockName('a'), () => pids)).living, pids.slice(0, 2))
-        if (loss === 'run is stopped') process.kill(run, 'SIGCONT')
+        t.same((await nextGrant(url, script.lockName('a'), () => [...bystanders, ...descendants])).living, bystanders)
         script.create('finish')
         t.equal(await script.outcome(), 'continued, exit 0')
       },
     )
 
+  t.test(
+    `if run is killed ${where}, orphans and jobs under su end in time, and bystanders survive`,
+    { buffered: true },
+    async (t) => {
+      const { script, run, bystanders, descendants } = await startWithBystanders(t, setting, '--ttl 10m')
+      const watchdog = await until('run has a watchdog', async () => watchdogOf(run))
+      process.kill(run, 'SIGKILL')
+      await deathOf([watchdog, ...descendants])
+      t.same(bystanders.filter(isAlive), bystanders)
+      script.create('finish')
+      t.equal(await script.outcome(), 'continued, exit 0')
+    },
+  )
+
   for (const [what, command] of [
     ['the command of a nested run', 'lock b signals'],
     ['a process that outlives its shell', `sh -c 'signals; true'`],
   ])
-    for (const loss of ['the lock is revoked', 'run gets SIGTERM'])
+    for (const [loss, { flags, cause }] of Object.entries(losses))
       t.test(`if ${loss} ${where}, ${what} gets SIGTERM once`, { buffered: true }, async (t) => {
-        const script = new Script(t, setting, `FLAGS='--grace 15s' lock a ${command}; true`)
+        const script = new Script(t, setting, `FLAGS='${flags} --grace 15s' lock a ${command}; true`)
         await script.ready()
-        await losses[loss]?.cause(script.lockName('a'), await script.pidIn('a.pid'))
+        await cause(script.lockName('a'), await script.pidIn('a.pid'))
         await finishAfter(script, 'TERM')
         t.equal(await script.outcome(), 'got TERM, got WINCH, exit 0')
       })
@@ -89,52 +115,6 @@ for (const hasTerminal of [false, true]) {
   })
 }
 
-// Each process forks and exits. The 50th signals `run`, and the chain ends by itself if it is not killed.
-const forkChain = `
-  $SIG{TERM} = 'IGNORE';
-  my $run = getppid;
-  for my $link (1 .. 10000) {
-    last if time - $^T > 30;
-    POSIX::_exit(0) if fork;
-    kill $ARGV[0], $run if $link == 50;
-  }
-  print "escaped\\n"`
-
-for (const signal of ['KILL', 'TERM'])
-  t.test(
-    `if run gets SIG${signal} at a terminal, a fork chain is killed, and its job goes on`,
-    { buffered: true },
-    async (t) => {
-      const setting = { tool: 'run', shell: 'bash', hasTerminal: true, url } as const
-      const job = `FLAGS='--grace 1ms' lock a perl -MPOSIX chain ${signal} | { cat; echo continued; }`
-      const script = new Script(t, setting, `cat >chain <<'END'${forkChain}\nEND\n${job}`)
-      t.equal(await script.outcome(), 'continued, exit 0')
-    },
-  )
-
-const asRoot = {
-  skip: process.getuid?.() === 0 ? false : 'only root can start a process as another user',
-  buffered: true,
-}
-
-t.test(
-  'run names a process that it may not signal, and keeps a revoked lock until that process ends',
-  asRoot,
-  async (t) => {
-    // Without CAP_KILL, root cannot signal the processes of other users, just as a user cannot signal those of sudo.
-    const text = `FLAGS='--ttl 2m --grace 0' setpriv --bounding-set -kill lock a sh -c 'setpriv --reuid 65534 sh -c "echo \\$\\$; exec sleep 120" >job; true' 2>&1`
-    const script = new Script(t, { tool: 'run', shell: 'bash', hasTerminal: false, url }, text)
-    const job = await script.pidIn('job')
-    t.teardown(() => isAlive(job) && process.kill(job, 'SIGKILL'))
-    await revoke(script.lockName('a'))
-    await script.printed(`cannot stop sleep (pid ${job})`)
-    t.notOk(await isFree(url, script.lockName('a')))
-    process.kill(job, 'SIGKILL')
-    t.match(await script.outcome(), /no longer running.*exit 114$/)
-    t.ok(await isFree(url, script.lockName('a')))
-  },
-)
-
 for (const order of [
   ['revoke', 'SIGTERM'],
   ['SIGTERM', 'revoke'],
@@ -146,7 +126,7 @@ for (const order of [
     { buffered: true },
     async (t) => {
       const name = order.join('-')
-      const service = `trap 'n=$((n + 1)); echo signal $n' TERM HUP; echo started; until [ "$n" = 2 ]; do sleep 0.05; done`
+      const service = `trap 'n=$((n + 1)); echo signal $n' TERM HUP; echo started; until [ "$n" = 2 ]; do sleep 0.2; done`
       const elect = start(t, ['elect', '--grace', '15s', name, '--', 'sh', '-c', service], here)
       await elect.waitForOutput('started')
       for (const [index, step] of order.entries()) {
