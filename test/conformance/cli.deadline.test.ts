@@ -1,10 +1,10 @@
-// Runs `holdfast run` in each of its modes, and `holdfast elect`, through every event of the conformance matrix. The node,
-// the CLI and the commands are real processes.
+// Runs `holdfast run` and `holdfast elect` through every event of the conformance matrix. The node, the CLI and the commands
+// are real processes. The supervisor does not know a lock's mode, so only node.slow.test.ts tests each mode.
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { holdfast, start } from '../support/processes/command-line.ts'
+import { holdfast, isAlive, start } from '../support/processes/command-line.ts'
 import type { RunningProcess } from '../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { FaultProxy, pass } from '../support/proxies/fault-proxy.ts'
@@ -25,13 +25,19 @@ const operator = new LockClient({ endpoints: [node.url], key })
 t.teardown(() => operator.close())
 const fates = await watchFates(operator)
 
-const modes: Record<string, { row: Row; words: (lock: string) => string[] }> = {
-  'run, exclusive': { row: rows.run, words: () => ['run'] },
-  'run, shared': { row: rows.run, words: () => ['run', '--shared'] },
-  'run, semaphore': { row: rows.run, words: () => ['run', '--limit', '2'] },
-  'run, multi-lock': { row: rows.run, words: (lock) => ['run', '--also', `${lock}/other`] },
-  'run, once': { row: rows.run, words: () => ['run', '--once', 'today'] },
-  elect: { row: rows.electCommand, words: () => ['elect'] },
+interface Mode {
+  readonly row: Row
+  readonly words: (lock: string) => string[]
+  readonly events: readonly Event[]
+}
+
+/** These two events use a grant's deadline, its signal and its release, which `--also` and `--once` implement differently. */
+const losses: readonly Event[] = ['outage longer than the TTL', 'revoked']
+const modes: Record<string, Mode> = {
+  run: { row: rows.run, words: () => ['run'], events },
+  'run, multi-lock': { row: rows.run, words: (lock) => ['run', '--also', `${lock}/other`], events: losses },
+  'run, once': { row: rows.run, words: () => ['run', '--once', 'today'], events: losses },
+  elect: { row: rows.electCommand, words: () => ['elect'], events },
 }
 
 const outageTtlMs = 18_000
@@ -39,8 +45,8 @@ const flagsOf: Partial<Record<Event, string[]>> = {
   'outage shorter than the TTL': ['--ttl', `${outageTtlMs}ms`, '--grace', '1s'],
   'outage longer than the TTL': ['--ttl', `${outageTtlMs}ms`, '--grace', '4s'],
   paused: ['--ttl', `${outageTtlMs}ms`, '--grace', '1s'],
-  'work hangs': ['--grace', '3s'],
-  'maximum hold time': ['--max-hold', '10s', '--grace', '5s'],
+  'work hangs': ['--grace', '4s'],
+  'maximum hold time': ['--max-hold', '14s', '--grace', '5s'],
 }
 
 interface Trial {
@@ -79,14 +85,29 @@ const causes: Record<Event, (trial: Trial) => unknown> = {
   closed: ({ cli }) => cli.signal('SIGTERM'),
 }
 
-async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, (typeof modes)[string]]): Promise<void> {
+/** Commands start one at a time, so that they leave a core to the cells that already have deadlines. */
+let lastStart: Promise<unknown> = Promise.resolve()
+
+function startInTurn(begin: () => RunningProcess): Promise<RunningProcess> {
+  const started = lastStart.then(async () => {
+    const cli = begin()
+    await until('the command runs or has failed', async () => cli.out !== '' || !isAlive(cli.pid))
+    return cli
+  })
+  lastStart = started
+  return started
+}
+
+async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, Mode]): Promise<void> {
   const lock = `${event} ${mode}`.replaceAll(/\W+/g, '-')
   const proxy = await FaultProxy.to({ host: '127.0.0.1', port: node.place.httpPort })
   t.teardown(() => proxy.close())
   const onTerm = event === 'work hangs' ? '' : '; exit 143'
   const script = `trap 'echo SIGTERM${onTerm}' TERM; trap 'exit 3' USR2; echo work; while :; do sleep 100 & wait; done`
   const env = { HOLDFAST_ENDPOINTS: proxy.url, HOLDFAST_KEY: event === 'denied' ? deniedKey : key }
-  const cli = start(t, [...words(lock), ...(flagsOf[event] ?? []), lock, '--', 'sh', '-c', script], env)
+  const cli = await startInTurn(() =>
+    start(t, [...words(lock), ...(flagsOf[event] ?? []), lock, '--', 'sh', '-c', script], env),
+  )
   let exit: string[] = []
   void cli.ended.then(({ code, signal }) => (exit = [`exit ${signal === 'SIGTERM' ? 143 : code}`]))
   const told = () =>
@@ -102,10 +123,12 @@ async function runCell(t: Test, event: Event, [mode, { row, words }]: [string, (
   if (exit[0]?.startsWith('exit 11')) t.match(cli.err, /\w/, `${mode} says why it failed`)
 }
 
-// Most of the time is spent waiting for deadlines.
-t.jobs = 3
-for (const event of events) {
+// All cells wait side by side. Those that outlast a TTL start first.
+const outlastsTtl = (event: Event): boolean => flagsOf[event]?.includes('--ttl') === true
+t.jobs = events.length
+for (const event of [...events.filter(outlastsTtl), ...events.filter((other) => !outlastsTtl(other))]) {
   t.test(event, { buffered: true }, async (t) => {
-    await Promise.all(Object.entries(modes).map((mode) => runCell(t, event, mode)))
+    const tested = Object.entries(modes).filter(([, mode]) => mode.events.includes(event))
+    await Promise.all(tested.map((mode) => runCell(t, event, mode)))
   })
 }
