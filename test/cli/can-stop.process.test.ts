@@ -6,8 +6,6 @@ import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { holdfast, start } from '../support/processes/command-line.ts'
 
-t.setTimeout(120_000)
-
 const cluster = await TestCluster.start({ time: 'virtual', identities: { viewer: { read: ['any'] } } })
 t.teardown(() => cluster.stop())
 /** Lets every link connect or time out. A check then needs no timer, so it completes while time stands still. */

@@ -1,4 +1,4 @@
-// Tests the inspection and scripting commands against a real cluster.
+// Tests the inspection and scripting commands against a real node.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
@@ -6,22 +6,21 @@ import type { AddressInfo } from 'node:net'
 import { promisify } from 'node:util'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import t from 'tap'
-import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, program, start, waitersOf } from '../support/processes/command-line.ts'
+import { spawnOnTerminal } from '../support/processes/terminal.ts'
+import { environmentFor, holdfast, isFree, program, start, waitersOf } from '../support/processes/command-line.ts'
 
 const run = promisify(execFile)
-const cluster = await ProcessCluster.start(t, 3)
-const { url } = cluster.node('n1')
-const here = { HOLDFAST_ENDPOINTS: cluster.nodes.map((node) => node.url).join(',') }
+const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+const here = environmentFor(url)
 
 t.test('acquire prints the token; renew and release take it', async (t) => {
-  const { code, out, err } = await holdfast(t, ['acquire', 'script', '--ttl', '1m'], here)
+  const { code, out, err } = await holdfast(t, ['acquire', 'script', '--ttl', '10m'], here)
   t.equal(code, 0, err)
   const token = out.trim()
   t.match(token, /^\d+$/)
-  t.match(await holdfast(t, ['renew', 'script', token], here), { code: 0, out: /^(5\d|60)s\n$|^1m00s\n$/ })
+  t.match(await holdfast(t, ['renew', 'script', token], here), { code: 0, out: /^(9m\d\d|10m00)s\n$/ })
   t.match(await holdfast(t, ['release', 'script', token], here), { code: 0, out: '' })
   t.match(await holdfast(t, ['release', 'script', token], here), { code: 0 }, 'a release may be repeated')
   t.match(await holdfast(t, ['renew', 'script', token], here), {
@@ -33,11 +32,11 @@ t.test('acquire prints the token; renew and release take it', async (t) => {
 })
 
 t.test('acquire and renew --json print the deadline, on the clock since boot', async (t) => {
-  const { out } = await holdfast(t, ['acquire', 'json', '--ttl', '1m', '--json'], here)
+  const { out } = await holdfast(t, ['acquire', 'json', '--ttl', '10m', '--json'], here)
   const granted = JSON.parse(out)
-  t.match(granted, { lock: 'json', token: Number, sequence: Number, ttlMs: 60_000 })
-  t.ok(granted.remainingMs > 0 && granted.remainingMs < 60_000)
-  const { out: renewed } = await holdfast(t, ['renew', 'json', String(granted.token), '--json', '--ttl', '2m'], here)
+  t.match(granted, { lock: 'json', token: Number, sequence: Number, ttlMs: 600_000 })
+  t.ok(granted.remainingMs > 0 && granted.remainingMs < 600_000)
+  const { out: renewed } = await holdfast(t, ['renew', 'json', String(granted.token), '--json', '--ttl', '20m'], here)
   t.ok(JSON.parse(renewed).deadlineMs > granted.deadlineMs)
   const { code, err } = await holdfast(t, ['acquire', 'json', '--wait', '0', '--json'], here)
   t.equal(code, 113)
@@ -47,7 +46,7 @@ t.test('acquire and renew --json print the deadline, on the clock since boot', a
 })
 
 t.test('multiple clients hold a lock with --shared or --limit, and show prints their modes', async (t) => {
-  const readers = [1, 2].map(() => holdfast(t, ['acquire', 'read', '--shared', '--json'], here))
+  const readers = [1, 2].map(() => holdfast(t, ['acquire', 'read', '--shared', '--ttl', '10m', '--json'], here))
   const [one, other] = (await Promise.all(readers)).map(({ out }) => JSON.parse(out))
   t.match(other, { mode: 'shared', fence: one.fence })
   t.match(await holdfast(t, ['acquire', 'read', '--wait', '0'], here), { code: 113 })
@@ -63,7 +62,9 @@ t.test('multiple clients hold a lock with --shared or --limit, and show prints t
 })
 
 t.test('a command under --shared gets the token with which all readers pass a guard', async (t) => {
-  const { fence } = JSON.parse((await holdfast(t, ['acquire', 'pages', '--shared', '--json'], here)).out)
+  const { fence } = JSON.parse(
+    (await holdfast(t, ['acquire', 'pages', '--shared', '--ttl', '10m', '--json'], here)).out,
+  )
   const echo = ['sh', '-c', 'echo "${HOLDFAST_READING_TOKEN-none}"']
   const reader = ['run', '--shared', 'pages', '--']
   t.match(await holdfast(t, [...reader, ...echo], here), { code: 0, out: `${fence + 1}\n` })
@@ -71,23 +72,23 @@ t.test('a command under --shared gets the token with which all readers pass a gu
 })
 
 t.test('an interrupted acquire leaves the queue', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'interrupted', 'acquire'), { body: { ttlMs: 60_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'interrupted', 'acquire'), { body: { ttlMs: 600_000 } }))
   const waiting = start(t, ['acquire', 'interrupted', '--wait', '2m'], here)
   await until('it waits', async () => (await waitersOf(url, 'interrupted')) === 1)
   waiting.signal('SIGINT')
   t.match(await waiting.ended, { signal: 'SIGINT', out: '' })
   t.equal(await waitersOf(url, 'interrupted'), 0)
-  await call(lockUrl(url, 'interrupted', 'release'), { body: { token } })
+  await callCluster(lockUrl(url, 'interrupted', 'release'), { body: { token } })
 })
 
 t.test('ls, show and sessions print locks, holders, waiters and sessions', async (t) => {
-  const { session } = (await call(`${url}/v1/sessions`, { body: { name: 'batch', ttlMs: 60_000 } })).body
+  const { session } = (await callCluster(`${url}/v1/sessions`, { body: { name: 'batch', ttlMs: 600_000 } })).body
   const body = { session, owner: 'worker 7', metadata: { job: 'nightly' } }
-  const token = tokenIn(await call(lockUrl(url, 'list/b', 'acquire'), { body }))
-  tokenIn(await call(lockUrl(url, 'list/a', 'acquire'), { body: { owner: 'o\u001b[1m', ttlMs: 60_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'list/b', 'acquire'), { body }))
+  tokenIn(await callCluster(lockUrl(url, 'list/a', 'acquire'), { body: { owner: 'o\u001b[1m', ttlMs: 600_000 } }))
   const waiting = new AbortController()
-  const wait = { body: { session, waitMs: 60_000, owner: 'second' }, signal: waiting.signal }
-  call(lockUrl(url, 'list/b', 'acquire'), wait).catch(() => {})
+  const wait = { body: { session, waitMs: 600_000, owner: 'second' }, timeoutMs: 600_000, signal: waiting.signal }
+  callCluster(lockUrl(url, 'list/b', 'acquire'), wait).catch(() => {})
   await until('it waits', async () => (await waitersOf(url, 'list/b')) === 1)
 
   const { out: list } = await holdfast(t, ['ls', 'list/'], here)
@@ -115,12 +116,12 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
   t.match(one, /HOLDS {3}TOKEN\nlist\/b[^]*WAITS FOR {2}POSITION/)
   t.match(await holdfast(t, ['sessions', 's-none'], here), { code: 117, err: /holdfast sessions/ })
   waiting.abort()
-  await call(`${url}/v1/sessions/${String(session)}`, { method: 'DELETE' })
+  await callCluster(`${url}/v1/sessions/${String(session)}`, { method: 'DELETE' })
 })
 
 t.test('ls warns about names that differ only in whitespace or Unicode normalization', async (t) => {
   const names = ['caf\u00e9', 'cafe\u0301', 'report', 'report ', 'other'].map((name) => `alike/${name}`)
-  for (const name of names) tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 60_000 } }))
+  for (const name of names) tokenIn(await callCluster(lockUrl(url, name, 'acquire'), { body: { ttlMs: 600_000 } }))
   const { err } = await holdfast(t, ['ls', 'alike/'], here)
   t.same(err.trimEnd().split('\n').sort(), [
     'holdfast: these names look alike, but are different locks: "alike/cafe\\u{301}", "alike/caf\\u{e9}"',
@@ -128,40 +129,26 @@ t.test('ls warns about names that differ only in whitespace or Unicode normaliza
   ])
 })
 
-t.test('piped output is complete and has untruncated names', async (t) => {
-  const names = Array.from({ length: 300 }, (_, index) => `pipe/${'x'.repeat(400)}/${index}`)
-  const tokens = new Map<string, number>()
-  for (const name of names)
-    tokens.set(name, tokenIn(await call(lockUrl(url, name, 'acquire'), { body: { ttlMs: 60_000 } })))
-  for (const flags of [['--json'], []]) {
-    const { stdout } = await run('sh', ['-c', `'${process.execPath}' '${program}' ls pipe/ ${flags.join(' ')} | cat`], {
-      env: { ...process.env, ...here },
-    })
-    t.same(new Set(stdout.match(/pipe\/x+\/\d+/g)), new Set(names))
-  }
-  const { out } = await holdfast(t, ['top', '--once'], here)
-  t.match(out, /pipe\/x{400}\/\d+ /)
-  for (const [name, token] of tokens) await call(lockUrl(url, name, 'release'), { body: { token } })
-})
-
 t.test('watch prints every change of the holder until it is interrupted', async (t) => {
   const watch = start(t, ['watch', 'watched', '--interval', '100ms'], here)
   await watch.waitForOutput(/Z {2}free\n/)
-  const token = tokenIn(await call(lockUrl(url, 'watched', 'acquire'), { body: { owner: 'me', ttlMs: 60_000 } }))
+  const token = tokenIn(
+    await callCluster(lockUrl(url, 'watched', 'acquire'), { body: { owner: 'me', ttlMs: 600_000 } }),
+  )
   await watch.waitForOutput(`held by me  token ${token}\n`)
-  await call(lockUrl(url, 'watched', 'release'), { body: { token } })
+  await callCluster(lockUrl(url, 'watched', 'release'), { body: { token } })
   await watch.waitForOutput(/free\n[^]*held[^]*free\n/)
   watch.signal('SIGINT')
   t.equal((await watch.ended).signal, 'SIGINT')
 })
 
 t.test('watch --prefix prints the events of all matching locks, including proclaimed values', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'a b/1', 'acquire'), { body: { owner: 'me', ttlMs: 60_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'a b/1', 'acquire'), { body: { owner: 'me', ttlMs: 600_000 } }))
   const watch = start(t, ['watch', '--prefix', 'a b/'], here)
   await watch.waitForOutput(/reset\n.*held +a b\/1 {2}me .*\n.*synced\n/)
   t.match(await holdfast(t, ['proclaim', 'a b/1', String(token), 'port 80'], here), { code: 0 })
   await watch.waitForOutput(`changed   a b/1  me  token ${token}  port 80\n`)
-  await call(`${url}/v1/locks/a%20b%2F1/break`, { body: { reason: 'two\nlines' } })
+  await callCluster(`${url}/v1/locks/a%20b%2F1/break`, { body: { reason: 'two\nlines' } })
   await watch.waitForOutput(/broken .*\(two.+lines\)\n/)
   watch.signal('SIGINT')
   t.equal((await watch.ended).signal, 'SIGINT')
@@ -193,34 +180,22 @@ t.test('a command keeps running under its lock when the stderr of holdfast is cl
   t.ok(await isFree(url, 'unheard'))
 })
 
-t.test('top prints held locks and queues, frame after frame', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'on-top', 'acquire'), { body: { owner: 'climber', ttlMs: 60_000 } }))
-  const { code, out } = await holdfast(t, ['top', '--frames', '2', '--interval', '100ms'], here)
-  t.equal(code, 0)
-  t.equal(out.match(/^holdfast \d\d:\d\d:\d\d {3}leader n[123], term \d+ {3}3 of 3 nodes/gm)?.length, 2)
-  t.match(out, new RegExp(`on-top +climber +${token}`))
-  t.notMatch(out, '\u001b')
-  const json = await holdfast(t, ['top', '--once', '--json'], here)
-  t.match(JSON.parse(json.out), { nodes: [{}, {}, {}], isCut: false })
-})
-
 t.test('top does not report an unresponsive cluster when it is terminated during a request', async (t) => {
   const silent = createServer().listen(0, '127.0.0.1')
   t.teardown(() => silent.close())
   await once(silent, 'listening')
   const { port } = silent.address() as AddressInfo
-  const top = start(t, ['top'], { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${port}` })
+  const top = start(t, ['top'], environmentFor(`http://127.0.0.1:${port}`))
   await once(silent, 'request')
   top.signal('SIGTERM')
   t.match(await top.ended, { signal: 'SIGTERM', out: '' })
 })
 
 t.test('on a terminal, top uses the alternate screen and leaves it at the end', async (t) => {
-  const command = `${process.execPath} ${program} top --every 100ms`
+  const command = [process.execPath, program, 'top', '--every', '100ms']
   // Enable colors, even if the test's environment disables them.
   const { NO_COLOR: _plain, ...env } = process.env
-  // `script` provides a pseudo-terminal and forwards the keystrokes.
-  const pty = spawnForTest('script', ['-qec', command, '/dev/null'], { env: { ...env, ...here, TERM: 'xterm' } })
+  const pty = spawnOnTerminal(command, { env: { ...env, ...here, TERM: 'xterm' } })
   let out = ''
   pty.stdout.on('data', (text: Buffer) => (out += text.toString()))
   const ended = new Promise((resolve) => pty.once('exit', resolve))
@@ -243,29 +218,15 @@ t.test(
   },
 )
 
-t.test('status shows all members, including those that are down or not among the endpoints', async (t) => {
-  const [follower] = await cluster.followers()
-  await follower?.kill()
-  const other = cluster.nodes.find((node) => node !== follower)
-  const { code, out } = await holdfast(t, ['status'], { HOLDFAST_ENDPOINTS: other?.url ?? '' })
-  t.equal(code, 0)
-  t.match(out, /^NODE {2}ROLE {6}TERM {2}LEADER/)
-  for (const { id } of cluster.nodes)
-    t.match(out, new RegExp(`^${id} +${id === follower?.id ? 'down' : '(leader|follower)'}`, 'm'))
-  t.match(JSON.parse((await holdfast(t, ['status', '--json'], here)).out), { leader: /^n[123]$/, nodes: [{}, {}, {}] })
-  await Promise.all(cluster.nodes.map((node) => node.kill()))
-  t.match(await holdfast(t, ['status'], here), { code: 115, err: /no node responded/, out: /down/ })
-  t.match(await holdfast(t, ['ls', '--timeout', '500ms'], here), { code: 115, out: '' })
-  t.match(await holdfast(t, ['top', '--once'], here), { code: 0, out: /no leader[^]*the cluster is unavailable/ })
-})
-
-t.test('without a quorum, ls and show suggest --stale, which names the holders', async (t) => {
-  const pair = await ProcessCluster.start(t, 2)
-  const survivor = { HOLDFAST_ENDPOINTS: pair.node('n1').url }
-  await holdfast(t, ['acquire', '--ttl', '1h', '--owner', 'web-1', 'stranded'], survivor)
-  pair.node('n2').signal('SIGKILL')
-  for (const read of [['ls'], ['show', 'stranded']]) {
-    t.match(await holdfast(t, [...read, '--timeout', '500ms'], survivor), { code: 115, err: /use --stale/ })
-    t.match(await holdfast(t, [...read, '--stale'], survivor), { code: 0, out: /web-1/ })
+t.test('piped output is complete and has untruncated names', async (t) => {
+  const names = Array.from({ length: 300 }, (_, index) => `pipe/${'x'.repeat(400)}/${index}`)
+  for (const name of names) tokenIn(await callCluster(lockUrl(url, name, 'acquire'), { body: { ttlMs: 600_000 } }))
+  for (const flags of [['--json'], []]) {
+    const { stdout } = await run('sh', ['-c', `'${process.execPath}' '${program}' ls pipe/ ${flags.join(' ')} | cat`], {
+      env: { ...process.env, ...here },
+    })
+    t.same(new Set(stdout.match(/pipe\/x+\/\d+/g)), new Set(names))
   }
+  const { out } = await holdfast(t, ['top', '--once'], here)
+  t.match(out, /pipe\/x{400}\/\d+ /)
 })

@@ -1,14 +1,14 @@
 // Tests `holdfast run --once` with competing processes, and the commands that list, start and forget runs.
 import t from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
-import { call } from '../support/processes/http-client.ts'
+import { callCluster } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { holdfast, start, waitersOf } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast, start, waitersOf } from '../support/processes/command-line.ts'
 
 const cluster = await TestCluster.start({ nodes: 1 })
 t.teardown(() => cluster.stop())
 const [url = ''] = cluster.endpoints
-const here = { HOLDFAST_ENDPOINTS: url }
+const here = environmentFor(url)
 const once = (script: string, ...more: readonly string[]) => [
   'run',
   '--once',
@@ -62,8 +62,11 @@ t.test('if the name of the run is missing because a variable is not set, nothing
 })
 
 t.test('after a failed command, no host starts the run again during its backoff', async (t) => {
-  t.match(await holdfast(t, once('exit 1', 'import'), here), { code: 1 })
-  t.match(await holdfast(t, once('echo ran', '--wait', '0', 'import'), here), { out: /^$/, err: /in backoff/ })
+  // On virtual time, the backoff outlasts any delay between the two commands.
+  await using timeless = await TestCluster.start({ nodes: 1, time: 'virtual' })
+  const there = environmentFor(...timeless.endpoints)
+  t.match(await holdfast(t, once('exit 1', 'import'), there), { code: 1 })
+  t.match(await holdfast(t, once('echo ran', '--wait', '0', 'import'), there), { out: /^$/, err: /in backoff/ })
 })
 
 t.test('an operator finds failed and overdue jobs, retries a run and starts an extra one', async (t) => {
@@ -72,7 +75,7 @@ t.test('an operator finds failed and overdue jobs, retries a run and starts an e
   await client
     .once('ops/failed', 'today', () => Promise.reject(new Error('no disk')), { maxAttempts: 1 })
     .catch(() => {})
-  await call(`${url}/v1/jobs/ops%2Fgone/schedule`, { body: { dueAt: '2020-01-01T02:00:00+01:00' } })
+  await callCluster(`${url}/v1/jobs/ops%2Fgone/schedule`, { body: { dueAt: '2020-01-01T02:00:00+01:00' } })
   const cli = (...line: string[]) => holdfast(t, line, here)
   const { out: failed } = await cli('jobs', 'ops/', '--failed')
   t.match(failed, /^JOB.*\nops.failed .* given up .* no disk .*\nops.gone .* overdue since 2020-01-01T01:00:00Z\n$/)
@@ -91,7 +94,7 @@ t.test('an operator finds failed and overdue jobs, retries a run and starts an e
 t.test('a paused job is neither failed nor overdue, and cron skips its runs instead of queuing them', async (t) => {
   const client = cluster.client()
   await client.once('held/sync', 'today', () => Promise.reject(new Error('no disk'))).catch(() => {})
-  await call(`${url}/v1/jobs/held%2Fsync/schedule`, { body: { dueAt: '2020-01-01T00:00:00Z' } })
+  await callCluster(`${url}/v1/jobs/held%2Fsync/schedule`, { body: { dueAt: '2020-01-01T00:00:00Z' } })
   await client.pause('held/', { reason: 'wrong totals' })
   const cli = (...line: string[]) => holdfast(t, line, here)
   t.match((await cli('jobs', 'held/')).out, /^held.sync +today +paused .* after the resume$/m)

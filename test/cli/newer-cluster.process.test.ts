@@ -4,7 +4,7 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
-import { holdfast } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 
 interface MockResponse {
   readonly status: number
@@ -39,7 +39,7 @@ async function cluster(
     server.closeAllConnections()
   })
   const { port } = server.address() as AddressInfo
-  return { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${port}` }
+  return environmentFor(`http://127.0.0.1:${port}`)
 }
 
 const broken = problem(412, 'token_stale', { token: 5, endedBy: 'broken' })
@@ -55,8 +55,8 @@ t.test('a lock that an operator has broken is a lost lock: exit code 114', async
         session: null,
         mode: 'exclusive',
         sequence: 4,
-        ttlMs: 2000,
-        validForMs: 2000,
+        ttlMs: 20_000,
+        validForMs: 20_000,
         lock: 'x',
         ...request,
       },
@@ -64,7 +64,7 @@ t.test('a lock that an operator has broken is a lost lock: exit code 114', async
   })
   t.match(await holdfast(t, ['renew', 'x', '5'], there), { code: 114, err: /Stop the work that the lock protected/ })
   t.match(await holdfast(t, ['release', 'x', '5', '--json'], there), { code: 114, err: /"endedBy":"broken"/ })
-  const run = await holdfast(t, ['run', '--ttl', '2s', 'x', '--', 'sleep', '30'], there)
+  const run = await holdfast(t, ['run', '--ttl', '20s', 'x', '--', 'sleep', '600'], there)
   t.match(run, { code: 114, err: /x was lost/ })
 })
 

@@ -5,12 +5,12 @@ import type { Test } from 'tap'
 import { once } from 'node:events'
 import type { PartitionWork } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
-import { holdfast } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 
-async function clusterFor(t: Test) {
-  const cluster = await TestCluster.start({ nodes: 1, time: 'virtual' })
+async function clusterFor(t: Test, nodes = 1) {
+  const cluster = await TestCluster.start({ nodes, time: 'virtual' })
   t.teardown(() => cluster.stop())
-  const run = (...words: string[]) => holdfast(t, words, { HOLDFAST_ENDPOINTS: cluster.endpoints.join() })
+  const run = (...words: string[]) => holdfast(t, words, environmentFor(...cluster.endpoints))
   return { cluster, run }
 }
 
@@ -123,4 +123,16 @@ t.test('pause stops new grants and says why, and resume tells what is still paus
   t.match(await run('resume', 'deploy/'), { code: 0, out: 'resumed deploy/\n', err: /deploy\/prod is still paused/ })
   t.match(await run('resume', 'deploy/test'), { code: 0, out: /was not paused/ })
   t.match(await run('acquire', 'deploy/test', '--wait', '0'), { code: 0 })
+})
+
+t.test('without a quorum, ls and show suggest --stale, which names the holders', async (t) => {
+  const { cluster, run } = await clusterFor(t, 2)
+  await cluster.client({ owner: 'web-1', ttlMs: 3_600_000 }).acquire('stranded')
+  await cluster.advance(1000)
+  cluster.partition(['n2'])
+  await cluster.advance(5000)
+  for (const read of [['ls'], ['show', 'stranded']]) {
+    t.match(await run(...read, '--timeout', '500ms'), { code: 115, err: /use --stale/ })
+    t.match(await run(...read, '--stale'), { code: 0, out: /web-1/ })
+  }
 })

@@ -4,18 +4,20 @@ import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { createServer } from 'node:http'
 import { join } from 'node:path'
 import t from 'tap'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
-import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import { holdfast, isFree, start } from '../support/processes/command-line.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePort, ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
+import { environmentFor, holdfast, isFree, start } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-const cluster = await ProcessCluster.start(t, 3)
+/** Rare heartbeats save CPU time, and these election timeouts allow them. */
+const timing = { ...stableLeader, 'heartbeat-ms': '300' }
+const cluster = await ProcessCluster.start(t, 3, timing)
 const { url } = cluster.node('n1')
-const here = { HOLDFAST_ENDPOINTS: cluster.nodes.map((node) => node.url).join(',') }
+const here = environmentFor(...cluster.nodes.map((node) => node.url))
 
 async function open(name: string, lock?: string): Promise<string> {
-  const { session } = (await call(`${url}/v1/sessions`, { body: { name, ttlMs: 600_000 } })).body
-  if (lock !== undefined) tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: { session } }))
+  const { session } = (await callCluster(`${url}/v1/sessions`, { body: { name, ttlMs: 600_000 } })).body
+  if (lock !== undefined) tokenIn(await callCluster(lockUrl(url, lock, 'acquire'), { body: { session } }))
   return String(session)
 }
 
@@ -39,7 +41,7 @@ t.test('close-sessions closes the sessions that match all filters, and requires 
 })
 
 t.test('backup saves a file that verify-backup accepts, until a bit of it changes', async (t) => {
-  const token = tokenIn(await call(lockUrl(url, 'saved', 'acquire'), { body: {} }))
+  const token = tokenIn(await callCluster(lockUrl(url, 'saved', 'acquire'), { body: { ttlMs: 600_000 } }))
   const { file, sha256 } = JSON.parse((await holdfast(t, ['backup', temporaryDirectory(t), '--json'], here)).out)
   t.equal(statSync(file).mode & 0o777, 0o600)
   t.match(JSON.parse((await holdfast(t, ['verify-backup', file, '--json'])).out), { sha256, nextToken: token + 1 })
@@ -65,9 +67,9 @@ t.test('a backup that stalls or is interrupted keeps the previous backup and lea
   const folder = temporaryDirectory(t)
   const file = join(folder, 'backup')
   writeFileSync(file, 'the one before')
-  const ended = await holdfast(t, ['backup', file, '--timeout', '3s', '--endpoints', `http://127.0.0.1:${port}`])
+  const ended = await holdfast(t, ['backup', file, '--timeout', '3s'], environmentFor(`http://127.0.0.1:${port}`))
   t.match(ended, { code: 115, err: /interrupted after 100 B/ })
-  const running = start(t, ['backup', file, '--endpoints', `http://127.0.0.1:${port}`])
+  const running = start(t, ['backup', file], environmentFor(`http://127.0.0.1:${port}`))
   await once(stalling, 'request')
   running.signal('SIGINT')
   t.match(await running.ended, { signal: 'SIGINT' })
@@ -83,20 +85,33 @@ t.test('a node at its connection limit is reported as overloaded, not as foreign
   )
   await once(full.listen(port, '127.0.0.1'), 'listening')
   t.teardown(() => full.close())
-  const there = { HOLDFAST_ENDPOINTS: `http://127.0.0.1:${port}` }
+  const there = environmentFor(`http://127.0.0.1:${port}`)
   t.match(await holdfast(t, ['status'], there), { code: 115, out: /overloaded/, err: /all connections are taken/ })
   t.match(await holdfast(t, ['members'], there), { code: 115, err: /all connections are taken/ })
 })
 
+t.test('top prints held locks and queues, frame after frame', async (t) => {
+  const token = tokenIn(
+    await callCluster(lockUrl(url, 'on-top', 'acquire'), { body: { owner: 'climber', ttlMs: 600_000 } }),
+  )
+  const { code, out } = await holdfast(t, ['top', '--frames', '2', '--interval', '100ms'], here)
+  t.equal(code, 0)
+  t.equal(out.match(/^holdfast \d\d:\d\d:\d\d {3}leader n[123], term \d+ {3}3 of 3 nodes/gm)?.length, 2)
+  t.match(out, new RegExp(`on-top +climber +${token}`))
+  t.notMatch(out, '\u001b')
+  const json = await holdfast(t, ['top', '--once', '--json'], here)
+  t.match(JSON.parse(json.out), { nodes: [{}, {}, {}], isCut: false })
+})
+
 t.test('status and top find the quorum through a follower if the advertised URLs lead elsewhere', async (t) => {
-  const hidden = await ProcessCluster.prepare(t, 3)
+  const hidden = await ProcessCluster.prepare(t, 3, timing)
   const foreign = (await ProcessCluster.start(t, 1)).node('n1')
   // Simulate a port forward: two of the advertised URLs have no listener, and the third belongs to another cluster.
   for (const node of hidden.nodes)
     node.start({ 'http-url': node.id === 'n3' ? foreign.url : `http://127.0.0.1:${await freePort()}` })
   await Promise.all(hidden.nodes.map((node) => node.ready()))
   for (const node of await hidden.followers()) {
-    const there = { HOLDFAST_ENDPOINTS: node.url }
+    const there = environmentFor(node.url)
     const { code, out, err } = await holdfast(t, ['status'], there)
     t.equal(code, 0, err)
     t.equal(out.match(/^n\d +unreachable/gm)?.length, 2, out)
@@ -105,11 +120,22 @@ t.test('status and top find the quorum through a follower if the advertised URLs
   }
   const [survivor] = await hidden.followers()
   await Promise.all([foreign, ...hidden.nodes].filter((node) => node !== survivor).map((node) => node.kill()))
-  t.match(await holdfast(t, ['status'], { HOLDFAST_ENDPOINTS: survivor?.url ?? '' }), { code: 115 })
+  t.match(await holdfast(t, ['status'], environmentFor(survivor?.url ?? '')), { code: 115 })
 })
 
 t.test('members reports an unknown subcommand by name', async (t) => {
   t.match(await holdfast(t, ['members', 'remvoe', 'n2'], here), { code: 112, err: /unknown members command "remvoe"/ })
+})
+
+t.test('status shows all members, including those that are down or not among the endpoints', async (t) => {
+  await cluster.node('n3').stop()
+  await cluster.leader()
+  const { code, out } = await holdfast(t, ['status'], environmentFor(url))
+  t.equal(code, 0)
+  t.match(out, /^NODE {2}ROLE {6}TERM {2}LEADER/)
+  for (const { id } of cluster.nodes)
+    t.match(out, new RegExp(`^${id} +${id === 'n3' ? 'down' : '(leader|follower)'}`, 'm'))
+  t.match(JSON.parse((await holdfast(t, ['status', '--json'], here)).out), { leader: /^n[12]$/, nodes: { length: 3 } })
 })
 
 t.test(
@@ -121,9 +147,11 @@ t.test(
       code: 117,
       err: /n3 is not a voter, or is not reachable from n[12]/,
     })
-    const { out } = await holdfast(t, ['status'], {
-      HOLDFAST_ENDPOINTS: here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost'),
-    })
+    const { out } = await holdfast(
+      t,
+      ['status'],
+      environmentFor(here.HOLDFAST_ENDPOINTS.replaceAll('127.0.0.1', 'localhost')),
+    )
     t.same(
       out.match(/^\S+ +down/gm)?.map((row) => row.slice(0, 2)),
       ['n3'],
@@ -159,18 +187,26 @@ t.test('a removal that would lose quorum explains the consequences, whether it i
   t.match(await remove('--force'), { code: 116, err: /no lock is granted or renewed until quorum returns/ })
 })
 
+t.test('if all nodes are down, status and ls fail, and top says so', async (t) => {
+  await Promise.all(cluster.nodes.map((node) => node.kill()))
+  t.match(await holdfast(t, ['status'], here), { code: 115, err: /no node responded/, out: /down/ })
+  t.match(await holdfast(t, ['ls', '--timeout', '500ms'], here), { code: 115, out: /^$/ })
+  t.match(await holdfast(t, ['top', '--once'], here), { code: 0, out: /no leader[^]*the cluster is unavailable/ })
+})
+
 t.test('without a quorum, commands report that and say that nothing was done', async (t) => {
   await Promise.all(cluster.nodes.map((node) => node.kill()))
   const alone = cluster.node('n1')
   alone.start()
   await until('it has loaded its data', async () => alone.log.split('member of cluster').length > 2)
   const run = (...args: string[]) => holdfast(t, args, here)
+  const runBriefly = (...args: string[]) => run(...args, '--timeout', '3s')
   const [status, backup, ...changes] = await Promise.all([
     run('status'),
     run('backup', temporaryDirectory(t)),
-    run('members', 'remove', 'n2'),
-    run('members', 'remove', 'n2', '--force'),
-    run('replace-disk', 'n2', 'a'.repeat(32)),
+    runBriefly('members', 'remove', 'n2'),
+    runBriefly('members', 'remove', 'n2', '--force'),
+    runBriefly('replace-disk', 'n2', 'a'.repeat(32)),
   ])
   t.match(status, {
     code: 115,
@@ -182,7 +218,7 @@ t.test('without a quorum, commands report that and say that nothing was done', a
 })
 
 t.test('a change is not sent if a node that had no leader stops responding', async (t) => {
-  const { text } = await call(`${url}/v1/cluster`, { method: 'GET' })
+  const { text } = await callCluster(`${url}/v1/cluster`, { method: 'GET' })
   const methods: unknown[] = []
   const stalling = createServer(({ method }, response) => {
     if (methods.push(method) === 1) response.writeHead(200, { 'content-type': 'application/json' }).end(text)
@@ -190,7 +226,10 @@ t.test('a change is not sent if a node that had no leader stops responding', asy
   const port = await freePort()
   await once(stalling.listen(port, '127.0.0.1'), 'listening')
   t.teardown(() => stalling.close().closeAllConnections())
-  const args = ['replace-disk', 'n2', 'a'.repeat(32), '--endpoints', `127.0.0.1:${port}`, '--timeout', '4s']
-  t.match(await holdfast(t, args), { code: 115, err: /no leader with a quorum. Nothing was done/ })
+  const args = ['replace-disk', 'n2', 'a'.repeat(32), '--timeout', '4s']
+  t.match(await holdfast(t, args, environmentFor(`127.0.0.1:${port}`)), {
+    code: 115,
+    err: /no leader with a quorum. Nothing was done/,
+  })
   t.same(new Set(methods), new Set(['GET']))
 })

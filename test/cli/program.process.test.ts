@@ -11,6 +11,7 @@ import { freePort, until } from '../support/processes/process-cluster.ts'
 import { holdfast, start } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
+const nowhere = { HOLDFAST_ENDPOINTS: `127.0.0.1:${await freePort()}` }
 const verbs = (await createProgram()).commands.map((command) => command.name())
 const toCluster = verbs.filter(
   (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'recover', 'completion', 'version'].includes(verb),
@@ -52,6 +53,7 @@ t.test('a command line loads only its own command, unless it needs the list of a
 })
 
 t.test('the former names of commands and flags still work, but are hidden from help', async (t) => {
+  t.intercept(process, 'env', { value: { ...process.env, ...nowhere } })
   const program = await createProgram()
   const ran: unknown[] = []
   for (const command of program.commands)
@@ -78,11 +80,14 @@ t.test('the compiled program is executable', (t) => {
 })
 
 t.test('the help of every command starts with an example', async (t) => {
-  for (const verb of verbs) {
-    const { code, out } = await holdfast(t, [verb, '--help'])
-    t.equal(code, 0, verb)
-    t.match(out, new RegExp(`^Examples:\n.*holdfast ${verb}\\b[^]*\n\nUsage: holdfast ${verb} `), verb)
+  const withExample = (verb: string) => new RegExp(`^Examples:\n.*holdfast ${verb}\\b[^]*\n\nUsage: holdfast ${verb} `)
+  for (const command of (await createProgram()).commands) {
+    let help = ''
+    command.configureOutput({ writeOut: (text) => (help += text) }).outputHelp()
+    t.match(help, withExample(command.name()), command.name())
   }
+  for (const verb of ['run', 'members', 'serve'])
+    t.match(await holdfast(t, [verb, '--help']), { code: 0, out: withExample(verb) }, verb)
   for (const args of [
     ['serve', '-h'],
     ['help', 'serve'],
@@ -132,7 +137,7 @@ t.test('invalid arguments are rejected in one line, before any request is sent',
     ['run', 'name', '--endpoints', '--', 'ls'],
   ]
   for (const args of wrong) {
-    const { code, out, err } = await holdfast(t, args, { HOLDFAST_ENDPOINTS: '127.0.0.1:9' })
+    const { code, out, err } = await holdfast(t, args, nowhere)
     t.same([code, out], [112, ''], args.join(' '))
     t.match(err, /^holdfast: [^\n]+\n$/, args.join(' '))
   }
@@ -167,11 +172,11 @@ t.test('an empty HOLDFAST_ENDPOINTS counts as unset', async (t) => {
 
 t.test('with --json, errors and remarks are JSON as well, each on one line', async (t) => {
   for (const args of [['ls', '--frob'], ['acquire'], ['acquire', '', '--wait', '0'], ['run', 'name', 'ls']]) {
-    const { code, err } = await holdfast(t, [...args, '--json'], { HOLDFAST_ENDPOINTS: '127.0.0.1:9' })
+    const { code, err } = await holdfast(t, [...args, '--json'], nowhere)
     t.equal(code, 112)
     t.match(JSON.parse(err), { error: { ending: 'usage', message: /\w/ } })
   }
-  const watch = start(t, ['watch', 'name', '--json', '--timeout', '100ms'], { HOLDFAST_ENDPOINTS: '127.0.0.1:9' })
+  const watch = start(t, ['watch', 'name', '--json', '--timeout', '100ms'], nowhere)
   await until('a remark is there', async () => watch.err.includes('\n'))
   t.match(JSON.parse(watch.err), { remark: /still watching/ })
   watch.signal('SIGTERM')

@@ -3,14 +3,13 @@ import type { Test } from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../../support/compiled.ts'
 
-/** A program whose main thread is busy while a worker thread kills the process. */
+/** A program whose main thread is busy for 20 CPU seconds while a worker thread kills the process. */
 const program = `
 import { Worker } from 'node:worker_threads'
 const thread = "import('${compiled('src/client/renewal/process-bindings.js')}').then(({ endProcess }) => endProcess())"
 new Worker(thread, { eval: true })
 setTimeout(() => {
-  const until = Date.now() + 20_000
-  while (Date.now() < until);
+  while (process.cpuUsage().user < 20e6);
   console.log('still alive as', process.pid)
 }, 10)
 `
