@@ -8,6 +8,7 @@ import {
   conda,
   debian,
   debianLibraries,
+  latestRelease,
   linux,
   nodejs,
   optional,
@@ -91,7 +92,8 @@ export const suites = [
     about: 'the names and the behavior of earlier releases, and upgrades from them',
     directory: 'released/',
     budget: 0.6,
-    needs: [releases, debian('python3')],
+    needs: [latestRelease],
+    releaseNeeds: [releases, debian('python3')],
   },
   {
     name: 'package',

@@ -73,6 +73,13 @@ export function isAtLeast(build: Build, version: string): boolean {
   return build.version.localeCompare(version, 'en', { numeric: true }) >= 0
 }
 
+export const recordCommand = 'npm run build && node build/test/released/record.js'
+
+/** The path of a file that record.ts writes for a release. */
+export function recordingOf({ version }: Build, file: string): string {
+  return join(root, 'test/released/recordings', version, file)
+}
+
 /** The path of a compiled file, such as `main.js`. */
 export function fileOf({ directory }: Build, path: string): string {
   return join(directory, 'build/src', path)

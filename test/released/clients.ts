@@ -17,22 +17,38 @@ interface User {
   readonly build: Build
 }
 
-/** Each case runs in both directions for every release that has the feature. */
-const cases: readonly (readonly [since: string, title: string, run: (t: Test, user: User) => Promise<void>])[] = [
+/** A case runs in both directions for every release that has the feature. */
+type Case = readonly [since: string, title: string, run: (t: Test, user: User) => Promise<void>]
+
+const cases: readonly Case[] = [
   ['0.1.0', 'locks, sessions and elections', useLocks],
-  ['0.1.0', 'CLI commands for locks', useLockCommands],
   ['0.2.0', 'read-write locks, semaphores, multi-locks and jobs', usePrimitives],
   ['0.2.0', 'events, proclaim and break', useEvents],
-  ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
   ['0.3.0', 'revocation and kept runs', useRevocation],
   ['0.3.0', 'a partition group', usePartitions],
-  ['0.4.0', 'requested runs, and the commands that inspect a cluster', useRequestedRuns],
-  ['0.5.0', 'pauses, retirement and the list of identities', usePauses],
+  ['0.5.0', 'pauses and retirement', usePauses],
 ]
+
+/** These start many processes, so CI leaves them out. */
+const commandCases: readonly Case[] = [
+  ['0.1.0', 'CLI commands for locks', useLockCommands],
+  ['0.2.0', 'CLI commands for primitives and operators', useOperatorCommands],
+  ['0.4.0', 'requested runs, and the commands that inspect a cluster', useRequestedRuns],
+  ['0.5.0', 'CLI commands for pauses and identities', usePauseCommands],
+]
+
+/** Runs the CLI of `build` with the commands that `release` has. */
+export async function useCommands(
+  t: Test,
+  cluster: MixedCluster,
+  { release, build }: { readonly release: Build; readonly build: Build },
+): Promise<void> {
+  await runCases(t, commandCases, release, await connect(t, cluster, build))
+}
 
 export async function useCurrentClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
   const user = await connect(t, cluster, current)
-  await runCases(t, release, user)
+  await runCases(t, cases, release, user)
   if (isAtLeast(release, '0.3.0')) return
   await t.test('revocation, which the nodes lack', (t) => expectNoRevocation(t, user))
   if (isAtLeast(release, '0.2.0'))
@@ -42,7 +58,7 @@ export async function useCurrentClient(t: Test, cluster: MixedCluster, release: 
 
 export async function useReleasedClient(t: Test, cluster: MixedCluster, release: Build): Promise<void> {
   const [older, newer] = [await connect(t, cluster, release), await connect(t, cluster, current)]
-  await runCases(t, release, older)
+  await runCases(t, cases, release, older)
   await t.test('locks that the current client uses too', (t) => shareLocks(t, older, newer))
   await t.test('a lock that is paused and resumed', (t) => pauseLock(t, older, newer))
   if (!isAtLeast(release, '0.3.0')) await t.test('locks that are revoked', (t) => revokeLocks(t, older, newer))
@@ -151,8 +167,8 @@ async function revokeLocks(t: Test, { client: older }: User, { client: newer }: 
   )
 }
 
-async function runCases(t: Test, release: Build, user: User): Promise<void> {
-  for (const [first, title, run] of cases) if (isAtLeast(release, first)) await t.test(title, (t) => run(t, user))
+async function runCases(t: Test, list: readonly Case[], release: Build, user: User): Promise<void> {
+  for (const [first, title, run] of list) if (isAtLeast(release, first)) await t.test(title, (t) => run(t, user))
 }
 
 async function useLocks(t: Test, { client, build }: User): Promise<void> {
@@ -212,10 +228,10 @@ async function usePrimitives(t: Test, { client, build }: User): Promise<void> {
   t.has(await client.once('job', build.version, () => 'again'), { ran: false, run: { state: 'done' } })
 }
 
-async function useEvents(t: Test, { client }: User): Promise<void> {
+async function useEvents(t: Test, { client, cluster }: User): Promise<void> {
   const leaders = client.observe('observed')
   t.equal((await leaders.next()).value, null)
-  const lock = await client.acquire('observed', { ttlMs: 9000 })
+  const lock = await client.acquire('observed', { ttlMs: cluster.ttlMs })
   t.has((await leaders.next()).value, { token: lock.token })
   await lock.proclaim({ value: 'moved' })
   t.has((await leaders.next()).value, { value: 'moved' })
@@ -226,7 +242,7 @@ async function useEvents(t: Test, { client }: User): Promise<void> {
 }
 
 async function useRevocation(t: Test, { client, cluster, build }: User): Promise<void> {
-  await using session = await client.session({ ttlMs: 6000 })
+  await using session = await client.session({ ttlMs: cluster.ttlMs })
   const [revoked, kept] = [await session.acquire('revoked alone'), await session.acquire('not revoked with it')]
   const revocation = cluster.startCli(build, ['revoke', revoked.name, '--reason', 'it hangs']).exit
   await once(revoked.signal, 'abort')
@@ -293,15 +309,18 @@ async function useRequestedRuns(t: Test, { client, cluster, build }: User): Prom
     t.has(await holdfast(...command), { code: 0 })
 }
 
-async function usePauses(t: Test, { client, cluster, build }: User): Promise<void> {
+async function usePauses(t: Test, { client }: User): Promise<void> {
   await client.pause('frozen/', { reason: 'freeze' })
   t.equal(await client.tryAcquire('frozen/a'), null)
   t.has(await client.inspect('frozen/a'), { pause: { scope: 'frozen/', reason: 'freeze' } })
   t.ok((await client.listPauses()).some(({ scope }) => scope === 'frozen/'))
   await client.resume('frozen/')
   await (await client.acquire('frozen/a', { waitMs: 0 })).release()
-  await client.retireSchedule(`requested-${build.version}`)
+  await client.retireSchedule('job')
   await client.retireGroup('missing')
+}
+
+async function usePauseCommands(t: Test, { cluster, build }: User): Promise<void> {
   for (const command of ['pause frozen/', 'resume frozen/', 'identity ls'])
     t.has(await cluster.startCli(build, command.split(' ')).exit, { code: 0 }, command)
 }
@@ -324,7 +343,12 @@ async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<v
 
 async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<User> {
   const { LockClient } = await importClient(build)
-  const client = new LockClient({ ...cluster.clientOptions, owner: build.version })
+  const client = new LockClient({
+    ...cluster.clientOptions,
+    owner: build.version,
+    ttlMs: 2 * cluster.ttlMs,
+    timeoutMs: 60_000,
+  })
   t.teardown(() => client.close())
   return { client, cluster, build }
 }
@@ -379,7 +403,7 @@ async function shareLocks(t: Test, { client: older, cluster, build }: User, { cl
   await t.rejects(older.acquire('read', { waitMs: 100 }), { code: 'wait_timeout' })
   await Promise.all([older.acquire('read'), ...readers.map((reader) => reader.release())])
 
-  const bounded = await newer.acquire('bounded', { maxHoldMs: 1000 })
+  const bounded = await newer.acquire('bounded', { maxHoldMs: cluster.ttlMs / 4 })
   await older.acquire('bounded')
   t.ok(bounded.signal.aborted, 'the older client is granted the lock after the maximum hold time')
 
@@ -391,9 +415,9 @@ async function shareLocks(t: Test, { client: older, cluster, build }: User, { cl
   await b.release()
   for (const { name, token } of (await group).locks) await isHeld(name, { token })
 
-  const session = await older.session({ ttlMs: 6000 })
+  const session = await older.session({ ttlMs: cluster.ttlMs })
   const kept = await session.acquire('kept')
-  const broken = [await older.acquire('broken', { ttlMs: 6000 }), await session.acquire('broken in a session')]
+  const broken = [await older.acquire('broken', { ttlMs: cluster.ttlMs }), await session.acquire('broken in a session')]
   await Promise.all(broken.flatMap(({ name, signal }) => [once(signal, 'abort'), newer.break(name)]))
   for (const { signal } of broken) t.match(signal.reason, { code: 'lock_lost' })
   t.doesNotThrow(() => kept.assertHeld(), 'the other lock of the session is still held')

@@ -1,6 +1,6 @@
 // A script that prints the commands and flags that a CLI accepts, hidden ones and aliases included, one per line. Its
 // argument is the CLI's main file. It intercepts commander's parser, so it does not depend on help texts.
-import { existsSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
@@ -22,7 +22,7 @@ function namesOf(command: Command, path: string): readonly string[] {
 }
 
 const [main = ''] = process.argv.splice(2)
-const commander: { Command: typeof Command } = createRequire(main)('commander')
+const commander: { Command: typeof Command } = createRequire(realpathSync(main))('commander')
 commander.Command.prototype.parseAsync = function () {
   const names = namesOf(this, 'holdfast')
   return new Promise(() => process.stdout.write(names.join('\n'), () => process.exit()))

@@ -1,6 +1,7 @@
 // Load on a cluster while it changes. The client of a release holds one lock of every kind throughout, while plain HTTP
 // clients compete for those locks and for others. The checker of test/chaos verifies the recorded history.
 import { once } from 'node:events'
+import { setTimeout as pause } from 'node:timers/promises'
 import type { Test } from 'tap'
 import type { Lock, LockClient } from '../../src/client/index.ts'
 import { BareClient } from '../chaos/clients/bare-client.ts'
@@ -13,9 +14,9 @@ import { importClient, isAtLeast } from './builds.ts'
 import type { Build } from './builds.ts'
 import type { MixedCluster } from './mixed-cluster.ts'
 
-/** Longer than a restart, and short enough that the locks are renewed several times during an upgrade. */
-const ttlMs = 8000
 const grantsPerStep = 10
+/** The pause of each client between its operations, unless the test waits for grants. Every call costs a TLS handshake. */
+const idlePauseMs = 250
 
 type Acquire = (client: LockClient, name: string) => Promise<Lock | undefined>
 
@@ -43,6 +44,14 @@ function holdPartition(client: LockClient, group: string): Promise<Lock> {
   )
 }
 
+/** Also returns if the lock is lost. */
+async function untilRenewed(lock: Lock): Promise<void> {
+  const expiry = () => performance.now() + lock.remainingMs()
+  // A renewal moves the expiry by much more than a second.
+  const later = expiry() + 1000
+  await until(`${lock.name} is renewed`, async () => lock.signal.aborted || expiry() > later, 100)
+}
+
 /** The lock's name as it appears in a path, and in the history of the plain HTTP clients. */
 function pathOf({ name }: Lock): string {
   return encodeURIComponent(name)
@@ -64,7 +73,7 @@ export async function underLoad(
   const grants = (): number => history.filter(({ kind }) => kind === 'granted').length
 
   const { LockClient } = await importClient(release)
-  await using client = new LockClient({ ...cluster.clientOptions, ttlMs })
+  await using client = new LockClient({ ...cluster.clientOptions, ttlMs: cluster.ttlMs })
   const record = recorder('holder')
   const held: Lock[] = []
   for (const [, kind, acquire] of holders.filter(([since]) => isAtLeast(release, since))) {
@@ -80,15 +89,21 @@ export async function underLoad(
   const stop = new AbortController()
   const random = createRandom(Math.random())
   const free = ['x', 'y']
-  const workers = [free, free, held.map(pathOf)].map((locks, number) => {
+  let wanted = 0
+  const workers = [free, free, held.map(pathOf)].map(async (locks, number) => {
     const name = `client-${number}`
     const { endpoints, callOptions } = cluster
     const setup = { name, endpoints, callOptions, locks, random: random.fork(name), tell: recorder(name) }
-    return new BareClient(setup).work(() => stop.signal.aborted)
+    const worker = new BareClient(setup)
+    while (!stop.signal.aborted) {
+      let operations = 0
+      await worker.work(() => stop.signal.aborted || (operations++ > 0 && grants() >= wanted))
+      await pause(idlePauseMs)
+    }
   })
   try {
     await change(async () => {
-      const wanted = grants() + grantsPerStep
+      wanted = grants() + grantsPerStep
       await until('clients acquire more locks', async () => grants() >= wanted)
     })
   } finally {
@@ -96,6 +111,7 @@ export async function underLoad(
     await Promise.all(workers)
   }
 
+  await Promise.all(held.map(untilRenewed))
   for (const lock of held) {
     record({ kind: 'counts', token: lock.token, until: instant() })
     t.equal(lock.signal.reason, undefined, `${lock.name} was held throughout`)

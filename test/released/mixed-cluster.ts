@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { call } from '../support/processes/http-client.ts'
+import { callCluster } from '../support/processes/http-client.ts'
 import type { HttpResponse, HttpCall } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { withRedis } from '../support/processes/redis-command.ts'
@@ -15,34 +15,50 @@ import type { Build } from './builds.ts'
 
 type Flags = Readonly<Record<string, string>>
 
+export interface ClusterOptions {
+  /** Flags for every start of a node. */
+  readonly flags?: Flags
+  /** With false, the cluster has neither TLS nor access keys. */
+  readonly isSecure?: boolean
+  /** The TTL of the locks whose renewal or loss a test waits for. */
+  readonly ttlMs?: number
+}
+
+/** With these flags, the builds compare their digests and send each other snapshots. */
+export const frequentCheckpoints: Flags = { 'checkpoint-entries': '40', 'log-tail-bytes': '2000' }
+
 /** Every poll opens a connection, which takes CPU time away from a node that is starting. */
 const pollMs = 150
 
 export class MixedCluster {
   members: readonly Member[] = []
   readonly credentials: Credentials | null
+  readonly ttlMs: number
   readonly #t: Test
   readonly #layout: ProcessCluster
   readonly #flags: Flags
 
-  private constructor(t: Test, layout: ProcessCluster, credentials: Credentials | null, flags: Flags) {
+  private constructor(t: Test, layout: ProcessCluster, credentials: Credentials | null, options: ClusterOptions) {
+    // The default TTL is longer than a restart, and short enough for several renewals during an upgrade.
+    const { flags, ttlMs = 8000 } = options
     this.credentials = credentials
+    this.ttlMs = ttlMs
     this.#t = t
     this.#layout = layout
     this.#flags = { ...credentials?.flags, ...flags }
   }
 
   /** Creates a cluster that `build` can run, and starts no process. */
-  static async prepare(t: Test, build: Build, size: number, flags: Flags = {}): Promise<MixedCluster> {
-    const credentials = isAtLeast(build, '0.2.0') ? await credentialsFrom(build) : null
+  static async prepare(t: Test, build: Build, size: number, options: ClusterOptions = {}): Promise<MixedCluster> {
+    const credentials = isAtLeast(build, '0.2.0') && options.isSecure !== false ? await credentialsFrom(build) : null
     const layout = await ProcessCluster.prepare(t, size)
-    const cluster = new MixedCluster(t, layout, credentials, flags)
+    const cluster = new MixedCluster(t, layout, credentials, options)
     cluster.members = await Promise.all(layout.nodes.map(({ place }) => cluster.#createMember(place)))
     return cluster
   }
 
-  static async start(t: Test, build: Build, flags: Flags): Promise<MixedCluster> {
-    const cluster = await MixedCluster.prepare(t, build, 3, flags)
+  static async start(t: Test, build: Build, options: ClusterOptions = {}): Promise<MixedCluster> {
+    const cluster = await MixedCluster.prepare(t, build, 3, options)
     await cluster.restartAll(build)
     await cluster.reachesVersion(build.clusterVersion)
     return cluster
@@ -107,6 +123,20 @@ export class MixedCluster {
       },
       pollMs,
     )
+  }
+
+  /** Switches the members to `build` one by one. On the way, each of the two builds leads followers of the other. */
+  async roll(build: Build, progress: () => Promise<void>, beforeLast = async () => {}): Promise<void> {
+    const [first, second, last] = [this.member(0), this.member(1), this.member(2)]
+    await first.switchTo(build)
+    await this.transferTo(first)
+    await progress()
+    await second.switchTo(build)
+    await this.transferTo(last)
+    await progress()
+    await beforeLast()
+    await last.switchTo(build)
+    await progress()
   }
 
   /** Starts a node that waits to be added. */
@@ -190,6 +220,16 @@ export class Member {
     await this.ready()
   }
 
+  /** Writes entries until it has a checkpoint of everything that it has applied so far. See `frequentCheckpoints`. */
+  async checkpoint(): Promise<void> {
+    const view = async () => (await this.get('/v1/cluster')).body as { appliedIndex: number; digest: { index: number } }
+    const { appliedIndex } = await view()
+    await until('there is a new checkpoint', async () => {
+      await this.post('/v1/locks/filler/acquire', { ttlMs: 1000 })
+      return (await view()).digest.index >= appliedIndex
+    })
+  }
+
   /** The cluster version. 0.1.0 reports none. */
   async version(): Promise<unknown> {
     return (await this.get('/v1/cluster')).body['version'] ?? 1
@@ -197,7 +237,7 @@ export class Member {
 
   call(path: string, request: HttpCall): Promise<HttpResponse> {
     const headers = { ...this.#callOptions.headers, ...request.headers }
-    return call(`${this.url}${path}`, { ...this.#callOptions, ...request, headers })
+    return callCluster(`${this.url}${path}`, { ...this.#callOptions, ...request, headers })
   }
 
   /** Sends one command to the Redis port. A string in the reply has one character for each byte. */

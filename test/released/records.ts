@@ -76,7 +76,7 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
   async '0.4.0'(records) {
     const job = records.path('scheduled').replace('/locks/', '/jobs/')
     await records.acquireAndEnd('scheduled', { once: 'given-up', maxAttempts: 1 }, 'release', { outcome: 'failed' })
-    await records.send(`${job}/schedule`, 204, { body: { dueAt: new Date(Date.now() + hourMs).toISOString() } })
+    await records.send(`${job}/schedule`, 204, { body: { dueAt: '2100-01-01T00:00:00Z' } })
     for (const verb of ['retry', 'run-now']) await records.send(`${job}/${verb}`, 200, { body: {} })
     await records.query(job, 200)
   },
@@ -86,7 +86,8 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
     await records.send('/v1/pauses', 200, { body: { scope: records.name('paused-*'), reason: 'freeze' } })
     await records.acquire('paused-free', 202, { session: await records.openSession(), ...wait })
 
-    const session = await records.openSession()
+    // A query about this session would change when its tombstone expires.
+    const session = String((await records.send('/v1/sessions', 201, { body: { ttlMs: hourMs } })).body['session'])
     const member = records.path(`group%2Fworkers%2F${session}`)
     const token = tokenIn(await records.send(`${member}/acquire`, 200, { body: { session } }))
     const metadata = { partitions: 2, isNumbered: true, status: 'active', round: 1 }
@@ -121,12 +122,23 @@ export function storeTombstones(cluster: MixedCluster, build: Build, prefix: str
   })
 }
 
+/** A read, or a retry of a request that has already taken effect. It changes nothing. */
+type Query = readonly [path: string, request: HttpCall]
+
+/** What is needed to check a set of records, as JSON. */
+export interface StoredRecords {
+  readonly prefix: string
+  readonly queries: readonly Query[]
+  /** The names of Redis keys. */
+  readonly keys: readonly string[]
+  readonly expected: unknown
+}
+
 export class Records {
   readonly cluster: MixedCluster
   readonly #prefix: string
   readonly #apiHeader: Readonly<Record<string, string>>
-  /** Reads, and retries of requests that have already taken effect. None of them changes anything. */
-  readonly #queries = new Map<string, readonly [path: string, request: HttpCall]>()
+  readonly #queries = new Map<string, Query>()
   readonly #keys: string[] = []
   #expected: unknown
 
@@ -138,14 +150,16 @@ export class Records {
 
   async fill(store: (records: Records) => Promise<void>): Promise<this> {
     await store(this)
-    this.#expected = await this.#responsesOf(this.cluster.member(0))
+    this.#expected = await responsesOf(this.cluster.member(0), this.toJSON())
     return this
   }
 
-  /** Asserts that the responses are those from when the records were stored. They may have gained fields. */
-  async check(t: Test, member: Member): Promise<void> {
-    const found = withoutNewFields(await this.#responsesOf(member), this.#expected)
-    t.strictSame(found, this.#expected, `${member.id} has all records named ${this.#prefix}-*`)
+  check(t: Test, member: Member): Promise<void> {
+    return checkRecords(t, member, this.toJSON())
+  }
+
+  toJSON(): StoredRecords {
+    return { prefix: this.#prefix, queries: [...this.#queries.values()], keys: this.#keys, expected: this.#expected }
   }
 
   name(suffix: string): string {
@@ -197,16 +211,22 @@ export class Records {
     this.#keys.push(key)
     await this.query(this.path(name), 200)
   }
+}
 
-  async #responsesOf(member: Member): Promise<unknown> {
-    const responses = []
-    for (const [path, request] of this.#queries.values()) {
-      const { status, text } = await member.call(path, request)
-      responses.push({ path, status, body: JSON.parse(text, (key, value) => (volatile.test(key) ? undefined : value)) })
-    }
-    for (const key of this.#keys) responses.push({ key, value: await member.redis('GET', key) })
-    return responses
+/** Asserts that the responses are those from when the records were stored. They may have gained fields. */
+export async function checkRecords(t: Test, member: Member, records: StoredRecords): Promise<void> {
+  const found = withoutNewFields(await responsesOf(member, records), records.expected)
+  t.strictSame(found, records.expected, `${member.id} has all records named ${records.prefix}-*`)
+}
+
+async function responsesOf(member: Member, { queries, keys }: StoredRecords): Promise<unknown> {
+  const responses = []
+  for (const [path, request] of queries) {
+    const { status, text } = await member.call(path, request)
+    responses.push({ path, status, body: JSON.parse(text, (key, value) => (volatile.test(key) ? undefined : value)) })
   }
+  for (const key of keys) responses.push({ key, value: await member.redis('GET', key) })
+  return responses
 }
 
 function withoutNewFields(found: unknown, expected: unknown): unknown {

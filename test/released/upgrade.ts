@@ -1,37 +1,39 @@
 // Runs the cluster of a release through an upgrade: it starts on the release, is killed and restarted on the current
 // build, rolled back, upgraded again and finalized. Starting nodes is the main cost, so all checks share this cluster,
 // in order.
-import { cpSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { cpSync } from 'node:fs'
 import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
+import { backUp, completeRun, expectRestore, expectRunDone } from './backups.ts'
+import type { Backup } from './backups.ts'
 import { current, isAtLeast, releaseOf } from './builds.ts'
 import type { Build } from './builds.ts'
-import { useCurrentClient, useReleasedClient, useUnfinalizedCluster } from './clients.ts'
+import { useCommands, useCurrentClient, useReleasedClient, useUnfinalizedCluster } from './clients.ts'
 import { underLoad } from './load.ts'
-import { MixedCluster } from './mixed-cluster.ts'
+import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import type { Member } from './mixed-cluster.ts'
 import { storeRecords, storeTombstones } from './records.ts'
 import { missingNames, servedNames } from './surface.ts'
 
-/** With frequent checkpoints, the builds compare their digests and send each other snapshots. */
-const flags = { 'checkpoint-entries': '40', 'log-tail-bytes': '2000' }
 const finalize = '/v1/cluster/finalize-upgrade'
 
 export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   const release = releaseOf(version)
-  const cluster = await MixedCluster.start(t, release, flags)
+  const cluster = await MixedCluster.start(t, release, { flags: frequentCheckpoints })
   if (isAtLeast(release, '0.2.0')) await cluster.replaceFirstMember(release)
   const first = cluster.member(0)
   // Between builds with the same cluster version, finalization changes nothing and rollback stays possible.
   const raisesVersion = release.clusterVersion < current.clusterVersion
-  await t.test('serves the current client and CLI', (t) => useCurrentClient(t, cluster, release))
+  await t.test('serves the current client and CLI', async (t) => {
+    await useCurrentClient(t, cluster, release)
+    await useCommands(t, cluster, { release, build: current })
+  })
 
   const releasedNames = await servedNames(cluster)
   const records = await storeRecords(cluster, release, 'released')
-  await checkpoint(first)
+  await first.checkpoint()
   const tombstones = await storeTombstones(cluster, release, 'tombstones')
   if (isAtLeast(release, '0.2.0')) await completeRun(first)
   const releasedBackup = await backUp(cluster)
@@ -55,9 +57,9 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
 
   await t.test('is rolled back, upgraded and finalized node by node while locks are held', (t) =>
     underLoad(t, { cluster, release }, async (progress) => {
-      await roll(cluster, release, progress)
+      await cluster.roll(release, progress)
       await records.check(t, first)
-      await roll(cluster, current, progress, async () => {
+      await cluster.roll(current, progress, async () => {
         if (raisesVersion) await expectIncomplete(t, first, release)
         await checkStops(t, cluster)
       })
@@ -67,7 +69,10 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
       await progress()
     }),
   )
-  await t.test('serves the client and CLI of the release', (t) => useReleasedClient(t, cluster, release))
+  await t.test('serves the client and CLI of the release', async (t) => {
+    await useReleasedClient(t, cluster, release)
+    await useCommands(t, cluster, { release, build: release })
+  })
   if (raisesVersion)
     await t.test('cannot be rolled back after finalization', (t) => expectNoRollback(t, cluster, release))
 
@@ -85,20 +90,6 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
   await t.test('is restored by the release from a backup that the current build took before finalization', (t) =>
     expectRestore(t, unfinalizedBackup, { release, build: release }),
   )
-}
-
-/** Switches the members to `build` one by one. On the way, each of the two builds leads followers of the other. */
-async function roll(cluster: MixedCluster, build: Build, progress: () => Promise<void>, beforeLast = async () => {}) {
-  const [first, second, last] = [cluster.member(0), cluster.member(1), cluster.member(2)]
-  await first.switchTo(build)
-  await cluster.transferTo(first)
-  await progress()
-  await second.switchTo(build)
-  await cluster.transferTo(last)
-  await progress()
-  await beforeLast()
-  await last.switchTo(build)
-  await progress()
 }
 
 async function expectIncomplete(t: Test, member: Member, release: Build): Promise<void> {
@@ -129,7 +120,7 @@ async function finalizeAndCrash(t: Test, cluster: MixedCluster, release: Build):
   await until('the upgrade is finalized', async () => (await member.post(finalize)).status === 200)
   await cluster.reachesVersion(current.clusterVersion)
   stored.push(await storeTombstones(cluster, current, 'finalized'), await storeRecords(cluster, current, 'current'))
-  await checkpoint(member)
+  await member.checkpoint()
   await member.node.kill()
   member.start(current)
   await member.ready()
@@ -161,47 +152,11 @@ async function expectNoRollback(t: Test, cluster: MixedCluster, release: Build):
   await member.ready()
 }
 
-/** Writes entries until the member has a checkpoint of everything that it has applied so far. */
-async function checkpoint(member: Member): Promise<void> {
-  const view = async () => (await member.get('/v1/cluster')).body as { appliedIndex: number; digest: { index: number } }
-  const { appliedIndex } = await view()
-  await until('there is a new checkpoint', async () => {
-    await member.post('/v1/locks/filler/acquire', { ttlMs: 1000 })
-    return (await view()).digest.index >= appliedIndex
-  })
-}
-
-/** Takes a backup in which `session` holds `lock` with `token`. */
-async function backUp(cluster: MixedCluster) {
-  const member = cluster.member(0)
-  const session = String((await member.post('/v1/sessions', { ttlMs: 3_600_000 })).body['session'])
-  const lock = `/v1/locks/backup-${session}`
-  const token = tokenIn(await member.post(`${lock}/acquire`, { session }))
-  const file = join(cluster.directory, `${session}.backup`)
-  writeFileSync(file, (await member.get('/v1/backup')).bytes)
-  return { file, session, lock, token }
-}
-
-async function expectRestore(
-  t: Test,
-  { file, session, lock, token }: Awaited<ReturnType<typeof backUp>>,
-  { release, build }: { readonly release: Build; readonly build: Build },
-): Promise<void> {
-  const cluster = await MixedCluster.prepare(t, release, 1)
-  await cluster.restartAll(build, { restore: file })
-  await cluster.reachesVersion(build.clusterVersion)
-  const member = cluster.member(0)
-  t.has(await member.post(`/v1/sessions/${session}/renew`), { status: 410 })
-  t.has(await member.post(`${lock}/release`, { token }), { status: 412 })
-  t.ok(tokenIn(await member.post(`${lock}/acquire`)) > token, 'fencing tokens keep growing')
-  if (build === current && isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
-}
-
 /** Recovers a copy of the first member's data directory, in which the backup's session has the largest TTL. */
 async function expectRecovery(
   t: Test,
   old: MixedCluster,
-  { release, backup }: { readonly release: Build; readonly backup: Awaited<ReturnType<typeof backUp>> },
+  { release, backup }: { readonly release: Build; readonly backup: Backup },
 ): Promise<void> {
   const { id, node } = old.member(0)
   const cluster = await MixedCluster.prepare(t, release, 1)
@@ -218,13 +173,4 @@ async function expectRecovery(
   if (isAtLeast(release, '0.2.0')) await expectRunDone(t, member)
   await member.post('/v1/cluster/quarantine/shorten', { remainingMs: 0 })
   t.ok(tokenIn(await member.post(`${backup.lock}/acquire`)) > backup.token, 'fencing tokens keep growing')
-}
-
-async function completeRun(member: Member): Promise<void> {
-  const token = tokenIn(await member.post('/v1/locks/migration/acquire', { once: 'schema-1' }))
-  await member.post('/v1/locks/migration/release', { token })
-}
-
-async function expectRunDone(t: Test, member: Member): Promise<void> {
-  t.has(await member.post('/v1/locks/migration/acquire', { once: 'schema-1' }), { body: { code: 'already_done' } })
 }

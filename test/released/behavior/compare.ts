@@ -1,43 +1,40 @@
-// Runs every scenario on two builds, and checks that programs written for the earlier one would notice no difference.
-import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+// Runs scenarios on the current build, and checks that programs written for a release would notice no difference from
+// that release's recording.
 import type { Test } from 'tap'
-import { root } from '../../support/compiled.ts'
-import { current } from '../builds.ts'
-import type { Build } from '../builds.ts'
+import { current, latestRelease, releases } from '../builds.ts'
 import { corrections } from './corrections.ts'
-import { differences } from './differences.ts'
-import { record } from './record.ts'
-import type { Result } from './record.ts'
+import { changesBetween } from './differences.ts'
+import { play } from './play.ts'
+import { readRecording, scenarios, stepsOf } from './recordings.ts'
 
-const scenarios = join(root, 'test/released/behavior/scenarios')
+/** These commands give a node two seconds or less to respond. They change nothing, so CI can leave them out. */
+const hasDeadline = (step: string): boolean => /holdfast (status|top) |--timeout/.test(step)
 
-export interface Comparison {
-  /** The steps of all scenarios, with their results on the earlier build. */
-  readonly results: readonly (readonly [step: string, result: Result])[]
-  /** One line for each difference: `STEP | FIELD: BEFORE -> AFTER`. */
-  readonly changes: readonly string[]
-}
-
-export async function compare(
-  t: Test,
-  { baseline, later }: { readonly baseline: Build; readonly later: Build },
-): Promise<Comparison> {
-  const results: [string, Result][] = []
-  const changes: string[] = []
-  for (const file of readdirSync(scenarios)) {
-    const recordOn = (build: Build) => record(t, join(scenarios, file), { build, baseline })
-    const [before, after] = await Promise.all([recordOn(baseline), recordOn(later)])
-    results.push(...before)
-    for (const [step, result] of before)
-      changes.push(...differences(result, after.get(step)).map((difference) => `${step} | ${difference}`))
+/**
+ * Tests one tier's share of the scenarios. CI has those of the latest release, except for `cluster`, whose membership
+ * changes report another result if the machine stalls. One run serves all releases with the same steps.
+ */
+export function testBehavior(t: Test, tier: 'long' | 'release'): void {
+  const isCompared = (line: string): boolean => tier === 'release' || !hasDeadline(line)
+  for (const scenario of scenarios) {
+    const texts = releases.map((release) => stepsOf(scenario, release).join('\n'))
+    for (const text of new Set(texts.filter(Boolean))) {
+      const group = releases.filter((_, position) => texts[position] === text)
+      const isInCi = group.includes(latestRelease) && scenario !== 'cluster'
+      if (tier === 'long' ? !isInCi : isInCi && !hasDeadline(text)) continue
+      t.test(`${scenario}.txt has the results of ${group.map(({ version }) => version).join(' and ')}`, async (t) => {
+        const recorded = group.map((release) => [release.version, readRecording(scenario, release)] as const)
+        const results = await play(t, current, text.split('\n').filter(isCompared))
+        for (const [version, recording] of recorded) {
+          const corrected = corrections.filter((each) => each.scenario === scenario && each.releases.includes(version))
+          const expected = corrected.flatMap(({ changes }) => changes)
+          t.same(
+            changesBetween(recording, results).filter(isCompared).toSorted(),
+            expected.filter(isCompared).toSorted(),
+            `the only differences from ${version} are those in corrections.ts`,
+          )
+        }
+      })
+    }
   }
-  return { results, changes }
-}
-
-export async function testBehaviorOf(t: Test, release: Build): Promise<Comparison> {
-  const comparison = await compare(t, { baseline: release, later: current })
-  const corrected = corrections.flatMap(({ releases, changes }) => (releases.includes(release.version) ? changes : []))
-  t.same(comparison.changes.toSorted(), corrected.toSorted(), 'the only differences are those in corrections.ts')
-  return comparison
 }

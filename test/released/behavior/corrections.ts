@@ -4,6 +4,7 @@
 export interface Correction {
   /** The releases that have the wrong result. */
   readonly releases: readonly string[]
+  readonly scenario: string
   readonly reason: string
   /** The differences, exactly as the comparison reports them. */
   readonly changes: readonly string[]
@@ -12,6 +13,7 @@ export interface Correction {
 export const corrections: readonly Correction[] = [
   {
     releases: ['0.4.0'],
+    scenario: 'jobs',
     reason: 'A job that has not run yet is not an error, and was none before 0.4.0.',
     changes: [
       'holdfast runs missing --json | code: 117 -> 0',
@@ -20,6 +22,7 @@ export const corrections: readonly Correction[] = [
   },
   {
     releases: ['0.4.0'],
+    scenario: 'cluster',
     reason: 'The documented migration to access control stalled if it waited for `status` after each restart.',
     changes: [
       'holdfast status # report and open | code: 120 -> 0',
@@ -28,6 +31,7 @@ export const corrections: readonly Correction[] = [
   },
   {
     releases: ['0.4.0'],
+    scenario: 'node',
     reason: 'The value was renamed together with a label for people, which broke the scripts that read it.',
     changes: [
       'as anonymous holdfast status --json | output.nodes.0.why: "denied" -> "refused"',
@@ -36,6 +40,7 @@ export const corrections: readonly Correction[] = [
   },
   {
     releases: ['0.3.0'],
+    scenario: 'cluster',
     reason: 'A cluster was reported as healthy although some of its nodes could accept a revoked key.',
     changes: ['holdfast status # different access files | code: 0 -> 120'],
   },

@@ -5,10 +5,10 @@ import { call } from '../../support/processes/http-client.ts'
 import { fileOf } from '../builds.ts'
 import type { Build } from '../builds.ts'
 import { commandNames } from '../surface.ts'
-import type { Comparison } from './compare.ts'
-import { isSuccess } from './record.ts'
+import { isSuccess, readRecording, scenarios } from './recordings.ts'
 
-export async function uncoveredNames(release: Build, results: Comparison['results']): Promise<readonly string[]> {
+export async function uncoveredNames(release: Build): Promise<readonly string[]> {
+  const results = scenarios.flatMap((scenario) => [...readRecording(scenario, release)])
   const steps = results.filter(([, result]) => isSuccess(result)).map(([step]) => step)
   const commands = (await commandNames(release)).flatMap((name) => /^command (.*)(?<! help)$/.exec(name)?.[1] ?? [])
   return [...commands, ...(await routesOf(release))].filter((name) => {

@@ -1,4 +1,5 @@
 // Finds the differences between two results that a program could notice. A new field is not one of them.
+import type { Recording } from './recordings.ts'
 
 /** Only the types of these fields are compared. */
 const unstableFields = [
@@ -10,6 +11,8 @@ const unstableFields = [
   /^(term|\w*[iI]ndex)$/,
   // Measurements of the machine, and a token that is derived from its clock.
   /^(firstToken|usage|\w*[bB]ytes)$/,
+  // Times by the random ids of keys, which are written periodically.
+  /^lastUsed$/,
   // Properties of the build.
   /^(program|version)$/,
 ]
@@ -21,13 +24,33 @@ const placeholders = [
   [/[\da-f][\da-f.-]{11,}/g, '<id>'],
 ] as const
 
+/** Returns one line for each difference: `STEP | FIELD: BEFORE -> AFTER`. */
+export function changesBetween(before: Recording, after: Recording): readonly string[] {
+  return [...before].flatMap(([step, result]) =>
+    differences(result, after.get(step)).map((line) => `${step} | ${line}`),
+  )
+}
+
 /** Returns a line such as `output.nodes.0.why: "refused" -> "denied"` for each difference. */
 export function differences(before: unknown, after: unknown, path: readonly string[] = []): readonly string[] {
-  const isUnstable = unstableFields.some((pattern) => pattern.test(path.at(-1) ?? ''))
+  const isUnstable = isUnstableField(path.at(-1) ?? '')
   const [was, is] = [before, after].map(isUnstable ? typeOf : summarize)
   if (was !== is) return [`${path.join('.')}: ${was} -> ${is}`]
   if (isUnstable || !(before instanceof Object && after instanceof Object)) return []
   return Object.entries(before).flatMap(([key, value]) => differences(value, Reflect.get(after, key), [...path, key]))
+}
+
+/** Replaces everything that `differences` ignores with constants, so that every run gives the same recording. */
+export function normalize(result: object): unknown {
+  const blanks: Readonly<Record<string, unknown>> = { string: '', number: 0, boolean: false, list: [], object: {} }
+  return JSON.parse(JSON.stringify(result), (key, value: unknown) => {
+    if (isUnstableField(key)) return blanks[typeOf(value)] ?? null
+    return typeof value === 'string' ? JSON.parse(summarize(value)) : value
+  })
+}
+
+function isUnstableField(key: string): boolean {
+  return unstableFields.some((pattern) => pattern.test(key))
 }
 
 function typeOf(value: unknown): string {

@@ -1,45 +1,19 @@
-// Runs a scenario on the nodes and the CLI of one build, and records the result of each step. The README of the release
+// Runs a scenario on the nodes and the CLI of one build, and returns the result of each step. The README of the release
 // tests describes the format of a scenario.
-import { readFileSync, rmSync } from 'node:fs'
+import { rmSync } from 'node:fs'
 import type { Test } from 'tap'
 import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { fileOf, isAtLeast, startScript } from '../builds.ts'
+import { fileOf, startScript } from '../builds.ts'
 import type { Build } from '../builds.ts'
+import { isSuccess } from './recordings.ts'
+import type { Recording, Result } from './recordings.ts'
 
-/** What a program can observe of a command or request. */
-export interface Result {
-  /** The HTTP status, the exit code, or the signal that ended the command. */
-  readonly code: number | string
-  /** The JSON of the response, or that of the first line of standard output. */
-  readonly output?: unknown
-  /** The error that a command prints with `--json`. */
-  readonly error?: unknown
-  readonly contentType?: string | undefined
-}
-
-/** The results by the text of their steps. A step that is repeated needs a comment to make its text unique. */
-export type Recording = ReadonlyMap<string, Result>
-
-export function isSuccess({ code }: Result): boolean {
-  return code === 0 || code === 'SIGKILL' || (typeof code === 'number' && code >= 200 && code < 300)
-}
-
-/** Runs the steps that `baseline` supports. `build` is that release or a later one. */
-export async function record(
-  t: Test,
-  file: string,
-  { build, baseline }: { readonly build: Build; readonly baseline: Build },
-): Promise<Recording> {
+export async function play(t: Test, build: Build, steps: readonly string[]): Promise<Recording> {
   const player = new Player(t, build, await ProcessCluster.prepare(t, 3))
-  let isSupported = true
-  for (const line of readFileSync(file, 'utf8').split('\n')) {
-    const [, relation, version] = /^\[(since|before) (.*)\]$/.exec(line) ?? []
-    if (version !== undefined) isSupported = isAtLeast(baseline, version) === (relation === 'since')
-    else if (isSupported && /^\w/.test(line))
-      await player.play(line).catch((cause: unknown) => {
-        throw new Error(`${build.version} cannot run the step "${line}": ${String(cause)}`, { cause })
-      })
-  }
+  for (const step of steps)
+    await player.play(step).catch((cause: unknown) => {
+      throw new Error(`${build.version} cannot run the step "${step}": ${String(cause)}`, { cause })
+    })
   await player.killNodes()
   return player.results
 }
