@@ -1,4 +1,4 @@
-// Checks the contents of the packed tarball. git.process.test.ts covers packing a clone that was never built.
+// Checks the contents of the packed tarball. git.release.test.ts covers packing a clone that was never built.
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join, relative } from 'node:path'

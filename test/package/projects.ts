@@ -59,3 +59,14 @@ export function installTools(t: Test, ...packages: readonly string[]): string {
   tools.run('npm', 'install', '--no-audit', '--no-fund', ...packages)
   return join(tools.directory, 'node_modules/.bin')
 }
+
+/** Asserts that the installed package writes certificates and runs a cluster. */
+export function runsCluster(t: Test, project: Project): void {
+  project.add('cluster.mjs')
+  t.match(
+    project.run('holdfast', 'tls', 'ca', '--dir', 'tls'),
+    /ca\.pem/,
+    'the X.509 library finds its peer dependencies',
+  )
+  t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
+}

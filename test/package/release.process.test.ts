@@ -1,11 +1,11 @@
-// Checks the release command, which packed this suite's tarballs. The `python` and `chart` suites check its other files.
+// Checks the release command, which packed this suite's tarballs. The `python` and `deploy` suites check its other files.
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, readdirSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import t from 'tap'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { root } from '../support/compiled.ts'
-import { clientTarball, createProject, fullTarball, version } from './projects.ts'
+import { clientTarball, createProject, fullTarball } from './projects.ts'
 
 /** Runs the command on a machine whose only programs are in `cwd`. */
 function release(cwd: string, ...flags: readonly string[]) {
@@ -43,15 +43,4 @@ t.test('it rejects a directory that has files', async (t) => {
   const { directory } = createProject(t)
   t.match(release(directory, '--only', 'client', '--into', '.'), { status: 1, stderr: /is not empty/ })
   t.same(readdirSync(directory), ['package.json'])
-})
-
-t.test('npm ci installs a vendored client in another checkout, without a registry', async (t) => {
-  const [project, checkout] = [createProject(t), createProject(t)]
-  const vendored = `vendor/${basename(clientTarball)}`
-  mkdirSync(join(project.directory, 'vendor'))
-  cpSync(clientTarball, join(project.directory, vendored))
-  project.run('npm', 'install', '--no-audit', '--offline', '--package-lock-only', `./${vendored}`)
-  cpSync(project.directory, checkout.directory, { recursive: true })
-  checkout.run('npm', 'ci', '--no-audit', '--offline', '--cache', temporaryDirectory(t))
-  t.equal(checkout.run('holdfast', '--version'), `${version}\n`)
 })

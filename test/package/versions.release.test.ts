@@ -1,4 +1,4 @@
-// Tests the package, its client and a cluster on newer Node.js versions, which the `engines` suite installs.
+// Tests the package, its client and a cluster on newer Node.js versions.
 import { join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'

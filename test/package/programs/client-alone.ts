@@ -9,9 +9,9 @@ function wasRenewed(name: string): boolean {
 }
 
 async function main(): Promise<void> {
-  const client = new LockClient({ endpoints: [String(process.env['HOLDFAST_ENDPOINTS'])] })
-  const lock = await client.acquire('report', { ttlMs: 6000 })
-  while (!wasRenewed('report'));
+  const client = new LockClient({ endpoints: [String(process.env['HOLDFAST_ENDPOINTS'])], timeoutMs: 60_000 })
+  const lock = await client.acquire('report', { ttlMs: 20_000 })
+  while (!wasRenewed('report')) execFileSync('sleep', ['2'])
   await lock.release()
   await client.close()
   console.log(LockClient.name, GuardError.name, 'renewed')

@@ -15,15 +15,19 @@ const nodes = addresses.slice(0, 3).map((http, n) => {
 })
 process.on('exit', () => nodes.forEach((node) => node.kill('SIGKILL')))
 
-const client = new LockClient({ endpoints, timeoutMs: 60_000 })
+const client = new LockClient({ endpoints, ttlMs: 300_000, timeoutMs: 60_000 })
 const token = await client.withLock('report', async (work) => work.token)
 await client.close()
 
 const env = { ...process.env, HOLDFAST_ENDPOINTS: endpoints.join() }
-const next = execFileSync(holdfast, ['run', 'report', '--', 'sh', '-c', 'echo $HOLDFAST_TOKEN'], {
-  env,
-  encoding: 'utf8',
-})
+const next = execFileSync(
+  holdfast,
+  ['run', 'report', '--ttl', '5m', '--timeout', '1m', '--', 'sh', '-c', 'echo $HOLDFAST_TOKEN'],
+  {
+    env,
+    encoding: 'utf8',
+  },
+)
 assert(Number(next) > token, `${next} after ${token}`)
 
 const codes = nodes.map((node) => once(node, 'exit'))

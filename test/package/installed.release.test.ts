@@ -1,0 +1,87 @@
+// Installs the packages with other package managers, and uses them with old compilers and with Jest.
+import { cpSync, mkdirSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import t from 'tap'
+import { start } from '../support/processes/command-line.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { clientTarball, createProject, fullTarball, installTools, runsCluster, version } from './projects.ts'
+
+const strict = ['--strict', '--target', 'es2022', '--types', 'node', '--skipDefaultLibCheck']
+
+/** Installing takes most of the time, so the tests of compilers and test runners share a project. */
+const npmProject = createProject(t)
+
+t.test('npm 10 keeps every package that the server needs with --omit=optional', async (t) => {
+  const project = createProject(t).using(installTools(t, 'npm@10'))
+  t.match(project.run('npm', '--version'), /^10\./)
+  project.run('npm', 'install', '--no-audit', '--engine-strict', '--package-lock-only', fullTarball)
+  project.run('npm', 'ci', '--no-audit', '--engine-strict', '--omit=optional')
+  runsCluster(t, project)
+})
+
+for (const manager of ['yarn', 'pnpm'])
+  t.test(`${manager} installs it`, async (t) => {
+    const project = createProject(t).using(installTools(t, `${manager}@${manager === 'yarn' ? 1 : 10}`))
+    project.run(manager, 'add', fullTarball)
+    runsCluster(t, project)
+  })
+
+t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', fullTarball, 'typescript@5.0', '@types/node@20')
+  project.add('app.ts')
+  for (const [type, module] of [
+    ['commonjs', 'node16'],
+    ['commonjs', 'commonjs'],
+    ['module', 'node16'],
+  ] as const) {
+    project.run('npm', 'pkg', 'set', `type=${type}`)
+    project.run('tsc', ...strict, '--module', module, 'app.ts')
+    t.equal(project.run('node', 'app.js'), 'lock_held 1\n', `${type}, --module ${module}`)
+  }
+})
+
+t.test("the testing kit's client has the type of holdfast-client, and the other way round", async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', clientTarball)
+  project.add('both-packages.ts')
+  for (const type of ['commonjs', 'module']) {
+    project.run('npm', 'pkg', 'set', `type=${type}`)
+    t.doesNotThrow(() => project.run('tsc', ...strict, '--module', 'node16', '--noEmit', 'both-packages.ts'), type)
+  }
+})
+
+t.test('Jest loads the client and the testing kit without any configuration', async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', 'jest@30')
+  project.run('npm', 'pkg', 'delete', 'type')
+  project.add('import.test.js')
+  t.doesNotThrow(() => project.run('jest'))
+})
+
+t.test('TypeScript 5.0 compiles a program with the client-only package, and it runs', async (t) => {
+  const project = createProject(t)
+  const port = await freePort()
+  await start(t, ['dev', '--port', String(port), '--data', temporaryDirectory(t)]).waitForOutput('Control-C')
+  const cluster = `HOLDFAST_ENDPOINTS=http://127.0.0.1:${port}`
+  project.run('npm', 'install', '--no-audit', clientTarball, 'typescript@5.0', '@types/node@20')
+  project.add('client-alone.ts')
+  for (const type of ['commonjs', 'module']) {
+    project.run('npm', 'pkg', 'set', `type=${type}`)
+    project.run('tsc', ...strict, '--module', 'node16', 'client-alone.ts')
+    const said = project.run('env', cluster, 'node', '--no-experimental-require-module', 'client-alone.js')
+    t.equal(said, 'LockClient GuardError renewed\n', type)
+  }
+})
+
+t.test('npm ci installs a vendored client in another checkout, without a registry', async (t) => {
+  const [project, checkout] = [createProject(t), createProject(t)]
+  const vendored = `vendor/${basename(clientTarball)}`
+  mkdirSync(join(project.directory, 'vendor'))
+  cpSync(clientTarball, join(project.directory, vendored))
+  project.run('npm', 'install', '--no-audit', '--offline', '--package-lock-only', `./${vendored}`)
+  cpSync(project.directory, checkout.directory, { recursive: true })
+  checkout.run('npm', 'ci', '--no-audit', '--offline', '--cache', temporaryDirectory(t))
+  t.equal(checkout.run('holdfast', '--version'), `${version}\n`)
+})
