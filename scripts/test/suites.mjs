@@ -197,10 +197,11 @@ export const suites = [
     about: 'the Helm chart and the Kubernetes manifests, also under real controllers, and the Compose file',
     directory: 'install/',
     budget: 0.05,
-    needs: [helm, debian('jq'), debian('prometheus', 'promtool')],
+    needs: [helm, debian('jq')],
     releaseNeeds: [
       root,
       releases,
+      debian('prometheus', 'promtool'),
       conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
       ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
       debian('redis-tools', 'redis-cli'),

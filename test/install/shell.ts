@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
-/** The tools that the `chart`, `debian` and `deploy` suites install. */
+/** The tools that the `debian` and `deploy` suites install. */
 export const installed = {
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
   helm: join(root, 'node_modules/.cache/holdfast-helm'),

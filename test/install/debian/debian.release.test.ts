@@ -127,7 +127,7 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   await hostShell(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
     cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
-    (cd former/usr/lib/holdfast; npm ci --omit=dev --no-audit --no-fund --loglevel=error)
+    (cd former/usr/lib/holdfast; npm ci --omit=dev --prefer-offline --no-audit --no-fund --loglevel=error)
     sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
     sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)
