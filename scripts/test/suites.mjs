@@ -44,8 +44,8 @@ import {
 /** See test/support/run-count.ts. */
 const reducedCounts = { TEST_RUNS: 'reduced' }
 const newestNode = nodejs(26)
-const oldestPython = conda('holdfast-python/oldest', 'pytest', [
-  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'flit-core', 'pytest'],
+const oldestPython = conda('holdfast-python/3.10', 'pytest', [
+  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'flit-core', 'pytest', 'gevent'],
   ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
 ])
 const pythonFrameworks = conda('holdfast-python/frameworks', 'python', [
@@ -126,7 +126,8 @@ export const suites = [
     about: 'the Python client: its linters and wheel, and real clusters and databases',
     directory: 'python/',
     budget: 0.4,
-    needs: [oldestPython, pythonFrameworks, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
+    needs: [oldestPython, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
+    releaseNeeds: [pythonFrameworks],
     coverage: false,
   },
   {

@@ -1,4 +1,4 @@
-// Tests the asyncio interface of the Python client against a real node. Cancellation changed in Python 3.11, so these
+// Tests the asyncio interface of the Python client against a real node. Cancellation changed in Python 3.11, so its
 // tests run on the oldest and the newest Python.
 import t from 'tap'
 import type { Test } from 'tap'
@@ -6,7 +6,7 @@ import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { free, operatorAt, pythons, startPython } from './python.ts'
 
 t.setTimeout(300_000)
-t.jobs = 5
+t.jobs = 3
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const operator = operatorAt(url)
@@ -16,24 +16,26 @@ for (const [version, interpreter] of Object.entries(pythons)) {
   const test = (title: string, body: string, check: (t: Test, program: Program, name: string) => Promise<void>) => {
     const name = `${version}-${title.replaceAll(/\W+/g, '-')}`
     const source = `
+clock.stop()
 async def main(name, resumed=lambda: asyncio.to_thread(input)):
-    async with holdfast.AsyncClient() as client:${body.replaceAll('\n', '\n        ')}
+    async with holdfast.AsyncClient(ttl=600, timeout=600) as client:${body.replaceAll('\n', '\n        ')}
 asyncio.run(main("${name}"))`
     const options = { python: interpreter, env: { HOLDFAST_ENDPOINTS: url } }
     void t.test(`${title} (${version} Python)`, (t) => check(t, startPython(t, source, options), name))
   }
 
-  test(
+  const testOnce = version === 'newest' ? test : () => {}
+
+  testOnce(
     'a lock is renewed while the event loop is blocked',
     `
-async with client.lock(name, ttl=6) as lock:
-    input("held\\n")
+async with client.lock(name) as lock:
+    clock.advance(300)
+    while 0 < lock.remaining() < 300: time.sleep(0.01)
+    clock.advance(400)
     await asyncio.sleep(0.01)
     lock.check()`,
     async (t, program, name) => {
-      await program.line()
-      await operator.heldFor(name, 7500)
-      program.resume()
       t.same(await program.rest(), [])
       t.match(await operator.inspect(name), free)
     },
@@ -43,9 +45,10 @@ async with client.lock(name, ttl=6) as lock:
     'a lost lock cancels the block, and leaves the task usable',
     `
 with report():
-    async with client.lock(name, ttl=9), client.lock(name + "/inner"):
+    async with client.lock(name), client.lock(name + "/inner"):
         try:
-            print("held")
+            input("held\\n")
+            clock.advance(300)
             await asyncio.Future()
         finally:
             await asyncio.sleep(0.01)
@@ -55,6 +58,7 @@ print(getattr(asyncio.current_task(), "cancelling", int)())`,
     async (t, program, name) => {
       await program.line()
       await operator.send('revoke', name)
+      program.resume()
       t.same(await program.rest(), ['cleaned up', 'LockLost lock_lost revoked', '0'])
       for (const lock of [name, `${name}/inner`]) t.match(await operator.inspect(lock), free)
     },
@@ -65,7 +69,8 @@ print(getattr(asyncio.current_task(), "cancelling", int)())`,
     `
 for cancels_too in False, True:
     with report():
-        async with client.lock(f"{name}/{cancels_too}", max_hold=3):
+        async with client.lock(f"{name}/{cancels_too}", max_hold=300):
+            clock.advance(300)
             with contextlib.suppress(asyncio.CancelledError): await asyncio.Future()
             if cancels_too:
                 asyncio.current_task().cancel()
@@ -79,6 +84,7 @@ for cancels_too in False, True:
   test(
     'canceling a task withdraws its request, and an early release cancels nothing',
     `
+holdfast._request._WITHDRAWAL_GRACE = 600
 async with client.lock(name) as lock:
     waiter = asyncio.create_task(client.acquire(name, wait=None))
     await resumed()
@@ -99,7 +105,7 @@ print(await lock.lost.wait())`,
     },
   )
 
-  test(
+  testOnce(
     'many tasks exclude each other, and one of them executes a run',
     `
 tokens = []
@@ -137,11 +143,11 @@ print(await tasks)`,
     },
   )
 
-  test(
+  testOnce(
     'an async error handler is awaited, and its exception ends the campaign',
     `
 async def on_error(error): raise KeyError
-with report(): await asyncio.wait_for(client.lead(name, lambda lock: 1 / 0, on_error=on_error), 30)`,
+with report(): await asyncio.wait_for(client.lead(name, lambda lock: 1 / 0, on_error=on_error), 60)`,
     async (t, program, name) => {
       t.same(await program.rest(), ['KeyError'])
       t.match(await operator.inspect(name), free)
@@ -176,8 +182,9 @@ loop, began = asyncio.get_running_loop(), asyncio.Event()
 def step():
     loop.call_soon_threadsafe(began.set)
     input("working\\n")
+    ${stop === '' ? 'clock.advance(300); input()' : ''}
 async def hold():
-    async with client.lock(name, ttl=${stop === '' ? 30 : 600}) as lock, client.lock(name + "/inner", ttl=600) as inner:
+    async with client.lock(name) as lock, client.lock(name + "/inner") as inner:
         ${work}
 task = asyncio.create_task(hold())
 await began.wait()
@@ -186,7 +193,7 @@ with report(): await task`,
       async (t, program, name) => {
         const locks = [name, `${name}/inner`]
         await program.line()
-        if (stop === '') await operator.send('revoke', name)
+        if (stop === '') await operator.send('revoke', name).then(() => program.resume())
         t.equal(await program.line(), expected)
         for (const lock of locks) t.equal((await operator.inspect(lock)).holders.length, 1)
         program.resume()

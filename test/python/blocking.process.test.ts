@@ -13,7 +13,7 @@ t.jobs = 3
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const operator = operatorAt(url)
 const python = (t: Test, program: string) =>
-  startPython(t, `client = holdfast.Client()\n${program}`, { env: { HOLDFAST_ENDPOINTS: url } })
+  startPython(t, `clock.stop()\nclient = holdfast.Client(ttl=600)\n${program}`, { env: { HOLDFAST_ENDPOINTS: url } })
 
 t.test('a holder has a name, and its options reach the cluster', async (t) => {
   const program = python(
@@ -129,15 +129,17 @@ t.test('a revoked lock sets the event in every thread, and passes on when the bl
   const program = python(
     t,
     `
-with report(), client.lock("revoked", ttl=9) as lock:
+with report(), client.lock("revoked") as lock:
     helper = threading.Thread(target=lambda: print(lock.lost.wait()))
-    print("held")
     helper.start()
+    input("held\\n")
+    clock.advance(300)
     helper.join()
     input()`,
   )
   await program.line()
   await operator.send('revoke', 'revoked', { reason: 'wrong file' })
+  program.resume()
   t.equal(await program.line(), 'True')
   t.match((await operator.inspect('revoked')).holders, [{ revoked: true }], 'the work is still running')
   program.resume()
@@ -160,9 +162,9 @@ t.test('a call that holds the GIL beyond the lease, or a suspension, fails the n
   const program = python(
     t,
     `
-import ctypes
-with report(), client.lock("gil", ttl=2) as lock:
-    ctypes.PyDLL(None).sleep(3)
+sys.setswitchinterval(600)  # This thread keeps the GIL until it blocks.
+with report(), client.lock("gil") as lock:
+    clock.advance(600)
     print(lock.lost.is_set())
 with report(), client.lock("suspended", ttl=600) as lock:
     read = time.clock_gettime
@@ -177,7 +179,7 @@ t.test('a forked child uses the client, but neither releases nor renews the lock
     t,
     `
 client.leader("warm connection")
-with report(), client, client.lock("forked", ttl=6) as lock:
+with report(), client, client.lock("forked") as lock:
     if (child := os.fork()) == 0:
         with client.lock("child", owner=str(os.getpid())) as own: print(lock.remaining(), own.remaining() > 0)
     else:
@@ -185,6 +187,8 @@ with report(), client, client.lock("forked", ttl=6) as lock:
         lock.check()
         print(lock.token)
         input()
+        client.acquire("orphaned", ttl=2)
+        clock.start()
         if os.fork() == 0: input()
         os._exit(0)`,
   )
@@ -194,7 +198,7 @@ with report(), client, client.lock("forked", ttl=6) as lock:
   const exited = new Promise((resolve) => program.child.once('exit', resolve))
   program.resume()
   await exited
-  const next = await operator.send('acquire', 'forked', { waitMs: 60_000 })
+  const next = await operator.send('acquire', 'orphaned', { waitMs: 60_000 })
   t.equal(next.status, 200, 'the lock expires although the second child is alive')
 })
 
@@ -202,7 +206,6 @@ t.test('Ctrl-C leaves no request, wherever it interrupts an acquire', async (t) 
   const program = python(
     t,
     `
-import itertools
 def interrupt_at(step):
     steps = itertools.count()
     def trace(frame, event, _):
@@ -262,6 +265,7 @@ t.test('work that ignores the closing of its client keeps the lock until it expi
     `
 client = holdfast.Client(timeout=0.1, ttl=600)
 with report(), client.lock("stubborn"):
+    clock.start()
     closer = threading.Thread(target=client.close)
     closer.start()
     closer.join()`,
@@ -316,7 +320,7 @@ with report(): client.once("failing", "closed", lambda _: client.close())`,
 })
 
 t.test('Python and Node.js candidates share an election, and observe each other', async (t) => {
-  await using node = new LockClient({ endpoints: [url], owner: 'node' })
+  await using node = new LockClient({ endpoints: [url], owner: 'node', ttlMs: 600_000, timeoutMs: 600_000 })
   const observer = python(
     t,
     'for leader in client.observe("primary 1"): print(leader and (leader.owner, leader.value))',
@@ -351,7 +355,7 @@ t.test('a leader whose work keeps failing logs each failure and backs off', asyn
     `
 terms = []
 def work(lock):
-    terms.append(holdfast.now())
+    terms.append(time.monotonic())
     if len(terms) < 3: raise KeyError("typo")
 client.lead("flapping", work)
 print(terms[2] - terms[1] >= 1)`,

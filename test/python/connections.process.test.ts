@@ -8,8 +8,9 @@ import { createServer } from 'node:http'
 import type { ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { join } from 'node:path'
+import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { startPython } from './python.ts'
+import { inOrder, startPython } from './python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3
@@ -29,11 +30,15 @@ async function serve(t: Test, respond: (response: ServerResponse, connection: nu
   t.teardown(() => server.close().closeAllConnections())
   const { port } = server.address() as AddressInfo
   const url = `http://127.0.0.1:${port}`
-  const run = (program: string) => startPython(t, program, { env: { HOLDFAST_ENDPOINTS: url } }).rest()
+  const run = (program: string) =>
+    startPython(t, `clock.stop()\n${program}`, { env: { HOLDFAST_ENDPOINTS: url } }).rest()
   return { port, url, sockets, run }
 }
 
-const read = 'with report(): holdfast.Client().leader("a")'
+const read = 'with report(): holdfast.Client(timeout=600).leader("a")'
+/** Lets time pass only while the client's latest connection, with its `number` and `port`, meets the condition. */
+const runClockIf = (condition: string) =>
+  `on_connect(lambda number, port: clock.start() if ${condition} else clock.stop())\n`
 
 t.test('one silent connection discards the whole pool', async (t) => {
   const waiting: ServerResponse[] = []
@@ -48,8 +53,9 @@ t.test('one silent connection discards the whole pool', async (t) => {
   })
   const lines = await node.run(`
 from concurrent.futures import ThreadPoolExecutor
-client = holdfast.Client()
-for _ in range(2): print(len(list(ThreadPoolExecutor(6).map(client.leader, "aaaaaa"))), client.leader("a"))`)
+client = holdfast.Client(timeout=600)
+for _ in range(2):
+    print(len(list(ThreadPoolExecutor(6).map(client.leader, "aaaaaa"))), clock.start() or client.leader("a"))`)
   t.same(lines, ['6 None', '6 None'])
   t.equal(unanswered, 1)
 })
@@ -60,7 +66,7 @@ t.test('a late response is used, and a call has at most two connections', async 
     responses.push(response)
     if (connection === 1) response.on('close', () => responses.slice(0, 1).forEach(succeed))
   })
-  t.same(await node.run(read), ['ok'])
+  t.same(await node.run(runClockIf('number < 2') + read), ['ok'])
   t.equal(node.sockets.length, 3)
 })
 
@@ -68,12 +74,13 @@ t.test('a connection to a node without a leader is replaced', async (t) => {
   const node = await serve(t, (response, connection) =>
     connection === 0 ? reject(response, 503, 'no_leader') : succeed(response),
   )
-  t.same(await node.run(read), ['ok'])
+  t.same(await node.run(runClockIf('number == 0') + read), ['ok'])
 })
 
 t.test('an overloaded cluster gets at most one new connection per second from a call', async (t) => {
   const node = await serve(t, (response) => reject(response, 503, 'overloaded'))
-  t.same(await node.run('with report(): holdfast.Client(timeout=10).leader("a")'), ['Unavailable overloaded'])
+  const source = 'clock.start()\nwith report(): holdfast.Client(timeout=10).leader("a")'
+  t.same(await node.run(source), ['Unavailable overloaded'])
   t.ok(node.sockets.length <= 11, `${node.sockets.length} connections`)
 })
 
@@ -84,7 +91,8 @@ t.test('after silence, the client uses the next address of a DNS name', async (t
 import socket
 resolve = socket.getaddrinfo
 socket.getaddrinfo = lambda host, _, *rest, **named: [resolve(host, port, *rest, **named)[0] for port in (${hung.port}, ${healthy.port})]
-client = holdfast.Client()
+${runClockIf(`port == ${hung.port}`)}
+client = holdfast.Client(timeout=600)
 print(client.leader("a"), client.leader("a"))`)
   t.same(lines, ['None None'])
   t.equal(hung.sockets.length, 1)
@@ -105,6 +113,26 @@ t.test('a denied call is retried only if its key was rotated meanwhile', async (
   t.same([...new Set(keys)], ['Bearer hf_old', 'Bearer hf_new'])
 })
 
+for (const [title, responses, expected] of [
+  ['one node with an old access file does not fail a call', ['deny', 'accept', 'accept'], 'ok'],
+  ['a key that most nodes deny is not tried at the others', ['deny', 'deny', 'accept'], 'AccessDenied unauthenticated'],
+  ['a denial ends the call without a wait if the other node is down', ['deny', 'down'], 'AccessDenied unauthenticated'],
+] as const)
+  t.test(title, async (t) => {
+    const urls = []
+    for (const kind of responses) {
+      const respond = kind === 'deny' ? (response: ServerResponse) => reject(response, 401, 'unauthenticated') : succeed
+      urls.push(kind === 'down' ? `http://127.0.0.1:${await freePort()}` : (await serve(t, respond)).url)
+    }
+    const env = { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_KEY: 'hf_secret' }
+    t.same(
+      await startPython(t, `clock.stop()\n${inOrder}with report(): holdfast.Client(timeout=3600).leader("a")`, {
+        env,
+      }).rest(),
+      [expected],
+    )
+  })
+
 for (const [title, { options = '', isDirect = true, cluster = 'ours' }, expected] of [
   ['is used when the configured node fails', {}, ['ok', true]],
   ['is not used with follow_members=False', { options: 'follow_members=False' }, ['Unavailable', false]],
@@ -122,6 +150,7 @@ for (const [title, { options = '', isDirect = true, cluster = 'ours' }, expected
       else response.destroy()
     })
     const [result] = await node.run(`
+on_connect(lambda *_: clock.advance(1))
 client = holdfast.Client(timeout=4, ${options})
 client.leader("a")
 with report(): client.leader("a")`)
@@ -137,7 +166,7 @@ t.test('after one silent learned member, the client returns to the node that it 
     if (calls++ < 2) reject(response, 503, 'no_leader')
     else succeed(response)
   })
-  t.same(await node.run(read), ['ok'])
+  t.same(await node.run(runClockIf(`port != ${node.port}`) + read), ['ok'])
   t.same(
     silent.map(({ sockets }) => sockets.length),
     [1, 1, 0],

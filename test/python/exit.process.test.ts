@@ -13,6 +13,7 @@ const operator = operatorAt(url)
 
 for (const [name, interpreter] of Object.entries(pythons)) {
   const preamble = `
+clock.stop()
 client = holdfast.Client(ttl=600)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
 def in_background(function, *args): threading.Thread(target=function, args=args, daemon=True).start()`
@@ -25,8 +26,15 @@ def in_background(function, *args): threading.Thread(target=function, args=args,
       t,
       `
 ready = threading.Barrier(3)
+def ignore_stop(lock):
+    ready.wait()
+    lock.lost.wait()
+    # The grace period begins when only this lock and the manual one are left.
+    while len(holdfast._request.open_requests()) > 2: time.sleep(0.01)
+    clock.start()
+    time.sleep(600)
 in_background(client.lead, "${name}/leader", lambda lock: (ready.wait(), lock.lost.wait()))
-in_background(client.lead, "${name}/stubborn", lambda lock: (ready.wait(), time.sleep(600)))
+in_background(client.lead, "${name}/stubborn", ignore_stop)
 ready.wait()
 client.acquire("${name}/left")
 in_background(client.acquire, "${name}/left")
@@ -67,7 +75,6 @@ loop.close()`
 
   t.test(`a signal during the last operation of a block releases the lock (${name} Python)`, async (t) => {
     const source = `
-import itertools
 signal.signal(signal.SIGALRM, lambda *_: 1 / 0)
 try:
     with client.lock("${name}/signaled"):

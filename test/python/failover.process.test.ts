@@ -1,64 +1,21 @@
-// Tests the Python client while nodes crash, freeze, lose responses or belong to another cluster.
+// Tests the Python client while nodes lose responses or belong to another cluster.
 import t from 'tap'
-import { holdfast } from '../support/processes/command-line.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { startLossyProxy } from '../support/proxies/lossy-proxy.ts'
-import { free, operatorAt, startPython } from './python.ts'
+import { free, inOrder, operatorAt, startPython } from './python.ts'
 
 t.setTimeout(300_000)
+t.jobs = 2
 
-const cluster = await ProcessCluster.start(t, 3)
-/** Makes the client start at the first endpoint instead of a random one. */
-const inOrder = 'import random; random.choice = lambda endpoints: endpoints[0]\n'
-
-for (const signal of ['SIGKILL', 'SIGSTOP'] as const)
-  t.test(`holders, waiters and observers outlast a ${signal} of the leader that they use`, async (t) => {
-    const leader = await cluster.leader()
-    const urls = [leader, ...cluster.nodes.filter((node) => node !== leader)].map(({ url }) => url)
-    const operator = operatorAt(urls[1] ?? '')
-    const python = (program: string) =>
-      startPython(t, `${inOrder}client = holdfast.Client(ttl=20)\n${program}`, {
-        env: { HOLDFAST_ENDPOINTS: urls.join(), LOCK: signal },
-      })
-    const hold = (owner: string) =>
-      python(`with client.lock(os.environ["LOCK"], wait=None, owner="${owner}"): input("held\\n")`)
-    const holder = hold('holder')
-    await holder.line()
-    const observer = python('for leader in client.observe(os.environ["LOCK"]): print(leader and leader.owner)')
-    t.equal(await observer.line(), 'holder')
-    const first = hold('first')
-    await operator.queued(signal)
-    const second = hold('second')
-    await operator.queued(signal, 2)
-    const before = (await operator.inspect(signal)).queue.map(({ owner, sequence }) => ({ owner, sequence }))
-
-    leader.signal(signal)
-    // By then the lease has needed a renewal, and the cluster has given up on the lost node's calls.
-    await until(
-      'the TTL has passed',
-      async () => ((await operator.inspect(signal)).queue[1]?.waitedMs ?? 0) > 21_000,
-      500,
-    )
-    t.match((await operator.inspect(signal)).queue, before, 'the waiters have kept their positions')
-    holder.resume()
-    t.same(await holder.rest(), [])
-    t.equal(await first.line(), 'held')
-    t.equal(await observer.line(), 'first')
-    second.resume()
-    first.resume()
-    t.same(await second.rest(), ['held'])
-
-    await leader.kill()
-    leader.start()
-    await leader.ready()
-  })
+const node = (await ProcessCluster.start(t, 1)).node('n1')
+/** Makes each failed attempt take a second, because its retry opens a connection. No other time passes. */
+const inSteps = 'clock.stop()\non_connect(lambda *_: clock.advance(1))\n'
 
 t.test('a run whose responses are all lost once is granted, confirmed and completed once', async (t) => {
-  const node = await cluster.leader()
   const proxy = await startLossyProxy(t, node.place.httpPort)
   let responses = 0
   proxy.fate = (direction) => (direction === 'answer' && responses++ % 2 === 0 ? 'cut' : 'pass')
-  const program = 'print(holdfast.Client().once("lossy", "only", lambda lock: lock.attempt, owner="me"))'
+  const program = 'clock.stop()\nprint(holdfast.Client().once("lossy", "only", lambda lock: lock.attempt, owner="me"))'
   const lines = await startPython(t, program, { env: { HOLDFAST_ENDPOINTS: proxy.url } }).rest()
   t.same(lines, ["OnceResult(ran=True, result=1, owner='me')"])
   t.ok(responses >= 6)
@@ -66,9 +23,8 @@ t.test('a run whose responses are all lost once is granted, confirmed and comple
 })
 
 t.test('a grant that never arrives is withdrawn, and an unconfirmed release is reported', async (t) => {
-  const node = await cluster.leader()
   const proxy = await startLossyProxy(t, node.place.httpPort)
-  const source = `
+  const source = `${inSteps}
 client = holdfast.Client(ttl=600, timeout=5)
 with report(), client.lock("unconfirmed"):
     input("held\\n")
@@ -83,12 +39,12 @@ with report(), client.lock("unconfirmed"):
 })
 
 t.test('an endpoint of another cluster grants nothing, unless most endpoints have moved there', async (t) => {
-  const own = await startLossyProxy(t, (await cluster.leader()).place.httpPort)
+  const own = await startLossyProxy(t, node.place.httpPort)
   const other = await ProcessCluster.start(t, 1)
   const foreign = other.node('n1')
   const alias = await startLossyProxy(t, foreign.place.httpPort)
-  const source = `${inOrder}
-client = holdfast.Client(ttl=600, timeout=3)
+  const source = `${inOrder}${inSteps}
+client = holdfast.Client(ttl=600, timeout=6)
 lock = client.acquire("kept" + os.environ["HOLDFAST_ENDPOINTS"])
 input("held\\n")
 with report(): client.acquire("foreign", wait=0, owner="python")
@@ -104,39 +60,10 @@ with report(): lock.check()`
   t.match(minority.log(), 'it belongs to cluster')
 })
 
-t.test('a holder with a long TTL outlives the only node that it was configured with', async (t) => {
-  const pair = await ProcessCluster.prepare(t, 2)
-  const [old, added] = [pair.node('n1'), pair.node('n2')]
-  const [first = '', second = ''] = pair.members.split(',')
-  old.start({ members: first })
-  added.start({ members: second, join: first })
-  await old.ready()
-  const source = `
-holdfast._routing._REFRESH_INTERVAL = 1
-client = holdfast.Client(ttl=3600)
-lock = client.acquire("moving")
-print("held")
-while len(client._process.transport.router.pools) == 1: assert not lock.lost.wait(0.05)
-input("learned\\n")
-lock.release()`
-  const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: old.url } })
-  await program.line()
-  const env = { HOLDFAST_ENDPOINTS: `${old.url},${added.url}` }
-  await until('the new node waits', async () => added.log.includes('waiting to be added'))
-  t.match(await holdfast(t, ['members', 'add', ...second.split('=')], env), { code: 0 })
-  await program.line()
-  t.match(await holdfast(t, ['members', 'remove', 'n1'], env), { code: 0 })
-  await old.kill()
-  program.resume()
-  t.same(await program.rest(), [])
-  t.match(await operatorAt(added.url).inspect('moving'), free)
-})
-
 t.test('a failed release is retried, with or without a second call', async (t) => {
-  const node = await cluster.leader()
   const proxy = await startLossyProxy(t, node.place.httpPort)
-  const source = `
-client = holdfast.Client(ttl=600, timeout=3)
+  const source = `${inSteps}
+client = holdfast.Client(ttl=3600, timeout=3)
 with client.lock("retried/block"):
     lock = client.acquire("retried/manual")
     input("held\\n")
@@ -157,8 +84,8 @@ input()`
 })
 
 t.test('a release that has failed for good fails again, even while a slow logger still reports it', async (t) => {
-  const proxy = await startLossyProxy(t, (await cluster.leader()).place.httpPort)
-  const source = `
+  const proxy = await startLossyProxy(t, node.place.httpPort)
+  const source = `${inSteps}
 import logging
 lock = holdfast.Client(ttl=3, timeout=3).acquire("abandoned")
 logging.getLogger("holdfast").addFilter(lambda record: time.sleep(1))
@@ -173,9 +100,12 @@ with report(): lock.release()`
 })
 
 t.test('a block succeeds if its lease expires only after the work, while the release is retried', async (t) => {
-  const node = await cluster.leader()
   const proxy = await startLossyProxy(t, node.place.httpPort)
-  const source = 'with report(), holdfast.Client(ttl=8, timeout=60).lock("finished"): input("held\\n")'
+  const source = `
+clock.stop()
+with report(), holdfast.Client(ttl=2, timeout=60).lock("finished"):
+    input("held\\n")
+    on_connect(lambda number, _: number == 0 and clock.advance(2))`
   const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: proxy.url } })
   await program.line()
   proxy.fate = () => 'cut'

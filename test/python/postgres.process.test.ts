@@ -14,7 +14,7 @@ t.setTimeout(300_000)
 const [postgres, cluster] = await Promise.all([startPostgres(t), ProcessCluster.start(t, 1)])
 const env = { DATABASE_URL: postgres.url, HOLDFAST_ENDPOINTS: cluster.node('n1').url }
 const python = (t: Test, program: string) =>
-  startPython(t, `from holdfast.postgres import *\nurl = os.environ["DATABASE_URL"]\n${program}`, { env })
+  startPython(t, `clock.stop()\nfrom holdfast.postgres import *\nurl = os.environ["DATABASE_URL"]\n${program}`, { env })
 
 t.test('both guards install the same SQL; UPDATE=1 copies it to the Python package', async (t) => {
   const file = join(packageDirectory, 'src/holdfast/guard.sql')
@@ -27,7 +27,10 @@ t.test('the programs in the guide work', async (t) => {
   const programs = [...guide.matchAll(/^```python\n(.*?)^```$/gms)].map(([, program = '']) => program)
   t.ok(programs.length >= 6)
   for (const source of programs) {
-    const program = startPython(t, `exec(${JSON.stringify(source)}, {})`, { env })
+    // A slow machine must not cause a warning.
+    const program = startPython(t, `holdfast._transport._WARN_AFTER = 600\nexec(${JSON.stringify(source)}, {})`, {
+      env,
+    })
     t.notMatch((await program.rest()).join('\n'), /another process|lost|already/)
     t.equal(program.log(), '')
   }

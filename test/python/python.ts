@@ -10,26 +10,25 @@ import { until } from '../support/processes/process-cluster.ts'
 
 export const packageDirectory = join(root, 'clients/python')
 
-/** The interpreters that the `python` suite installs. The oldest also has the linters and the database libraries. */
+/** The interpreters that the `python` suite installs. The oldest also has the linters, gevent and the database libraries. */
 export const pythons = {
-  oldest: join(root, 'node_modules/.cache/holdfast-python/oldest/bin/python'),
+  oldest: join(root, 'node_modules/.cache/holdfast-python/3.10/bin/python'),
   newest: join(root, 'node_modules/.cache/holdfast-python/newest/bin/python'),
 }
 
-/** An interpreter with FastAPI, Gunicorn, gevent and Click. */
+/** An interpreter with FastAPI, Gunicorn, gevent and Click, which only the release tier installs. */
 export const frameworksPython = join(root, 'node_modules/.cache/holdfast-python/frameworks/bin/python')
 
-/** Makes a Python process import the client from its source, and keep its compiled files out of the source tree. */
+/** Makes a Python process import the client from its source. */
 export const pythonEnvironment = {
   PYTHONPATH: join(packageDirectory, 'src'),
-  PYTHONPYCACHEPREFIX: join(root, 'node_modules/.cache/holdfast-python/bytecode'),
-  // With the prefix, an inherited value would make every program compile the standard library again.
+  // An inherited value would make every program compile the client again.
   PYTHONDONTWRITEBYTECODE: '',
   PYTHONUNBUFFERED: '1',
 }
 
 const preamble = `
-import asyncio, contextlib, os, signal, sys, threading, time
+import asyncio, contextlib, itertools, os, signal, sys, threading, time
 import holdfast
 signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -42,6 +41,22 @@ def report():
         facts = [getattr(error, name, None) for name in ("code", "ended_by")]
         print(type(error).__name__, *filter(None, facts))
         print(error, file=sys.stderr)
+
+class Clock:
+    def __init__(self): self.state = (time.monotonic(),) * 2
+    def read(self, _=None):
+        value, runs_from = self.state
+        return value + max(0, time.monotonic() - runs_from)
+    def start(self): self.state = self.read(), time.monotonic()
+    # It starts again after a minute, so that a defect ends in a timeout of the client instead of a hang.
+    def stop(self): self.state = self.read(), time.monotonic() + 60
+    def advance(self, seconds): self.state = self.state[0] + seconds, self.state[1]
+clock = Clock()
+time.clock_gettime = clock.read
+
+def on_connect(action):
+    numbers = itertools.count()
+    sys.addaudithook(lambda event, args: event == "socket.connect" and action(next(numbers), args[1][1]))
 `
 
 export interface ProgramOptions {
@@ -49,7 +64,14 @@ export interface ProgramOptions {
   readonly python?: string
 }
 
-/** Starts a program. In it, `with report():` prints `ok`, or the class, code and cause of the block's exception. */
+/**
+ * Starts a program. It can use these helpers:
+ *
+ * - `with report():` prints `ok`, or the class, code and cause of the block's exception.
+ * - `clock.stop()`, `clock.advance(seconds)` and `clock.start()` control the clock of the client. While it is stopped, no
+ *   call times out and no renewal is due, however slow the machine is. It does not affect asyncio's timers or the node.
+ * - `on_connect(action)` calls `action(number, port)` before each connection is opened. The first number is 0.
+ */
 export function startPython(t: Test, program: string, { env, python = pythons.oldest }: ProgramOptions) {
   const child = spawnForTest(python, ['-W', 'error::ResourceWarning', '-c', `${preamble}\n${program}`], {
     env: { ...process.env, ...pythonEnvironment, ...env },
@@ -106,10 +128,10 @@ export function operatorAt(url: string) {
     runs: async (job: string) => (await get<{ runs: readonly RunView[] }>(`jobs/${job}`)).runs,
     queued: (lock: string, count = 1) =>
       until(`${count} requests wait for ${lock}`, async () => (await inspect(lock)).queue.length === count),
-    /** Waits until the lock has been held for so long, or is free. */
-    heldFor: (lock: string, ms: number) =>
-      until(`${lock} is held for ${ms} ms`, async () => ((await inspect(lock)).holders[0]?.heldMs ?? ms) >= ms, 200),
   }
 }
 
 export const free = { holders: { length: 0 }, queue: { length: 0 } }
+
+/** Makes the client start at the first endpoint instead of a random one. */
+export const inOrder = 'import random; random.choice = lambda endpoints: endpoints[0]\n'

@@ -34,6 +34,7 @@ for (const node of cluster.nodes) {
 }
 await Promise.all(cluster.nodes.map((node) => node.ready()))
 const endpoints = cluster.nodes.map(({ url }) => url)
+const timeoutMs = 600_000
 const reloads = (): number => stale.log.split('was read again').length
 
 t.test('holders behind one address keep their locks when their node gets an old file', async (t) => {
@@ -46,9 +47,9 @@ t.test('holders behind one address keep their locks when their node gets an old 
   const port = await freePort()
   await once(balancer.listen(port, '127.0.0.1').unref(), 'listening')
   const address = `http://127.0.0.1:${port}`
-  await using client = new LockClient({ endpoints: [address], key, onTrouble: () => {} })
-  const lock = await client.acquire('search/node', { ttlMs: 15_000 })
-  const source = `with holdfast.Client() as client, client.lock("search/python", ttl=15): input("held\\n")`
+  await using client = new LockClient({ endpoints: [address], key, timeoutMs, onTrouble: () => {} })
+  const lock = await client.acquire('search/node', { ttlMs: 45_000 })
+  const source = `with holdfast.Client(timeout=600) as client, client.lock("search/python", ttl=45): input("held\\n")`
   const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: address, HOLDFAST_KEY: key } })
   await program.line()
 
@@ -58,7 +59,7 @@ t.test('holders behind one address keep their locks when their node gets an old 
   // The Node.js client acquired its lock first, so its renewal was due earlier.
   await program.logged(/could not renew lock 'search\/python': unauthenticated/)
   target = current
-  await using reader = new LockClient({ endpoints: [current.url], key, followLeader: false })
+  await using reader = new LockClient({ endpoints: [current.url], key, timeoutMs, followLeader: false })
   const renewalOf = async (name: string): Promise<void> => {
     const leftMs = async () => (await reader.inspect(name)).holders[0]?.expiresInMs ?? 0
     let last = await leftMs()
@@ -77,14 +78,14 @@ t.test('a key that one node does not know works for every client', async (t) => 
   )
   // Each client starts at a random endpoint.
   for (let n = 0; n < 15; n++) {
-    await using client = new LockClient({ endpoints, key })
+    await using client = new LockClient({ endpoints, key, timeoutMs })
     await t.resolves(client.withLock('search/cron', () => {}))
   }
   const env = { HOLDFAST_ENDPOINTS: endpoints.join(), HOLDFAST_KEY: key }
-  t.match(await holdfast(t, ['run', 'search/cli', '--', 'true'], env), { code: 0 })
+  t.match(await holdfast(t, ['run', 'search/cli', '--timeout', '10m', '--', 'true'], env), { code: 0 })
   const source = `
 for _ in range(15):
-    with report(), holdfast.Client() as client, client.lock("search/cron"): pass`
+    with report(), holdfast.Client(timeout=600) as client, client.lock("search/cron"): pass`
   t.same(await startPython(t, source, { env }).rest(), Array(15).fill('ok'))
 })
 

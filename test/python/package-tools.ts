@@ -1,0 +1,37 @@
+// Runs Python's tools on the package, with their caches and results in a temporary directory.
+import { execFile } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { packageDirectory, pythons } from './python.ts'
+
+export const read = (file: string) => readFileSync(join(root, file), 'utf8')
+export const wheel = `holdfast_client-${JSON.parse(read('package.json')).version}-py3-none-any.whl`
+
+export function packageTools(t: Test) {
+  const directory = temporaryDirectory(t)
+
+  /** Returns the output of a program, also if it fails. */
+  async function run(program: string, args: readonly string[], { cwd = directory, env = {} } = {}): Promise<string> {
+    const caches = { MYPY_CACHE_DIR: join(directory, 'mypy'), RUFF_NO_CACHE: 'true' }
+    return promisify(execFile)(program, args, { cwd, env: { ...process.env, ...caches, ...env } }).then(
+      ({ stdout }) => stdout,
+      (error: Error & { stdout: string }) => `failed: ${error.message}${error.stdout}`,
+    )
+  }
+
+  const tool = (args: readonly string[], cwd = packageDirectory) => run(pythons.oldest, ['-m', ...args], { cwd })
+
+  /** Builds the wheel into `vendor`. */
+  function buildWheel(): Promise<string> {
+    const release = [join(root, 'scripts/pack/release.mjs'), '--only', 'wheel', '--into', 'vendor']
+    // pip reads this variable inverted: 0 makes it use the installed build backend instead of downloading one.
+    const env = { PATH: dirname(pythons.oldest), PIP_NO_BUILD_ISOLATION: '0', PIP_NO_INDEX: '1' }
+    return run(process.execPath, release, { env })
+  }
+
+  return { directory, run, tool, buildWheel }
+}
