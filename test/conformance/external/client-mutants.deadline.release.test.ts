@@ -4,16 +4,15 @@ import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { byFile, edited } from '../../mutants/mutant.ts'
-import { pythonEnvironment, pythons } from '../../python/python.ts'
-import { root } from '../../support/compiled.ts'
+import { pythonEnvironment } from '../../python/python.ts'
+import { pythonAdapter } from './adapters.ts'
 import { clientMutants } from './client-mutants.ts'
 import { plansFor, startRunner, startTestbed } from './driver.ts'
 
 t.setTimeout(600_000)
-t.jobs = 8
+t.jobs = clientMutants.length
 
 const testbed = await startTestbed(t)
-const program = join(root, 'test/conformance/external/python_adapter.py')
 
 for (const { name, fault, edits } of clientMutants)
   t.test(`a client that ${name} fails "${fault}"`, { timeout: 300_000 }, async (t) => {
@@ -23,10 +22,9 @@ for (const { name, fault, edits } of clientMutants)
       const path = join(directory, 'holdfast', file)
       writeFileSync(path, edited(readFileSync(path, 'utf8'), own))
     }
-    const command = ['env', `PYTHONPATH=${directory}`, pythons.oldest, program, 'blocking']
-    const { adapter, run } = await startRunner(t, testbed, { name, command })
+    const { adapter, run } = await startRunner(t, testbed, { name, command: pythonAdapter('blocking', directory) })
     const play = (event: string) => {
-      const plan = plansFor(adapter).find(({ title }) => title.endsWith(`: ${event}`))
+      const plan = plansFor(adapter).find((each) => each.event === event)
       if (plan === undefined) throw new Error(`there is no cell for ${event}`)
       return run(plan)
     }

@@ -52,6 +52,7 @@ export async function startTestbed(t: Test): Promise<Testbed> {
 
 /** A cell before it runs. */
 export interface Plan extends Fault {
+  readonly event: string
   readonly title: string
   readonly row: Row
   readonly sharesClient: boolean
@@ -59,7 +60,7 @@ export interface Plan extends Fault {
 
 export function plansFor(adapter: Hello): Plan[] {
   const supported = rows.filter(({ recipe }) => adapter.recipes.includes(recipe))
-  const plan = (row: Row, event: string) => ({ row, title: `${row.recipe} (${row.mode}): ${event}` })
+  const plan = (row: Row, event: string) => ({ row, event, title: `${row.recipe} (${row.mode}): ${event}` })
   return supported.flatMap((row) => [
     ...Object.entries<Fault>(faults)
       .filter(([, fault]) => row.mode === 'exclusive' && (fault.recipes?.includes(row.recipe) ?? row === supported[0]))
@@ -76,6 +77,8 @@ interface Subject {
   /** Keeps the locks of several adapters apart. */
   readonly name: string
   readonly command: readonly string[]
+  /** Chooses the cells to run. The default is all. */
+  readonly select?: (plans: readonly Plan[]) => Plan[]
 }
 
 interface Runner {
@@ -102,7 +105,8 @@ export async function startRunner(t: Test, testbed: Testbed, { name, command }: 
 /** Makes one assertion for each cell, and returns what the adapter supports. */
 export async function runMatrix(t: Test, testbed: Testbed, subject: Subject): Promise<Hello> {
   const { adapter, run } = await startRunner(t, testbed, subject)
-  const pending = plansFor(adapter)
+  const plans = plansFor(adapter)
+  const pending = subject.select?.(plans) ?? plans
   t.ok(pending.length > 0, `the adapter has at least one of the recipes ${recipes.join(', ')}`)
   const work = async (): Promise<void> => {
     for (let plan = pending.shift(); plan !== undefined; plan = pending.shift()) {
