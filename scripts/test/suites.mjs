@@ -143,8 +143,8 @@ export const suites = [
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
     directory: 'redis/',
     budget: 0.15,
-    needs: [
-      debian('redis-server'),
+    needs: [debian('redis-server')],
+    releaseNeeds: [
       conda('holdfast-python/redis', 'python', ['python=3.13', 'redis-py=7', 'django-redis']),
       debianLibraries([
         'python3-redis',

@@ -32,6 +32,7 @@ export async function startRedis(t: Test, options: Partial<ServiceOptions> = {})
     service,
     server,
     port,
+    sentinelPort,
     open: () => openRaw(t, port),
     openSentinel: () => openRaw(t, sentinelPort),
   }
