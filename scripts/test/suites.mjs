@@ -168,7 +168,8 @@ export const suites = [
     about: 'nodes behind nginx and HAProxy',
     directory: 'proxies/',
     budget: 0.05,
-    needs: [debian('nginx'), debian('haproxy'), debian('openssl'), oldestPython],
+    needs: [debian('nginx'), debian('openssl')],
+    releaseNeeds: [debian('haproxy'), oldestPython],
   },
   {
     name: 'monitoring',

@@ -39,7 +39,7 @@ const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
   },
 }
 
-/** Returns the documented configuration for a proxy, with this test's addresses and files substituted. */
+/** Returns the documented configuration for a proxy, with this test's addresses and files. A smaller cluster's nodes repeat. */
 function documented(
   language: string,
   cluster: ProcessCluster,
@@ -48,7 +48,10 @@ function documented(
   const page = readFileSync(join(root, 'docs/operations/proxies.md'), 'utf8')
   const [, settings = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(page) ?? []
   return settings
-    .replace(/10\.0\.0\.(\d):7100/g, (_, number: string) => `127.0.0.1:${cluster.node(`n${number}`).place.httpPort}`)
+    .replace(
+      /10\.0\.0\.(\d):7100/g,
+      (_, number: string) => `127.0.0.1:${cluster.nodes[(Number(number) - 1) % cluster.nodes.length]?.place.httpPort}`,
+    )
     .replace(/listen 443|bind :443/, (words) => `${words.split(' ')[0]} 127.0.0.1:${port}`)
     .replace('/etc/ssl/locks.pem', pem)
     .replace('/etc/ssl/locks.key', key)
@@ -58,9 +61,26 @@ export async function startProxy(t: Test, name: keyof typeof proxies, cluster: P
   const directory = temporaryDirectory(t)
   const [pem, key] = [join(directory, 'locks.pem'), join(directory, 'locks.key')]
   const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
-  execFileSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', pem, ...names], {
-    stdio: 'ignore',
-  })
+  execFileSync(
+    'openssl',
+    [
+      'req',
+      '-x509',
+      '-newkey',
+      'ec',
+      '-pkeyopt',
+      'ec_paramgen_curve:P-256',
+      '-nodes',
+      '-keyout',
+      key,
+      '-out',
+      pem,
+      ...names,
+    ],
+    {
+      stdio: 'ignore',
+    },
+  )
   const certificate = readFileSync(pem, 'utf8')
   // HAProxy needs the certificate and key in one file; nginx ignores the key in it.
   writeFileSync(pem, certificate + readFileSync(key, 'utf8'))

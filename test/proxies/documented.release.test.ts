@@ -1,0 +1,56 @@
+// Tests the configurations in docs/operations/proxies.md with real nginx and HAProxy in front of three nodes.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import { holdfast, start } from '../support/processes/command-line.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { call, lockUrl } from '../support/processes/http-client.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { sendRequest, startProxy } from './proxy.ts'
+
+const cluster = await ProcessCluster.start(t, 3)
+const [node = cluster.node('n1')] = cluster.nodes
+
+t.jobs = 2
+for (const name of ['nginx', 'haproxy'] as const) {
+  t.test(
+    `with the documented ${name} configuration, everything works as it does without a proxy`,
+    { buffered: true },
+    async (t) => {
+      const proxy = await startProxy(t, name, cluster)
+      const ca = join(temporaryDirectory(t), 'ca.pem')
+      writeFileSync(ca, proxy.certificate)
+      const lock = `${name}/a b/%2F`
+      const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
+
+      const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
+      t.equal((await sendRequest(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
+
+      const watch = start(t, ['watch', '--events', lock], environment)
+      await watch.waitForOutput('synced')
+
+      const stop = join(temporaryDirectory(t), 'stop')
+      const script = `echo first; while [ ! -e ${stop} ]; do sleep 0.5; done`
+      const first = start(t, ['run', lock, '--', 'sh', '-c', script], environment)
+      await first.waitForOutput('first')
+      await watch.waitForOutput('granted')
+      const path = `/v1/locks/${encodeURIComponent(lock)}`
+      t.match(JSON.parse((await sendRequest(proxy, { path })).text), { lock, holders: [{}] })
+      const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
+      await until('it waits', async () => {
+        const { body } = await call(`${node.url}${path}`, { method: 'GET' })
+        return body['queueLength'] === 1
+      })
+      // Wait for longer than the proxies' default timeout.
+      const body = { waitMs: 62_000 }
+      t.equal((await sendRequest(proxy, { path: `${path}/acquire`, body })).status, 423)
+      writeFileSync(stop, '')
+      t.match(await first.ended, { code: 0, err: '' })
+      t.match(await next, { code: 0, out: 'second\n', err: '' })
+      await watch.waitForOutput(/released[^]*released/)
+      watch.signal('SIGINT')
+      t.same((await watch.ended).out.match(/reset|synced/g), ['reset', 'synced'], 'one stream has brought all events')
+      t.equal((await call(lockUrl(node.url, lock, 'acquire'), { body: {} })).status, 200)
+    },
+  )
+}
