@@ -61,3 +61,6 @@ export async function confirm(page: Page, reason: string): Promise<void> {
   await page.getByLabel('Reason').fill(reason)
   await page.getByLabel('Reason').press('Enter')
 }
+
+/** An expression for the texts of the boxes that overflow. */
+export const tooWide = `[...document.querySelectorAll('html, .card')].filter((box) => box.scrollWidth > box.clientWidth).map((box) => box.textContent)`

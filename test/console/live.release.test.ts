@@ -8,7 +8,7 @@ import { openSession, pages, post, take } from './sample-data.ts'
 
 t.setTimeout(600_000)
 
-/** Set LOCKS to test a larger table: `LOCKS=990000 npm test -- console`. */
+/** Set LOCKS to test a larger table: `LOCKS=990000 npm test -- test/console/live.release.test.ts`. */
 const manyLocks = Number(process.env['LOCKS'] ?? 100_000)
 
 const browser = await launch()

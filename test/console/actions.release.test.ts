@@ -1,0 +1,107 @@
+// Tests the operator actions of the console, on a node that requires access keys.
+import t from 'tap'
+import { until } from '../support/processes/process-cluster.ts'
+import { createKey } from '../http/redis-keys.ts'
+import { startOneMember } from '../support/http/one-member.ts'
+import { findings } from './accessibility.ts'
+import { column, confirm, launch, open, visit } from './browser.ts'
+import { startKeyedConsole } from './keyed-node.ts'
+
+t.setTimeout(600_000)
+
+const browser = await launch()
+t.teardown(() => browser.close())
+const { node, take, openAs } = await startKeyedConsole(t, browser)
+await take('billing/a', 'worker')
+
+t.test('the overview shows the quotas of other identities only to a key that reads all locks', async (t) => {
+  const page = await openAs(t, 'billing', '')
+  await page.getByRole('cell', { name: 'memory' }).waitFor()
+  t.ok((await column(page, 'Quotas', 1)).includes('admin'))
+  t.same(await findings(page), [])
+  const ofReader = await openAs(t, 'reader', '')
+  await ofReader.getByRole('heading', { name: 'Quotas' }).waitFor()
+  t.same([...new Set(await column(ofReader, 'Quotas', 1))], ['reader'])
+})
+
+t.test('a revoked lock and a revoked session stay with their holder, and are shown as revoked', async (t) => {
+  await take('billing/slow', 'hanging')
+  const page = await openAs(t, 'admin', 'lock?name=billing/slow')
+  await page.getByRole('button', { name: 'Revoke this lock' }).click()
+  t.same(await findings(page), [])
+  await confirm(page, 'it <b>hangs</b>')
+  await page.getByText('must release the lock within').waitFor()
+  await page.locator('.lead').getByText('revoked').waitFor()
+  t.match(await page.locator('main').innerText(), /Held by admin \(hanging\).*Revocation reason\s+it <b>hangs<\/b>/s)
+  t.same(await page.locator('.lead button:visible').allInnerTexts(), ['Break this lock'])
+
+  await visit(page, { place: `session?id=${await take('billing/other', 'leaving')}`, heading: 'leaving' })
+  await page.getByRole('button', { name: 'Revoke this session' }).click()
+  await confirm(page, 'its host is drained')
+  await page.locator('.lead').getByText('revoked').waitFor()
+  t.same(await column(page, 'Locks held', 1), ['billing/other'])
+  t.same(await findings(page), [])
+})
+
+t.test('an action whose response is lost is reported as unknown, and can be retried', async (t) => {
+  await take('billing/lost', 'hanging')
+  const page = await openAs(t, 'billing', 'lock?name=billing/lost')
+  await page.route('**/break', (route) => route.abort(), { times: 1 })
+  await page.getByRole('button', { name: 'Break this lock' }).click()
+  await confirm(page, 'it hangs')
+  await page.getByText('The outcome is unknown').waitFor()
+  await confirm(page, 'it hangs')
+  await t.resolves(page.getByText('This lock is not held.').waitFor())
+})
+
+t.test('a session can be ended by keyboard, requires a reason, and is written to the audit log', async (t) => {
+  const page = await openAs(t, 'admin', `session?id=${await take('forgotten', 'gone')}`)
+  await page.getByRole('button', { name: 'End this session' }).press('Enter')
+  const question = page.getByText('The session immediately loses 1 lock')
+  await question.waitFor()
+  await page.keyboard.type(' \n')
+  await page.keyboard.press('Escape')
+  await question.waitFor({ state: 'detached' })
+  await page.keyboard.press('Enter')
+  await question.waitFor()
+  await page.keyboard.type('host & disk are gone\n')
+  await page.getByText('This session has ended').waitFor()
+  const acts = await until('it is recorded', async () => node.log.match(/.*"closeSession".*"force".*/g))
+  t.equal(acts.length, 1)
+  t.match(JSON.parse(acts[0]), {
+    identity: 'admin',
+    object: { reason: 'host & disk are gone', force: 'true' },
+    outcome: 'ok',
+  })
+})
+
+t.test('a Redis key without a TTL is shown as never expiring, and can only be broken', async (t) => {
+  const member = await startOneMember()
+  t.teardown(() => member[Symbol.asyncDispose]())
+  await createKey(member.node, 'report', Infinity)
+  const url = await member.app.listen({ host: '127.0.0.1', port: 0 })
+  const page = await open(t, browser, `${url}/#/locks`)
+  await page.getByRole('link', { name: 'report' }).click()
+  await page.getByText('never expires').waitFor()
+  await page.getByText('Redis key', { exact: true }).waitFor()
+  t.equal(await page.getByRole('button', { name: 'Revoke this lock' }).count(), 0)
+  await page.getByRole('button', { name: 'Break this lock' }).click()
+  await confirm(page, 'its holder is gone')
+  await page.getByText('This lock is not held.').waitFor()
+})
+
+t.test('an operator pauses a lock on its page, and resumes it on the overview', async (t) => {
+  await take('billing/paused', 'worker')
+  const page = await openAs(t, 'admin', 'lock?name=billing/paused')
+  await page.getByRole('button', { name: 'Pause', exact: true }).click()
+  await page.getByLabel('Reason').fill('<b>audit</b>')
+  await page.keyboard.press('Enter')
+  await page.getByText('when resumed').waitFor()
+  t.match(await page.locator('.card').first().innerText(), /Paused by admin[^]*billing\/paused[^]*<b>audit<\/b>/)
+  t.same(await findings(page), [])
+
+  await page.getByRole('link', { name: 'Cluster', exact: true }).click()
+  await page.getByRole('button', { name: 'Resume billing/paused' }).click()
+  await page.getByRole('dialog').getByRole('button', { name: 'Resume' }).click()
+  await page.getByRole('heading', { name: 'Paused', exact: true }).waitFor({ state: 'detached' })
+})
