@@ -222,7 +222,7 @@ for (const [name, open] of Object.entries(transactions)) {
         await query(insert(id))
       })
     await by(33, 1)
-    await by(34, 2, 5000)
+    await by(34, 2, 600_000)
     await t.rejects(by(33, 3), { code: 'token_stale', details: { highest: 34 } })
     t.same(await stored(), [1, 2])
   })

@@ -1,3 +1,4 @@
+// Runs the example guarded-row, whose holders have real leases of one second.
 import t from 'tap'
 import { runExample } from '../examples/run-example.ts'
 import { startPostgres } from './postgres-server.ts'
