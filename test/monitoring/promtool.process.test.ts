@@ -3,8 +3,7 @@ import t from 'tap'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
-import { healthySeries, promtool, testRules } from './rule-tests.ts'
-import type { Clusters } from './rule-tests.ts'
+import { healthySeries, promtool } from './rule-tests.ts'
 
 const alertsFile = join(root, 'docs/monitoring/alerts.yml')
 
@@ -13,18 +12,17 @@ t.test('each alert fires when it should, and not before', async (t) => {
   t.equal(status, 0, output)
 })
 
-const besideOthers: Record<string, Clusters> = {
-  'another job': { failing: { job: 'holdfast-staging' }, healthy: [{ job: 'holdfast' }] },
-  'another namespace': {
-    failing: { job: 'holdfast', namespace: 'production' },
-    healthy: [{ job: 'holdfast', namespace: 'staging' }],
-  },
-}
-for (const [other, clusters] of Object.entries(besideOthers))
-  t.test(`a healthy cluster in ${other} neither hides an alert nor raises one`, async (t) => {
-    const { status, output } = testRules({ rules: alertsFile, directory: t.testdir(), ...clusters })
-    t.equal(status, 0, output)
-  })
+// promtool.release.test.ts evaluates the alerts beside other clusters.
+t.test('every aggregation and join in the alerts keeps the labels that identify a cluster', async (t) => {
+  // The result of `absent` has no namespace.
+  const rules = readFileSync(alertsFile, 'utf8').replace('on (job) absent', '')
+  const operators = rules.match(/\b(sum|max|min|count|avg|on) ?(by )?\([^)]*/g) ?? []
+  t.ok(operators.length > 10)
+  t.strictSame(
+    operators.filter((operator) => !/^(\w+ by|on) \(job, namespace\b/.test(operator)),
+    [],
+  )
+})
 
 t.test('the healthy cluster has every metric that the alerts use', async (t) => {
   const used = new Set(readFileSync(alertsFile, 'utf8').match(/\bholdfast_\w+/g))
