@@ -126,13 +126,15 @@ print(len(tokens), tokens == sorted(tokens), sum(outcome.ran for outcome in outc
     `
 async def work(lock):
     await lock.proclaim("ready")
+    proclaimed.set()
     try: await asyncio.Future()
     finally: print("stopped")
 async def observe():
     async for leader in client.observe(name):
         if leader and leader.value == "ready": ready.set()
-ready = asyncio.Event()
+proclaimed, ready = asyncio.Event(), asyncio.Event()
 tasks = asyncio.gather(client.lead(name, work), observe())
+await proclaimed.wait()
 await ready.wait()
 print((await client.leader(name)).value)
 await client.close()
