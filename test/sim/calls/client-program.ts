@@ -35,8 +35,12 @@ export interface ClientProgramDeps {
 
 type Exchange = (request: ExchangeRequest) => Promise<ExchangeResponse>
 
-/** A call with a shorter timeout than this may time out on ordinary network delay. */
-const quickMs = 500
+/**
+ * A call with a shorter timeout than this may time out on a healthy network. It can need a new connection, an upgrade that
+ * a proxy declines, and then a plain request. Each message arrives with the slowest of its chunks, which often takes four
+ * times the mean delay.
+ */
+const quickMs = (delayMs: number): number => 500 + 30 * delayMs
 /** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
 const lateMs = 2
 
@@ -45,6 +49,8 @@ export class ClientProgram {
   readonly process: ClientProcess
   readonly onLost: OnLost
   readonly client: LockClient
+  /** Sends one checked call from the user's thread. */
+  readonly exchange: Exchange
   #requests = 0
   readonly #deps: ClientProgramDeps
   readonly #open = new Map<ExchangeRequest, { readonly thread: VirtualProcess; readonly since: number }>()
@@ -58,6 +64,7 @@ export class ClientProgram {
     this.#deps = deps
     const chance = createSeededRandom(random.whole(0, 2 ** 31))
     const calls = this.#exchanges(process.main)
+    this.exchange = calls.exchange
     const renewals = this.#exchanges(process.renewal)
     const environment: Environment = {
       clock: process.clock,
@@ -128,8 +135,8 @@ export class ClientProgram {
   }
 
   async #watch(thread: VirtualProcess, request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
-    const { broken, trace, endpoints, isCalm } = this.#deps
-    const hasReason = !isCalm() || request.timeoutMs < quickMs
+    const { broken, trace, endpoints, isCalm, network } = this.#deps
+    const hasReason = !isCalm() || request.timeoutMs < quickMs(network.delayMs)
     const call = `${thread.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
     trace.note(call)
     if (this.#isClosed) broken(new Error(`${call}, although the client is closed`))

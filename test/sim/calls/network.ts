@@ -37,6 +37,11 @@ export class ClientNetwork {
     this.#deps = deps
   }
 
+  /** The mean delay of a chunk. */
+  get delayMs(): number {
+    return this.#deps.style.delayMs
+  }
+
   /** The open connections, oldest first. */
   get all(): readonly SimConnection[] {
     return [...this.#open]
