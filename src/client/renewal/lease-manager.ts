@@ -99,6 +99,8 @@ export interface LeaseManagerDeps {
   readonly clock: Clock
   /** A pending timer keeps the process alive, so the process runs for as long as any lease is held. */
   setTimer(delayMs: number, fire: () => void): { cancel(): void }
+  /** Like `setTimer`, without keeping the process alive. It is absent if the renewer runs in this thread. */
+  setBackgroundTimer?(delayMs: number, fire: () => void): Timer
   connect(events: LinkEvents): RenewerLink
   /** Exits the process normally, running its exit handlers. */
   exit(code: number): void
@@ -128,12 +130,12 @@ export class RenewingLeaseManager implements LeaseManager {
   /** Null until the first lease is held, and while the renewer is down. */
   #link: RenewerLink | null = null
   readonly #held = new TransientMap<number, ManagedLease>()
-  /** Leases that were left to expire. The renewer enforces their deadlines, so they need no timer here. */
+  /** Leases that were left to expire. Both threads enforce their deadlines, because either may be blocked. */
   readonly #expiring = new Map<number, ManagedLease>()
   #lastId = 0
   /**
-   * One timer for all leases, set while any is held. A timer per lease would add a fifth to the client's CPU cost of a
-   * short lock.
+   * One timer for all leases, which keeps the process alive while any is held. A timer per lease would add a fifth to the
+   * client's CPU cost of a short lock.
    */
   #timer: { cancel(): void } | null = null
   /**
@@ -161,11 +163,11 @@ export class RenewingLeaseManager implements LeaseManager {
     const granted = { from: sentAt, ms: validForMs }
     const valid = before === undefined ? granted : laterOf(granted, before, now)
     const held: ManagedLease = { id, lease, valid }
+    if (this.#isIdle) this.#awakeSince = now
     if (this.#stage === 'idle') this.#connect()
     this.#held.set(id, held)
     this.#sendToRenewer(held)
     const isFirst = this.#held.size === 1
-    if (isFirst) this.#awakeSince = now
     this.#endsAtMs = Math.min(this.#endsAtMs, now.monotonicMs + this.#left(held, now))
     if (isFirst || this.#endsAtMs < this.#checksAtMs) this.#scheduleCheck(now)
     return {
@@ -211,6 +213,7 @@ export class RenewingLeaseManager implements LeaseManager {
     const link = this.#link
     this.#stage = 'closed'
     this.#link = null
+    if (this.#held.size === 0) this.#timer?.cancel()
     await link?.close()
   }
 
@@ -269,8 +272,9 @@ export class RenewingLeaseManager implements LeaseManager {
 
   #letExpire(held: ManagedLease): void {
     if (!this.#held.has(held.id)) return
-    this.#drop(held.id)
+    this.#held.delete(held.id)
     this.#expiring.set(held.id, held)
+    if (this.#held.size === 0) this.#scheduleCheck(this.#deps.clock.now())
     this.#link?.post({ kind: 'runOut', id: held.id })
   }
 
@@ -282,6 +286,7 @@ export class RenewingLeaseManager implements LeaseManager {
     this.#expiring.delete(id)
     this.#held.delete(id)
     if (this.#held.size > 0) return
+    if (this.#expiring.size > 0) return this.#scheduleCheck(this.#deps.clock.now())
     this.#timer?.cancel()
     this.#endsAtMs = Infinity
   }
@@ -291,11 +296,14 @@ export class RenewingLeaseManager implements LeaseManager {
   }
 
   #scheduleCheck(now: Instant): void {
-    const endsInMs = this.#endsAtMs - now.monotonicMs
+    // Replacing the timer must not postpone the check after a suspension.
+    const endsInMs = wasSuspended({ from: this.#awakeSince, to: now }) ? 0 : this.#endsAtMs - now.monotonicMs
     const delayMs = Math.max(1, now.sinceBootMs === null ? endsInMs : Math.min(endsInMs, suspensionCheckMs))
     this.#checksAtMs = now.monotonicMs + delayMs
     this.#timer?.cancel()
-    this.#timer = this.#deps.setTimer(delayMs, () => this.#checkDeadlines())
+    const check = () => this.#checkDeadlines()
+    if (this.#held.size > 0) this.#timer = this.#deps.setTimer(delayMs, check)
+    else if (this.#stage !== 'closed') this.#timer = this.#deps.setBackgroundTimer?.(delayMs, check) ?? null
   }
 
   /**
@@ -310,7 +318,7 @@ export class RenewingLeaseManager implements LeaseManager {
     let endsAtMs = Infinity
     const lastId = this.#lastId
     try {
-      for (const id of this.#held.keys()) {
+      for (const id of [...this.#held.keys(), ...this.#expiring.keys()]) {
         const remainingMs = this.#remainingMs(id)
         if (remainingMs > 0) endsAtMs = Math.min(endsAtMs, now.monotonicMs + remainingMs)
       }
@@ -319,7 +327,7 @@ export class RenewingLeaseManager implements LeaseManager {
       else this.#endsAtMs = now.monotonicMs
     } finally {
       // Reschedule even if a `lost` callback threw, so that the other leases are still checked.
-      if (this.#held.size > 0) this.#scheduleCheck(now)
+      if (!this.#isIdle) this.#scheduleCheck(now)
     }
   }
 

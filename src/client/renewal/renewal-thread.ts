@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
-import { systemClock, systemTimers } from '../shared/clock.ts'
+import { setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
 import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
@@ -58,6 +58,7 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
   }
   return new RenewingLeaseManager({
     ...systemTimers,
+    setBackgroundTimer,
     clock: systemClock,
     connect,
     exit: (code) => process.exit(code),

@@ -21,14 +21,11 @@ class Harness {
   /** Whether the link to the renewer was closed. */
   isClosed = false
   events: LinkEvents | null = null
-  readonly #timers = new Set<{ readonly at: number; readonly fire: () => void }>()
+  readonly #timers = new Set<{ readonly at: number; readonly fire: () => void; readonly keepsAlive: boolean }>()
   readonly leases = new RenewingLeaseManager({
     clock: { now: () => this.instant },
-    setTimer: (delayMs, fire) => {
-      const timer = { at: this.now + delayMs, fire }
-      this.#timers.add(timer)
-      return { cancel: () => void this.#timers.delete(timer) }
-    },
+    setTimer: (delayMs, fire) => this.#setTimer(delayMs, fire, true),
+    setBackgroundTimer: (delayMs, fire) => this.#setTimer(delayMs, fire, false),
     connect: (events) => {
       this.connections++
       this.events = events
@@ -87,8 +84,15 @@ class Harness {
     this.now += ms
   }
 
+  /** The number of timers that keep the process alive. */
   get timers(): number {
-    return this.#timers.size
+    return [...this.#timers].filter(({ keepsAlive }) => keepsAlive).length
+  }
+
+  #setTimer(delayMs: number, fire: () => void, keepsAlive: boolean) {
+    const timer = { at: this.now + delayMs, fire, keepsAlive }
+    this.#timers.add(timer)
+    return { cancel: () => void this.#timers.delete(timer) }
   }
 }
 
@@ -283,6 +287,31 @@ t.test('a lease that is left to expire is lost at its deadline, even after close
   t.same(bench.exits, [lostExitCode])
   await bench.leases.close()
   t.equal(bench.isClosed, false, 'the renewer ends the process if it cannot exit')
+})
+
+t.test('a lease that is left to expire ends the process on time without the renewer, and no earlier', async (t) => {
+  for (const other of ['none', 'held', 'forgotten', 'closed']) {
+    const bench = new Harness()
+    const session = other === 'none' ? null : bench.hold({ validForMs: 60_000 })
+    bench.hold({ onLost: 'exit' }).letExpire()
+    if (other === 'forgotten') session?.forget()
+    if (other === 'closed') await bench.leases.close()
+    t.equal(bench.timers, other === 'held' ? 1 : 0, `only a held lease keeps the process alive: ${other}`)
+    bench.pass(2839)
+    t.same(bench.exits, [])
+    bench.pass(1)
+    t.same(bench.exits, [lostExitCode])
+  }
+})
+
+t.test('a lease that is left to expire notices a suspension, also one before the next lease is held', async (t) => {
+  const bench = new Harness()
+  bench.suspendedMs = 0
+  bench.hold({ onLost: 'exit' }).letExpire()
+  bench.suspendedMs = 5000
+  bench.hold()
+  bench.pass(1)
+  t.same(bench.exits, [lostExitCode])
 })
 
 t.test('close() keeps the renewer while it has to end the process, and only then', async (t) => {

@@ -68,6 +68,7 @@ export class ClientProcess {
     return new RenewingLeaseManager({
       clock,
       setTimer: (delayMs, fire) => main.setTimer(delayMs, fire),
+      setBackgroundTimer: (delayMs, fire) => main.setTimer(delayMs, fire),
       connect: (events) => this.#startRenewer(options, { ...deps, kill: deps.end }, events),
       exit: deps.end,
       killAfter: (delayMs) => main.setTimer(delayMs, deps.end),
