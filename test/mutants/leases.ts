@@ -28,6 +28,18 @@ export const leaseMutants: readonly Mutant[] = [
     ...inSimulation,
   },
   {
+    name: 'the client leaves the deadline of a revoked lock to the renewal thread',
+    edits: [
+      {
+        file: 'src/client/renewal/lease-manager.ts',
+        find: '[...this.#held.keys(), ...this.#expiring.keys()]',
+        put: 'this.#held.keys()',
+      },
+    ],
+    ...inSimulation,
+    tests: ['sim/calls/histories'],
+  },
+  {
     name: 'the renewal thread does not kill a blocked holder',
     edits: [{ file: 'src/client/renewal/renewer.ts', find: 'return this.#deps.kill();', put: 'return;' }],
     ...inSimulation,
