@@ -7,11 +7,12 @@ import { createRandom } from '../support/random.ts'
 import { LibraryClient } from './clients/library-client.ts'
 
 t.test('an acquire that starts over after a lost grant is recorded as two requests', async (t) => {
-  const requestIds: string[] = []
+  // A retry has the ID of its request, and gets the same response.
+  const requestIds = new Set<string>()
   const respond = async (request: IncomingMessage, response: ServerResponse) => {
     if (!request.url?.endsWith('/acquire')) return void response.writeHead(404).end()
     const { requestId } = Object(await json(request))
-    const isFirst = requestIds.push(requestId) === 1
+    const isFirst = [...requestIds.add(requestId)][0] === requestId
     const problem = isFirst ? { code: 'already_released', token: 58, endedBy: 'expired' } : { code: 'lock_held' }
     response.writeHead(isFirst ? 409 : 423, { 'content-type': 'application/problem+json' })
     response.end(JSON.stringify({ ...problem, detail: 'scripted', requestId }))
@@ -27,10 +28,10 @@ t.test('an acquire that starts over after a lost grant is recorded as two reques
     random: createRandom('1'),
     tell: (record) => void records.push(record),
   })
-  await client.work(() => requestIds.length > 0)
-  t.equal(new Set(requestIds).size, 2)
+  await client.work(() => requestIds.size > 0)
+  t.equal(requestIds.size, 2)
   t.same(
     records,
-    requestIds.map((call) => ({ kind: 'asks', call, lock: 'c' })),
+    [...requestIds].map((call) => ({ kind: 'asks', call, lock: 'c' })),
   )
 })

@@ -12,7 +12,7 @@ const sandbox = compiled('test/chaos/sandbox.js')
 const modes = whyNoNamespaces() === null ? [false, true] : [false]
 
 interface Scene {
-  /** Returns a program that starts a never-ending child process and then runs the code in `what`. */
+  /** Returns a program that starts a never-ending child process and evaluates `what` once that runs. */
   program(what: string): readonly string[]
   /** Resolves when the child process has started. */
   readonly isThere: Promise<unknown>
@@ -25,12 +25,12 @@ function scene(t: Test, { hasNamespaces }: { readonly hasNamespaces: boolean }):
   const pipe = join(directory, 'pipe')
   execFileSync('mkfifo', [pipe])
   const reader = createReadStream(pipe)
-  const child = `spawn('sh', ['-c', 'echo > ${pipe}; exec sleep 10000 > ${pipe}'], { stdio: 'ignore', detached: ${hasNamespaces} })`
+  const child = `spawn('sh', ['-c', 'exec > ${pipe}; echo; echo >&2; exec sleep 10000'], { stdio: ['ignore', 'ignore', 'pipe'], detached: ${hasNamespaces} })`
   return {
     program: (what) => [
       ...['--input-type=module', '-e'],
       `import { spawn } from 'node:child_process'; import { exitWithParent } from '${sandbox}';
-       exitWithParent(); ${child}; ${what}`,
+       exitWithParent(); ${child}.stderr.once('data', () => ${what})`,
     ],
     isThere: new Promise((resolve) => reader.once('data', resolve)),
     isGone: new Promise<void>((resolve) => reader.once('end', () => resolve())),
@@ -43,7 +43,7 @@ for (const hasNamespaces of modes) {
   t.test(`${where}: everything that the program started ends with it, and its exit code is returned`, async (t) => {
     const { program, isGone } = scene(t, { hasNamespaces })
     const { signal } = new AbortController()
-    t.equal(await runInSandbox(program('setTimeout(() => process.exit(3), 500)'), { hasNamespaces, signal }), 3)
+    t.equal(await runInSandbox(program('process.exit(3)'), { hasNamespaces, signal }), 3)
     await isGone
   })
   t.test(`${where}: an abort kills the program and everything that it started`, async (t) => {
