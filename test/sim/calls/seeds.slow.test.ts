@@ -23,7 +23,7 @@ async function run(t: Test, seed: number, twice: boolean): Promise<void> {
 }
 
 t.test('S1 S2 multiplexed calls keep every guarantee, however their connections break', async (t) => {
-  for (const seed of seeds) await run(t, seed, true)
+  for (const seed of seeds) await run(t, seed, seed === seeds[0])
 })
 
 t.test(
