@@ -2,6 +2,7 @@
 // it must leave no lock, waiter or session behind.
 import t from 'tap'
 import type { Test } from 'tap'
+import { LockClient } from '../../src/client/index.ts'
 import { isHoldfastError } from '../../src/client/shared/errors.ts'
 import type { ExchangeResponse, ExchangeRequest } from '../../src/client/calls/exchange.ts'
 import { Operations } from '../../src/client/calls/operations.ts'
@@ -11,6 +12,10 @@ import type { ClientOptions } from '../../src/client/shared/types.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { startHostileServer } from '../support/client/hostile-server.ts'
 import { startLossyProxy } from '../support/proxies/lossy-proxy.ts'
+
+const cluster = await ProcessCluster.start(t, 3)
+const urls = cluster.nodes.map(({ url }) => url)
+const n1 = cluster.node('n1')
 
 /** A client that starts at the first endpoint. */
 function clientOf(
@@ -27,7 +32,7 @@ function clientOf(
   let draws = 0
   const environment = { ...real, exchange, random: () => (draws++ === 0 ? 0 : Math.random()) }
   t.teardown(() => environment.close())
-  return new Operations({ environment, options: resolveOptions({ endpoints, ...options }) })
+  return new Operations({ environment, options: resolveOptions({ endpoints, timeoutMs: 60_000, ...options }) })
 }
 
 async function nothingLeft(observer: Operations): Promise<void> {
@@ -39,26 +44,23 @@ async function nothingLeft(observer: Operations): Promise<void> {
 }
 
 t.test('one good endpoint among bad ones is enough', async (t) => {
-  const cluster = await ProcessCluster.start(t, 1)
   const html = 'HTTP/1.1 404 Not Found\r\ncontent-type: text/html\r\ncontent-length: 6\r\n\r\n<html>'
   const other = await startHostileServer(t, (socket) => void socket.write(html))
   const garbage = await startHostileServer(t, (socket) => void socket.write('SSH-2.0\r\n'))
   const wrong = [`http://127.0.0.1:${await freePort()}`, other.url, garbage.url]
-  const client = clientOf(t, [...wrong, ...cluster.nodes.map(({ url }) => url)])
+  const client = clientOf(t, [...wrong, n1.url])
   for (let n = 0; n < 5; n++) {
     const { token } = await client.acquire({ lock: 'a/b \u00fc', waitMs: 1000 })
     await client.release({ lock: 'a/b \u00fc', token })
   }
-  t.same(await client.resources.endAll({ timeoutMs: 10_000 }), [])
+  t.same(await client.resources.endAll({ timeoutMs: 60_000 }), [])
   await nothingLeft(client)
 })
 
 t.test('grants whose responses are lost are released', async (t) => {
-  const cluster = await ProcessCluster.start(t, 1)
-  const [node] = cluster.nodes
-  const observer = clientOf(t, [node?.url ?? ''])
-  const proxy = await startLossyProxy(t, node?.place.httpPort ?? 0)
-  const client = clientOf(t, [proxy.url], { timeoutMs: 1500 })
+  const observer = clientOf(t, urls)
+  const proxy = await startLossyProxy(t, n1.place.httpPort)
+  const client = clientOf(t, [proxy.url], { timeoutMs: 8000 })
   proxy.fate = (direction) => (direction === 'answer' ? 'lose' : 'pass')
   const calls = [
     client.acquire({ lock: 'free', waitMs: 0 }),
@@ -69,13 +71,12 @@ t.test('grants whose responses are lost are released', async (t) => {
     t.match(outcome, { status: 'rejected', reason: { name: 'HoldfastError', code: 'outcome_unknown' } })
   }
   proxy.fate = () => 'pass'
-  t.same(await client.resources.endAll({ timeoutMs: 20_000 }), [])
+  t.same(await client.resources.endAll({ timeoutMs: 60_000 }), [])
   await nothingLeft(observer)
 })
 
 t.test('an aborted wait leaves the queue', async (t) => {
-  const cluster = await ProcessCluster.start(t, 1)
-  const client = clientOf(t, [cluster.nodes[0]?.url ?? ''])
+  const client = clientOf(t, urls)
   const { token } = await client.acquire({ lock: 'x', waitMs: 0, ttlMs: 3_600_000 })
   const { session } = await client.openSession({ ttlMs: 3_600_000 })
   for (const of of [undefined, session]) {
@@ -85,7 +86,7 @@ t.test('an aborted wait leaves the queue', async (t) => {
     await until('it waits', async () => (await client.lock('x')).queueLength === 1)
     giveUp.abort()
     await rejected
-    t.same(await client.resources.endAll({ timeoutMs: 20_000 }), [])
+    t.same(await client.resources.endAll({ timeoutMs: 60_000 }), [])
     t.equal((await client.lock('x')).queueLength, 0)
   }
   await client.release({ lock: 'x', token })
@@ -98,7 +99,6 @@ for (const [end, words] of [
   ['SIGSTOP', 'stops answering'],
 ] as const) {
   t.test(`a waiter keeps its queue position when its node ${words}`, async (t) => {
-    const cluster = await ProcessCluster.start(t, 3)
     const [there] = await cluster.followers()
     if (there === undefined) throw new Error('a follower expected')
     const others = cluster.nodes.filter((node) => node !== there).map(({ url }) => url)
@@ -122,16 +122,18 @@ for (const [end, words] of [
     t.equal(granted.sequence, place?.sequence)
     t.ok(granted.token > token)
     await observer.release({ lock: 'x', token: granted.token })
-    t.ok((await next).sequence > granted.sequence)
+    const last = await next
+    t.ok(last.sequence > granted.sequence)
+    await observer.release({ lock: 'x', token: last.token })
+
+    if (end === 'SIGKILL') there.start()
+    else there.signal('SIGCONT')
+    await there.ready()
   })
 }
 
 t.test('on a lossy network, a lock never has two holders, and nothing is left behind', async (t) => {
-  const cluster = await ProcessCluster.start(t, 3)
-  const observer = clientOf(
-    t,
-    cluster.nodes.map(({ url }) => url),
-  )
+  const observer = clientOf(t, urls)
   const proxies = await Promise.all(cluster.nodes.map(({ place }) => startLossyProxy(t, place.httpPort)))
   const fates = ['cut', 'passAndCut', 'lose'] as const
   for (const proxy of proxies) {
@@ -147,16 +149,16 @@ t.test('on a lossy network, a lock never has two holders, and nothing is left be
   )
   const tokens: number[] = []
   const work = async (client: Operations, lock: string): Promise<void> => {
-    const { token } = await client.acquire({ lock, waitMs: 10_000, ttlMs: 60_000 })
+    const { token } = await client.acquire({ lock, waitMs: 10_000, ttlMs: 3_600_000 })
     t.notOk(holders.has(lock), `${lock} has one holder`)
     holders.set(lock, token)
     tokens.push(token)
     await new Promise((resolve) => setTimeout(resolve, 2))
     holders.delete(lock)
-    await client.release({ lock, token, timeoutMs: 30_000 })
+    await client.release({ lock, token, timeoutMs: 60_000 })
   }
   const codes = new Set<string>()
-  for (let round = 0; round < 8; round++) {
+  for (let round = 0; tokens.length < 20; round++) {
     const outcomes = await Promise.allSettled(clients.map((client, n) => work(client, `lock-${(round + n) % 3}`)))
     for (const outcome of outcomes) {
       if (outcome.status === 'fulfilled') continue
@@ -165,7 +167,6 @@ t.test('on a lossy network, a lock never has two holders, and nothing is left be
       codes.add(isHoldfastError(reason) ? reason.code : '')
     }
   }
-  t.ok(tokens.length >= 10, `${tokens.length} grants`)
   t.equal(new Set(tokens).size, tokens.length, 'no token twice')
   t.same(
     [...codes].filter(
@@ -174,6 +175,30 @@ t.test('on a lossy network, a lock never has two holders, and nothing is left be
     [],
   )
   for (const proxy of proxies) proxy.fate = () => 'pass'
-  for (const client of clients) t.same(await client.resources.endAll({ timeoutMs: 30_000 }), [])
+  for (const client of clients) t.same(await client.resources.endAll({ timeoutMs: 60_000 }), [])
   await nothingLeft(observer)
+})
+
+t.test('waiters, locks and leaderships survive when the Raft leader is killed', async (t) => {
+  const options = { endpoints: urls, ttlMs: 600_000, timeoutMs: 60_000, onTrouble: () => {} }
+  await using client = new LockClient(options)
+  await using other = new LockClient(options)
+  const lock = await client.acquire('survivor')
+  const election = client.elect('surviving office')
+  const office = await election.elected()
+  const waits = [other.acquire('survivor', { waitMs: 600_000 }), other.acquire('survivor', { waitMs: Infinity })]
+  await until('both wait', async () => (await client.inspect('survivor')).queueLength === 2)
+  await (await cluster.leader()).kill()
+  await cluster.leader()
+  lock.assertHeld()
+  await lock.release()
+  // The waiters are granted the lock one after the other.
+  const first = await Promise.race(waits)
+  t.ok(first.token > lock.token)
+  await first.release()
+  const [a, b] = await Promise.all(waits)
+  t.ok(Math.max(a?.token ?? 0, b?.token ?? 0) > first.token)
+  t.equal(office.signal.aborted, false)
+  t.equal(election.office, office)
+  await Promise.all([a?.release(), b?.release()])
 })

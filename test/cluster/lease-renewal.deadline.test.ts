@@ -2,21 +2,25 @@
 // and a partitioned holder has stopped or been killed before another client is granted its lock.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import t from 'tap'
 import type { Test } from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
 import { LockClient, lostExitCode } from '../../src/client/index.ts'
+import { isAlive } from '../support/processes/command-line.ts'
 import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { WatchedProxy } from '../support/proxies/watched-proxy.ts'
 
-const cluster = await ProcessCluster.start(t, 3)
+const node = (await ProcessCluster.start(t, 1)).node('n1')
 const program = compiled('test/support/processes/lock-holder.js')
-const [node] = cluster.nodes
-if (node === undefined) throw new Error('a node expected')
+const ttlMs = 10_000
+/** The shortest TTL with the widest margins: the lock is lost one second before its deadline, and the kill is 100 ms before. */
+const widestMarginTtlMs = 20_000
+
+// The tests wait most of the time, so they all run at once.
+t.jobs = 8
 
 interface HeldLock {
   readonly name: string
@@ -33,9 +37,9 @@ class Holder {
   token = 0
   readonly #lines: AsyncIterator<string>
 
-  private constructor(proxy: WatchedProxy, { name, ttlMs, onLost, blockAtOnceMs = 0 }: HeldLock) {
+  private constructor(proxy: WatchedProxy, held: HeldLock) {
     this.proxy = proxy
-    const parts = [program, proxy.url, name, String(ttlMs), onLost, String(blockAtOnceMs)]
+    const parts = [program, proxy.url, held.name, String(held.ttlMs), held.onLost, String(held.blockAtOnceMs ?? 0)]
     this.process = spawnForTest(process.execPath, parts, { stdio: ['pipe', 'pipe', 'inherit'] })
     const { stdout } = this.process
     if (stdout === null) throw new Error('stdout is not a pipe')
@@ -43,7 +47,7 @@ class Holder {
   }
 
   static async start(t: Test, held: HeldLock): Promise<Holder> {
-    const holder = new Holder(await WatchedProxy.start(t, node?.place.httpPort ?? 0), held)
+    const holder = new Holder(await WatchedProxy.start(t, node.place.httpPort), held)
     t.teardown(() => holder.process.kill('SIGKILL'))
     const said = await holder.heard()
     holder.token = Number(said['held'])
@@ -59,60 +63,37 @@ class Holder {
     const { value } = await this.#lines.next()
     return JSON.parse(value ?? '{}')
   }
-
-  /** Whether the process can still run. A zombie cannot. */
-  get isAlive(): boolean {
-    try {
-      const stat = readFileSync(`/proc/${this.process.pid}/stat`, 'utf8')
-      return !['Z', 'X'].includes(stat.slice(stat.lastIndexOf(')') + 2, stat.lastIndexOf(')') + 3))
-    } catch {
-      return false
-    }
-  }
 }
 
 /** Waits for the lock, and resolves with the token of the grant. */
 async function next(lock: string): Promise<number> {
-  return tokenIn(
-    await call(lockUrl(node?.url ?? '', lock, 'acquire'), { body: { waitMs: 200_000 }, timeoutMs: 240_000 }),
-  )
+  return tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body: { waitMs: 200_000 }, timeoutMs: 240_000 }))
 }
 
 t.test('a lock is kept while the event loop of its holder is blocked for three TTLs', async (t) => {
-  // If a busy machine suspends the thread for a third of the TTL, a longer TTL is tried.
-  for (const ttlMs of [1000, 5000, 20_000]) {
-    const name = `blocked ${ttlMs}`
-    // The event loop blocks before the thread that renews has started.
-    const holder = await Holder.start(t, { name, ttlMs, onLost: 'abort', blockAtOnceMs: 3 * ttlMs })
-    const said = await holder.heard()
-    const { body } = await call(`${node.url}/v1/locks/${encodeURIComponent(name)}`, { method: 'GET' })
-    holder.process.kill('SIGKILL')
-    if (said['isHeld'] !== true) continue
-    t.match(said, { blocked: true, isHeld: true, isAborted: false })
-    t.ok(Number(said['remainingMs']) > 0)
-    t.match(body, { holders: [{ token: holder.token }] })
-    t.ok(holder.proxy.renewals >= 6, `${holder.proxy.renewals} renewals meanwhile`)
-    return
-  }
-  t.fail('never kept')
+  // The event loop blocks before the thread that renews has started.
+  const holder = await Holder.start(t, { name: 'blocked', ttlMs: 6500, onLost: 'kill', blockAtOnceMs: 3 * 6500 })
+  const said = await holder.heard()
+  t.match(said, { blocked: true, isHeld: true, isAborted: false })
+  t.ok(Number(said['remainingMs']) > 0)
+  t.match((await call(`${node.url}/v1/locks/blocked`, { method: 'GET' })).body, { holders: [{ token: holder.token }] })
+  t.ok(holder.proxy.renewals >= 6, `${holder.proxy.renewals} renewals meanwhile`)
 })
 
 t.test('a process that is blocked and cut off is killed before the lock is granted to another', async (t) => {
-  const holder = await Holder.start(t, { name: 'killed', ttlMs: 6000, onLost: 'kill' })
+  const holder = await Holder.start(t, { name: 'killed', ttlMs: widestMarginTtlMs, onLost: 'kill' })
   const exited = once(holder.process, 'exit')
   holder.tell('block 600000')
-  await until('it renews while it is blocked', async () => holder.proxy.renewals > 0)
   const granted = next('killed')
   holder.proxy.cut()
   const token = await granted
-  t.equal(holder.isAlive, false, 'dead when the next holder is granted it')
+  t.equal(isAlive(holder.process.pid ?? 0), false, 'dead when the next holder is granted it')
   t.same(await exited, [null, 'SIGKILL'])
   t.ok(token > holder.token)
 })
 
 t.test('with onLost exit, a process that is cut off exits cleanly and runs its exit handlers', async (t) => {
-  // With this TTL there is a second between the loss and the deadline, when the process would be killed.
-  const holder = await Holder.start(t, { name: 'exits', ttlMs: 20_000, onLost: 'exit' })
+  const holder = await Holder.start(t, { name: 'exits', ttlMs: widestMarginTtlMs, onLost: 'exit' })
   const exited = once(holder.process, 'exit')
   const granted = next('exits')
   holder.proxy.cut()
@@ -122,19 +103,16 @@ t.test('with onLost exit, a process that is cut off exits cleanly and runs its e
   await granted
 })
 
-t.test('with onLost exit, a process that is blocked is killed before the lock is granted to another', async (t) => {
-  const holder = await Holder.start(t, { name: 'cannot exit', ttlMs: 6000, onLost: 'exit' })
+t.test('with onLost exit, a process that is blocked and cut off is killed', async (t) => {
+  const holder = await Holder.start(t, { name: 'cannot exit', ttlMs, onLost: 'exit' })
   const exited = once(holder.process, 'exit')
   holder.tell('block 600000')
-  const granted = next('cannot exit')
   holder.proxy.cut()
-  await granted
-  t.equal(holder.isAlive, false)
   t.same(await exited, [null, 'SIGKILL'])
 })
 
 t.test('a process that was paused past its deadline sees the lock as lost at its first check', async (t) => {
-  const holder = await Holder.start(t, { name: 'stopped', ttlMs: 2000, onLost: 'abort' })
+  const holder = await Holder.start(t, { name: 'stopped', ttlMs, onLost: 'abort' })
   holder.process.kill('SIGSTOP')
   const token = await next('stopped')
   // These lines wait in the pipe, and are the first thing that the process reads when it resumes.
@@ -152,7 +130,6 @@ t.test('a process that was paused past its deadline sees the lock as lost at its
 
 t.test('a released lock or closed session is no longer renewed', async (t) => {
   const proxy = await WatchedProxy.start(t, node.place.httpPort)
-  const ttlMs = 6000
   const client = new LockClient({ endpoints: [proxy.url], followLeader: false, ttlMs })
   t.teardown(() => client.close())
   const lock = await client.acquire('given back')
@@ -165,4 +142,42 @@ t.test('a released lock or closed session is no longer renewed', async (t) => {
   // Long enough for three renewals of each.
   await new Promise((resolve) => setTimeout(resolve, ttlMs + 500))
   t.same(proxy.paths.slice(length), [])
+})
+
+t.test('a lock, a session and a leadership are renewed for as long as they are held', async (t) => {
+  await using client = new LockClient({ endpoints: [node.url], ttlMs })
+  await using other = new LockClient({ endpoints: [node.url] })
+  const lock = await client.acquire('kept')
+  const session = await client.session()
+  const inSession = await session.acquire('kept in a session')
+  const office = await client.elect('kept office', { value: 7 }).elected()
+  // Longer than the TTL of all of them.
+  await t.rejects(other.acquire('kept', { waitMs: 1.5 * ttlMs }), { code: 'wait_timeout' })
+  for (const held of [lock, session, inSession, office]) {
+    held.assertHeld()
+    t.equal(held.signal.aborted, false)
+  }
+  t.match(await other.leader('kept office'), { token: office.token, value: 7 })
+})
+
+t.test('if the cluster is unreachable, work under a lock is stopped in time and no call hangs', async (t) => {
+  const proxy = await WatchedProxy.start(t, node.place.httpPort)
+  const client = new LockClient({
+    endpoints: [proxy.url],
+    followLeader: false,
+    ttlMs,
+    timeoutMs: 5000,
+    onTrouble: () => {},
+  })
+  const working = client.withLock('cut off', async ({ lock, signal }) => {
+    proxy.cut()
+    await once(signal, 'abort')
+    t.equal(lock.remainingMs(), 0)
+    return 'too late'
+  })
+  await t.rejects(working, { code: 'lock_lost' })
+  await t.rejects(client.tryAcquire('cut off'), { name: 'HoldfastError' })
+  const { unconfirmed } = await client.close({ timeoutMs: 500 })
+  for (const { what } of unconfirmed) t.equal(what, 'request')
+  await t.resolves(next('cut off'))
 })

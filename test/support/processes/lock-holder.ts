@@ -28,8 +28,7 @@ for await (const line of createInterface(process.stdin)) {
 
 /** Blocks the event loop and prints the state of the lock immediately afterwards. */
 function block(forMs: number): void {
-  const until = performance.now() + forMs
-  while (performance.now() < until);
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs)
   say({ blocked: true, ...seen(lock) })
 }
 
