@@ -1,5 +1,6 @@
 // Runs the commands and programs in the pages for developers, and then again while another client holds their locks.
-// The pages assume `./cluster.sh` on its default ports; the test substitutes its own ports and data directory.
+// The pages assume `./cluster.sh` on its default ports; the test substitutes its own port and data directory, and a
+// single node, because most commands are not retried and would fail during an election.
 import t from 'tap'
 import type { Test } from 'tap'
 import type { ChildProcess } from 'node:child_process'
@@ -9,7 +10,7 @@ import { join } from 'node:path'
 import { LockClient } from '../../src/client/index.ts'
 import { exitOf } from '../support/processes/command-line.ts'
 import { spawnForTest, whenTestIsGone } from '../support/processes/end-with-test.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePortRange, until } from '../support/processes/process-cluster.ts'
 import { developerBlocks, needsDatabase, pathWithCli, writeProgram } from '../support/docs/pages.ts'
 import { root } from '../support/compiled.ts'
@@ -21,17 +22,16 @@ t.setTimeout(600_000)
 const directory = mkdtempSync(join(tmpdir(), 'holdfast-docs-'))
 /** Programs are written inside the package, so that they can import it by its name. */
 const programs = join(root, 'build', 'docs-programs')
-const httpBase = await freePortRange(3)
+const httpBase = await freePortRange(1)
+const url = `http://127.0.0.1:${httpBase + 1}`
 const environment = {
   ...process.env,
   PATH: pathWithCli(programs),
   HOLDFAST_HTTP_BASE: String(httpBase),
-  HOLDFAST_PEER_BASE: String(await freePortRange(3)),
+  HOLDFAST_PEER_BASE: String(await freePortRange(1)),
   HOLDFAST_FOLDER: directory,
-  HOLDFAST_ENDPOINTS: [1, 2, 3].map((number) => `http://127.0.0.1:${httpBase + number}`).join(','),
+  HOLDFAST_ENDPOINTS: url,
 }
-
-const url = `http://127.0.0.1:${httpBase + 1}`
 
 /** Reports failed commands without stopping, because a reader's shell would also continue. */
 const reportFailures = `trap 'echo "command failed: $BASH_COMMAND" >&2' ERR`
@@ -54,7 +54,7 @@ function run(program: string, args: readonly string[]): Running {
 
 function runBlock(block: Block): Running {
   const text = block.text
-    .replace(/127\.0\.0\.1:710(\d)/g, (_, number: string) => `127.0.0.1:${httpBase + Number(number)}`)
+    .replace(/127\.0\.0\.1:710\d/g, new URL(url).host)
     // .ci/run runs this command of the README itself.
     .replace(/^npm test\b.*$/m, '')
   if (block.language === 'sh') return run('bash', ['-c', `${reportFailures}\n${text}`])
@@ -62,7 +62,7 @@ function runBlock(block: Block): Running {
 }
 
 t.before(async () => {
-  const { code, output } = await run('./cluster.sh', ['up'])
+  const { code, output } = await run('./cluster.sh', ['up', '1'])
   if (code !== 0) throw new Error(`no cluster: ${output}`)
 })
 
@@ -127,23 +127,17 @@ t.test('no example renews, changes or releases a lock that another client holds'
   await using client = new LockClient({ endpoints: [url] })
   const tokens = new Map<string, number>()
   for (const lock of locks) {
-    await call(`${url}/v1/jobs/${encodeURIComponent(lock)}`, { method: 'DELETE' })
+    await callCluster(`${url}/v1/jobs/${encodeURIComponent(lock)}`, { method: 'DELETE' })
     // The second break ends a lock delay.
     while ((await client.inspect(lock)).holders.length > 0) await client.break(lock)
-    tokens.set(lock, tokenIn(await call(lockUrl(url, lock, 'acquire'), { body: { ttlMs: 600_000 } })))
+    tokens.set(lock, tokenIn(await callCluster(lockUrl(url, lock, 'acquire'), { body: { ttlMs: 600_000 } })))
   }
-  // Programs that use the client never handle a token, so skip them. The rest run concurrently, because each waits for
-  // seconds.
-  const byHand = blocks.filter((block) => !isLast(block) && !block.text.includes("from 'holdfast"))
-  // Limit the waits: `run --once` would stand by for a day, and `elect` forever.
-  const finite = byHand.map((block) => ({
-    ...block,
-    text: block.text
-      .replaceAll(/ --wait \w+/g, '')
-      .replaceAll(/holdfast (run|acquire) /g, '$&--wait 1s ')
-      .replaceAll('holdfast elect ', 'timeout 5 $&'),
-  }))
-  await Promise.all(finite.map(runBlock))
+  // The client and `holdfast run` never let a program handle a token. The other blocks run concurrently, because some
+  // wait for seconds.
+  const byHand = blocks.filter(({ text }) => /\bcurl |holdfast acquire |'node:http'/.test(text))
+  await Promise.all(
+    byHand.map((block) => runBlock({ ...block, text: block.text.replaceAll('holdfast acquire ', '$&--wait 0 ') })),
+  )
   t.ok(tokens.has('report'))
   for (const [lock, token] of tokens) {
     const [holder] = (await client.inspect(lock)).holders

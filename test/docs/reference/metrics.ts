@@ -2,7 +2,7 @@
 import type { Test } from 'tap'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { call } from '../../support/processes/http-client.ts'
+import { callCluster } from '../../support/processes/http-client.ts'
 import { freePort, ProcessCluster } from '../../support/processes/process-cluster.ts'
 import { authority, certificate } from '../../support/tls/test-certificates.ts'
 import { code, page, sentence, table } from './markdown.ts'
@@ -18,12 +18,12 @@ export async function scrapeProcess(t: Test): Promise<string> {
   node.start({ ...files, 'http-tls': 'accept', redis: `127.0.0.1:${await freePort()}` })
   await node.ready()
   // The metrics of jobs have samples only once a run has ended.
-  const { text: grant } = await call(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
-  await call(`${node.url}/v1/locks/report/release`, { body: { token: JSON.parse(grant).token } })
+  const { text: grant } = await callCluster(`${node.url}/v1/locks/report/acquire`, { body: { once: 'monday' } })
+  await callCluster(`${node.url}/v1/locks/report/release`, { body: { token: JSON.parse(grant).token } })
   // Likewise, those of partitions need a group with a worker.
-  const { session } = JSON.parse((await call(`${node.url}/v1/sessions`, { body: {} })).text)
-  await call(`${node.url}/v1/locks/orders%2Fworkers%2F${session}/acquire`, { body: { session } })
-  const { text } = await call(`${node.url}/metrics`, { method: 'GET' })
+  const { session } = JSON.parse((await callCluster(`${node.url}/v1/sessions`, { body: {} })).text)
+  await callCluster(`${node.url}/v1/locks/orders%2Fworkers%2F${session}/acquire`, { body: { session } })
+  const { text } = await callCluster(`${node.url}/metrics`, { method: 'GET' })
   await node.kill()
   return text
 }
