@@ -13,7 +13,7 @@ import { createInterface } from 'node:readline'
 import { json } from 'node:stream/consumers'
 import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
@@ -49,10 +49,10 @@ ${program}`
   }
 
   const acquire = async (lock: string) =>
-    tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000 } }))
+    tokenIn(await callCluster(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000 } }))
 
   async function inspect(lock: string) {
-    const { body } = await call(`${node.url}/v1/locks/${encodeURIComponent(lock)}`, { method: 'GET' })
+    const { body } = await callCluster(`${node.url}/v1/locks/${encodeURIComponent(lock)}`, { method: 'GET' })
     return body as { holders: { token: number; heldMs: number }[]; queue: { waitedMs: number; sequence: number }[] }
   }
 
@@ -107,14 +107,14 @@ test('a waiter keeps its position across polls, and renews in time after a wait 
 }) => {
   const token = await acquire('queue')
   const { line, resume, ended } = python(`
-with client.lock("queue", ttl=7) as lock:
-    print(lock.remaining() < 7)
+with client.lock("queue", ttl=12) as lock:
+    print(lock.remaining() < 12)
     input()`)
   const { sequence } = await until('it waits', async () => (await inspect('queue')).queue[0] ?? null)
-  await until('it has polled again', async () => ((await inspect('queue')).queue[0]?.waitedMs ?? 0) > 8000)
-  await call(lockUrl(node.url, 'queue', 'release'), { body: { token } })
+  await until('it has polled again', async () => ((await inspect('queue')).queue[0]?.waitedMs ?? 0) > 13_000)
+  await callCluster(lockUrl(node.url, 'queue', 'release'), { body: { token } })
   t.equal(await line(), 'True', 'the wait does not count as validity')
-  await until('the lock outlives its TTL', async () => ((await inspect('queue')).holders[0]?.heldMs ?? 0) > 8000)
+  await until('the lock outlives its TTL', async () => ((await inspect('queue')).holders[0]?.heldMs ?? 0) > 13_000)
   t.match(await inspect('queue'), { holders: [{ sequence }] })
   resume()
   t.same(await ended, [0, null])
@@ -139,13 +139,13 @@ test('Ctrl-C withdraws a waiting request, and an error in the work releases the 
 
 test('a revoked lock stops the work at the next renewal', async (t, { node, python }) => {
   const { line } = python(`
-with client.lock("revoked", ttl=7) as lock:
+with client.lock("revoked", ttl=12) as lock:
     print("held")
     while lock.remaining() > 0: time.sleep(0.01)
     try: lock.check()
     except Exception as error: print(error)`)
   await line()
-  await call(lockUrl(node.url, 'revoked', 'revoke'), { body: {} })
+  await callCluster(lockUrl(node.url, 'revoked', 'revoke'), { body: {} })
   t.match(await line(), 'token_stale')
   t.equal(await line(), 'LockLost lock_lost')
 })
@@ -158,7 +158,7 @@ test('a lock that is broken between renewals raises LockLost at the end of the b
 }) => {
   const { line, resume } = python('with client.lock("broken", ttl=600): input("held\\n")')
   await line()
-  await call(lockUrl(node.url, 'broken', 'break'), { body: {} })
+  await callCluster(lockUrl(node.url, 'broken', 'break'), { body: {} })
   const token = await acquire('broken')
   resume()
   t.equal(await line(), 'LockLost lock_lost')
@@ -171,12 +171,12 @@ test('a holder that was paused beyond its lease fails its next check, without a 
   acquire,
 }) => {
   const { child, line, resume } = python(`
-with client.lock("paused", ttl=1) as lock:
+with client.lock("paused", ttl=5) as lock:
     input("held\\n")
     print(lock.remaining())`)
   await line()
   child.kill('SIGSTOP')
-  await until('another client has the lock', () => acquire('paused'))
+  await until('another client has the lock', () => acquire('paused'), 200)
   node.signal('SIGSTOP')
   resume()
   child.kill('SIGCONT')
@@ -200,7 +200,7 @@ test('the retry of an acquire whose response was lost gets the same grant', asyn
   let token = 0
   const lossy = await serve(t, (request, response) => {
     void json(request).then(async (body) => {
-      token = tokenIn(await call(`${node.url}${request.url}`, { body }))
+      token = tokenIn(await callCluster(`${node.url}${request.url}`, { body }))
       response.destroy()
     })
   })

@@ -7,7 +7,7 @@ export interface ExampleResult {
   readonly said: string
 }
 
-/** Runs the example without HOLDFAST_ENDPOINTS, so that it starts its own cluster. */
+/** The example starts its own cluster, unless `environment` has HOLDFAST_ENDPOINTS. */
 export function runExample(name: string, environment: Readonly<Record<string, string>> = {}): Promise<ExampleResult> {
   const { HOLDFAST_ENDPOINTS: _, ...inherited } = process.env
   const env = { ...inherited, ...environment }
