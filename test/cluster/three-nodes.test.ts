@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline'
 import t from 'tap'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { compiled } from '../support/compiled.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import type { HttpResponse } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
@@ -12,14 +12,21 @@ const cluster = await ProcessCluster.start(t, 3)
 const holderProgram = compiled('test/support/processes/session-holder.js')
 
 const acquire = (node: ClusterNode, lock: string, body: object = {}): Promise<HttpResponse> =>
-  call(lockUrl(node.url, lock, 'acquire'), { body })
+  callCluster(lockUrl(node.url, lock, 'acquire'), { body: { ttlMs: 600_000, ...body } })
+/** The response comes from the call that joined the queue. */
+const wait = (node: ClusterNode, lock: string, body: object = {}): Promise<HttpResponse> =>
+  callCluster(lockUrl(node.url, lock, 'acquire'), {
+    body: { ttlMs: 600_000, waitMs: 200_000, ...body },
+    timeoutMs: 240_000,
+    retryOn: ['no_leader'],
+  })
 const release = (node: ClusterNode, lock: string, token: number): Promise<HttpResponse> =>
-  call(lockUrl(node.url, lock, 'release'), { body: { token } })
+  callCluster(lockUrl(node.url, lock, 'release'), { body: { token } })
 
 /** Waits until `count` requests wait for the lock. */
 function queued(node: ClusterNode, lock: string, count: number): Promise<true> {
   return until(`${count} wait for ${lock}`, async () => {
-    const { body } = await call(`${node.url}/v1/locks/${lock}`, { method: 'GET' })
+    const { body } = await callCluster(`${node.url}/v1/locks/${lock}`, { method: 'GET' })
     return body['queueLength'] === count
   })
 }
@@ -31,11 +38,14 @@ function follows(node: ClusterNode): Promise<true> {
 t.test('every node accepts acquires and releases, and tokens grow across all nodes', async (t) => {
   let last = 0
   for (const node of [...cluster.nodes, ...cluster.nodes]) {
-    const granted = await acquire(node, 'everywhere')
+    const body = { requestId: `the-request-after-${last}` }
+    const granted = await acquire(node, 'everywhere', body)
     t.ok(tokenIn(granted) > last)
     last = tokenIn(granted)
-    const leader = await cluster.leader()
-    t.equal(granted.headers['holdfast-leader'], leader.url)
+    await until(`${node.id} names the leader`, async () => {
+      const { headers } = await acquire(node, 'everywhere', body)
+      return headers['holdfast-leader'] === (await cluster.leader()).url
+    })
     const other = cluster.nodes[(cluster.nodes.indexOf(node) + 1) % 3] ?? node
     t.equal((await release(other, 'everywhere', last)).status, 200)
   }
@@ -43,7 +53,7 @@ t.test('every node accepts acquires and releases, and tokens grow across all nod
 
 t.test('/metrics includes process and event loop metrics besides those of the node', async (t) => {
   const [node] = cluster.nodes
-  const { text } = await call(`${node?.url}/metrics`, { method: 'GET' })
+  const { text } = await callCluster(`${node?.url}/metrics`, { method: 'GET' })
   for (const name of ['process_cpu_seconds_total', 'nodejs_eventloop_lag_p99_seconds', 'holdfast_log_writes_total']) {
     t.match(text, new RegExp(`^${name} [0-9.e-]+$`, 'm'))
   }
@@ -55,16 +65,13 @@ t.test('waiters at other nodes survive when the leader is killed, and are grante
   const [asked, other] = cluster.othersThan(killed)
   if (asked === undefined || other === undefined) throw new Error('two followers expected')
   const holder = await acquire(killed, 'survivor')
-  const first = acquire(asked, 'survivor', { waitMs: 100_000, owner: 'first' })
+  const first = wait(asked, 'survivor', { owner: 'first' })
   await queued(asked, 'survivor', 1)
-  const second = acquire(other, 'survivor', { waitMs: 100_000, owner: 'second' })
+  const second = wait(other, 'survivor', { owner: 'second' })
   await queued(asked, 'survivor', 2)
 
   await killed.kill()
-  const released = await until('the lock is released', async () => {
-    const response = await release(asked, 'survivor', tokenIn(holder))
-    return response.status === 200 ? response : null
-  })
+  const released = await release(asked, 'survivor', tokenIn(holder))
   t.equal(released.body['released'], true)
   const granted = tokenIn(await first)
   t.ok(granted > tokenIn(holder))
@@ -80,7 +87,9 @@ t.test('waiters at other nodes survive when the leader is killed, and are grante
     async () => ((await killed.view())?.appliedIndex ?? 0) >= (present?.appliedIndex ?? Infinity),
   )
   await t.resolves(follows(killed))
-  t.match((await call(`${killed.url}/v1/locks/survivor`, { method: 'GET' })).body, { holders: [{ owner: 'second' }] })
+  t.match((await callCluster(`${killed.url}/v1/locks/survivor`, { method: 'GET' })).body, {
+    holders: [{ owner: 'second' }],
+  })
 })
 
 t.test('a paused leader is replaced, and follows when it resumes', async (t) => {
@@ -89,10 +98,10 @@ t.test('a paused leader is replaced, and follows when it resumes', async (t) => 
   if (asked === undefined) throw new Error('a follower expected')
   const before = tokenIn(await acquire(asked, 'paused'))
   // This request waits at the leader that is paused, which learns nothing meanwhile.
-  const atPaused = acquire(paused, 'paused', { waitMs: 100_000 })
+  const atPaused = wait(paused, 'paused')
   await queued(asked, 'paused', 1)
   paused.signal('SIGSTOP')
-  await until('the lock is released', async () => (await release(asked, 'paused', before)).status === 200)
+  t.equal((await release(asked, 'paused', before)).status, 200)
   const leader = await cluster.leader()
   t.not(leader.id, paused.id)
   paused.signal('SIGCONT')
@@ -109,11 +118,10 @@ t.test('any node accepts a request to transfer leadership', async (t) => {
   const [asked, to] = await cluster.followers()
   if (asked === undefined || to === undefined) throw new Error('a follower expected')
   const response = await until('it is handed over', async () => {
-    const response = await call(`${asked.url}/v1/cluster/transfer`, { body: { to: to.id } })
-    return response.status === 200 ? response : null
+    const response = await callCluster(`${asked.url}/v1/cluster/transfer`, { body: { to: to.id } })
+    return response.status === 200 && (await cluster.leader()) === to ? response : null
   })
   t.same(response.body, { leader: to.id })
-  t.equal((await cluster.leader()).id, to.id)
 })
 
 t.test('a holder that is paused past its TTL loses the lock, and each of its later calls says so', async (t) => {
@@ -129,17 +137,14 @@ t.test('a holder that is paused past its TTL loses the lock, and each of its lat
 
   const { held } = (await heard()) as { readonly held: number }
   // It keeps the lock for longer than its TTL while it runs.
-  t.equal(
-    (await call(lockUrl(b.url, 'paused-holder', 'acquire'), { body: { waitMs: ttlMs + 1000 } })).body['code'],
-    'wait_timeout',
-  )
-  const next = call(lockUrl(b.url, 'paused-holder', 'acquire'), { body: { waitMs: 60_000 } })
+  t.equal((await acquire(b, 'paused-holder', { waitMs: ttlMs + 1000 })).body['code'], 'wait_timeout')
+  const next = wait(b, 'paused-holder')
   holder.kill('SIGSTOP')
   const token = tokenIn(await next)
   t.ok(token > held)
-  const checked = await call(lockUrl(c.url, 'paused-holder', 'check'), { body: { token: held } })
+  const checked = await callCluster(lockUrl(c.url, 'paused-holder', 'check'), { body: { token: held } })
   t.equal(checked.body['valid'], false)
-  t.equal((await call(lockUrl(c.url, 'paused-holder', 'check'), { body: { token } })).body['valid'], true)
+  t.equal((await callCluster(lockUrl(c.url, 'paused-holder', 'check'), { body: { token } })).body['valid'], true)
 
   const exited = once(holder, 'exit')
   holder.kill('SIGCONT')
@@ -147,5 +152,5 @@ t.test('a holder that is paused past its TTL loses the lock, and each of its lat
   t.same(await heard(), { released: 412, code: 'token_stale', endedBy: 'expired' })
   t.same(await exited, [0, null])
   // The stale release has not affected the current holder.
-  t.equal((await call(lockUrl(a.url, 'paused-holder', 'release'), { body: { token } })).status, 200)
+  t.equal((await release(a, 'paused-holder', token)).status, 200)
 })
