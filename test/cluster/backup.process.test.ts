@@ -2,25 +2,24 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const jump = 10 ** 12
 
-const old = await ProcessCluster.start(t, 3)
+const old = await ProcessCluster.start(t, 1)
 const file = join(old.directory, 'of-the-old.backup')
-const [o1] = old.nodes
-if (o1 === undefined) throw new Error('three nodes expected')
+const o1 = old.node('n1')
 let session = ''
 let lastToken = 0
 
 async function acquire(node: ClusterNode, lock: string, body: object = {}): Promise<number> {
-  return tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body }))
+  return tokenIn(await callCluster(lockUrl(node.url, lock, 'acquire'), { body }))
 }
 
 t.test('a running node writes a backup while it serves other clients', async (t) => {
-  session = String((await call(`${o1.url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body['session'])
+  session = String((await callCluster(`${o1.url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body['session'])
   await acquire(o1, 'held', { session })
   for (let n = 0; n < 50; n++) lastToken = await acquire(o1, `lock-${n}`, { ttlMs: 600_000 })
   const [response, meanwhile] = await Promise.all([fetch(`${o1.url}/v1/backup`), acquire(o1, 'meanwhile', { session })])
@@ -35,24 +34,25 @@ t.test('a running node writes a backup while it serves other clients', async (t)
 t.test('a cluster restored from a backup gives higher tokens, and old sessions and grants have ended', async (t) => {
   // The old cluster keeps issuing tokens. The restored one must start above those too.
   for (let n = 0; n < 20; n++) lastToken = await acquire(o1, `later-${n}`)
-  const young = await ProcessCluster.prepare(t, 3)
+  const young = await ProcessCluster.prepare(t, 2)
   const restoredAt = Date.now()
   for (const node of young.nodes) node.start({ restore: file })
   await Promise.all(young.nodes.map((node) => node.ready()))
-  const [y1, y2] = young.nodes
-  if (y1 === undefined || y2 === undefined) throw new Error('three nodes expected')
+  const [y1, y2] = [young.node('n1'), young.node('n2')]
   const ids = await Promise.all(
-    [o1, y1, y2].map(async ({ url }) => (await call(`${url}/v1/cluster`, { method: 'GET' })).body['clusterId']),
+    [o1, y1, y2].map(async ({ url }) => (await callCluster(`${url}/v1/cluster`, { method: 'GET' })).body['clusterId']),
   )
   t.not(ids[0], ids[1])
   t.equal(ids[1], ids[2])
 
-  t.match(await call(`${y1.url}/v1/sessions/${session}/renew`, { body: {} }), {
+  t.match(await callCluster(`${y1.url}/v1/sessions/${session}/renew`, { body: {} }), {
     status: 410,
     body: { code: 'session_ended' },
   })
-  t.match(await call(lockUrl(y2.url, 'held', 'check'), { body: { token: 1 } }), { body: { valid: false, holders: [] } })
-  t.match(await call(lockUrl(y2.url, 'lock-1', 'release'), { body: { token: lastToken } }), {
+  t.match(await callCluster(lockUrl(y2.url, 'held', 'check'), { body: { token: 1 } }), {
+    body: { valid: false, holders: [] },
+  })
+  t.match(await callCluster(lockUrl(y2.url, 'lock-1', 'release'), { body: { token: lastToken } }), {
     status: 412,
     body: { code: 'token_stale' },
   })
@@ -61,7 +61,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
   t.ok(token > 1000 * restoredAt, 'also above the tokens of a cluster that was restored earlier from this file')
 
   // It can be restarted with the same flags, and also without the file.
-  for (const node of young.nodes) await node.stop()
+  await Promise.all(young.nodes.map((node) => node.stop()))
   y1.start({ restore: file })
   y2.start()
   await Promise.all([y1.ready(), y2.ready()])

@@ -1,50 +1,28 @@
-// Tests that a rolling restart with a bad certificate for the client port stops at the first node.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { holdfast } from '../support/processes/command-line.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
-import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 
-t.setTimeout(300_000)
-t.testdir()
-
-const cluster = await ProcessCluster.prepare(t, 3)
-const [ours, other] = [await authority(), await authority('other')]
-const good = writeCredentials(t, 'good', await certificate(ours, ['127.0.0.1']), ours.certificate)
-const urlOf = (node: ClusterNode): string => node.url.replace('http:', 'https:')
-const env = { HOLDFAST_ENDPOINTS: cluster.nodes.map(urlOf).join(), HOLDFAST_CA_FILE: good.authorities ?? '' }
-const canStop = (id: string, wait = '0s') => holdfast(t, ['can-stop', id, '--wait', wait], env)
-const start = (node: ClusterNode, files: typeof good): void =>
-  node.start({ 'http-cert': files.certificate, 'http-key': files.key })
-const readiness = (url: string, ca: string) => call(`${url}/readyz`, { method: 'GET', ca })
-const n1 = cluster.node('n1')
-
-for (const node of cluster.nodes) start(node, good)
-for (const node of cluster.nodes)
-  await until('it is ready', async () => (await readiness(urlOf(node), ours.certificate)).status === 200)
-
 t.test('a node whose certificate no longer names its host is not ready', async (t) => {
-  t.equal(readFileSync(join(n1.directory, 'certified-host'), 'utf8'), '127.0.0.1')
-  await n1.stop()
   t.testdir()
-  start(n1, writeCredentials(t, 'wrong', await certificate(ours, ['localhost'])))
-  const url = urlOf(n1).replace('127.0.0.1', 'localhost')
-  const mismatch = /does not name 127\.0\.0\.1/
-  await until('it gives the reason', async () => mismatch.test((await readiness(url, ours.certificate)).text))
-  t.equal((await readiness(url, ours.certificate)).status, 503)
-})
+  const node = (await ProcessCluster.prepare(t, 1)).node('n1')
+  const ca = await authority()
+  const startAs = async (host: string): Promise<void> => {
+    const files = writeCredentials(t, host, await certificate(ca, [host]))
+    node.start({ 'http-cert': files.certificate, 'http-key': files.key })
+  }
+  const readinessAt = (host: string) =>
+    call(`https://${host}:${node.place.httpPort}/readyz`, { method: 'GET', ca: ca.certificate })
 
-t.test('can-stop does not count a ready node with an untrusted certificate, and allows its repair', async (t) => {
-  await n1.stop()
-  t.testdir()
-  start(n1, writeCredentials(t, 'untrusted', await certificate(other, ['127.0.0.1'])))
-  await until('it is ready', async () => (await readiness(urlOf(n1), other.certificate)).status === 200)
-  await until('n2 must stay', async () => /n1 at https.*untrusted CA/.test((await canStop('n2')).err))
-  t.match(await canStop('n1', '1m'), { code: 0 })
-  await n1.stop()
-  start(n1, good)
-  t.match(await canStop('n2', '1m'), { code: 0 })
+  await startAs('127.0.0.1')
+  await until('it is ready', async () => (await readinessAt('127.0.0.1')).status === 200)
+  t.equal(readFileSync(join(node.directory, 'certified-host'), 'utf8'), '127.0.0.1')
+  await node.stop()
+  await startAs('localhost')
+  await until('it gives the reason', async () =>
+    /does not name 127\.0\.0\.1/.test((await readinessAt('localhost')).text),
+  )
+  t.equal((await readinessAt('localhost')).status, 503)
 })

@@ -1,6 +1,6 @@
 // Tests the diagnostics of a node whose cluster is not bootstrapped, including `--never-found`.
 import { holdfast } from '../support/processes/command-line.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import t from 'tap'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
@@ -14,7 +14,8 @@ const whyNotReady = async ({ url }: ClusterNode): Promise<string> =>
 
 t.test('/readyz names the initial members that a node cannot reach', async (t) => {
   n1.start({ members })
-  t.match(await until('n1 answers', () => whyNotReady(n1)), /not bootstrapped yet: n1 cannot reach n2, n3\./)
+  const bothMissing = 'not bootstrapped yet: n1 cannot reach n2, n3.'
+  await t.resolves(until('n1 misses n2 and n3', async () => (await whyNotReady(n1)).includes(bothMissing)))
   n2.start({ members })
   await until('n1 misses only n3', async () => (await whyNotReady(n1)).includes('n1 cannot reach n3.'))
 })
@@ -39,7 +40,7 @@ t.test(
     const cluster = await ProcessCluster.start(t, 1)
     const node = cluster.node('n1')
     const take = async (lock: string) =>
-      tokenIn(await call(lockUrl(node.url, lock, 'acquire'), { body: { metadata: { secret: 1 } } }))
+      tokenIn(await callCluster(lockUrl(node.url, lock, 'acquire'), { body: { metadata: { secret: 1 } } }))
     const before = await take('a')
     await node.stop()
 

@@ -4,23 +4,18 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
-import { call, lockUrl } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl } from '../support/processes/http-client.ts'
 import { ClusterNode, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const filesMax = 256
 const clientsMax = 128
 
-/** A node with a low limit of open files. */
-async function startNode(t: Test): Promise<ClusterNode> {
-  const cluster = await ProcessCluster.prepare(t, 1)
-  const [{ place }] = cluster.nodes as [ClusterNode]
-  const through = ['sh', '-c', `ulimit -n ${filesMax} && exec "$@"`, 'sh']
-  const node = new ClusterNode(place, cluster.members, cluster.directory, { through })
-  t.teardown(() => node.kill())
-  node.start()
-  await node.ready()
-  return node
-}
+const cluster = await ProcessCluster.prepare(t, 1)
+const through = ['sh', '-c', `ulimit -n ${filesMax} && exec "$@"`, 'sh']
+const node = new ClusterNode(cluster.node('n1').place, cluster.members, cluster.directory, { through })
+t.teardown(() => node.kill())
+node.start()
+await node.ready()
 
 interface Connections {
   readonly sockets: readonly Socket[]
@@ -43,7 +38,6 @@ async function flood(t: Test, port: number): Promise<Connections> {
 }
 
 t.test('connections of clients do not use up the open files that a node needs for its disk', async (t) => {
-  const node = await startNode(t)
   const connections = await flood(t, node.place.httpPort)
   const { sockets } = connections
   await until('surplus connections are closed', async () => connections.closed >= sockets.length - clientsMax)
@@ -52,12 +46,11 @@ t.test('connections of clients do not use up the open files that a node needs fo
   for (const socket of sockets) socket.destroy()
   await until(
     'new clients are accepted',
-    async () => (await call(lockUrl(node.url, 'a', 'acquire'), { body: {} })).status === 200,
+    async () => (await callCluster(lockUrl(node.url, 'a', 'acquire'), { body: {} })).status === 200,
   )
 })
 
 t.test('silent connections to the peer port do not use up the open files of a node', async (t) => {
-  const node = await startNode(t)
   await flood(t, node.place.peerPort)
-  t.equal((await call(lockUrl(node.url, 'a', 'acquire'), { body: {} })).status, 200, 'a client can connect')
+  t.equal((await callCluster(lockUrl(node.url, 'b', 'acquire'), { body: {} })).status, 200, 'a client can connect')
 })

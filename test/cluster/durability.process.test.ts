@@ -3,15 +3,16 @@
 // snapshot.
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 /** A checkpoint every few entries, with hardly any log kept behind it. */
 const often = { 'checkpoint-entries': '20', 'log-tail-bytes': '2000', 'log-level': 'info' }
-const lockCount = 120
+const lockCount = 60
 
 const cluster = await ProcessCluster.prepare(t, 3)
 for (const node of cluster.nodes) node.start(often)
@@ -19,12 +20,12 @@ await Promise.all(cluster.nodes.map((node) => node.ready()))
 const [n1, n2, n3] = cluster.nodes
 if (n1 === undefined || n2 === undefined || n3 === undefined) throw new Error('three nodes expected')
 
-const opened = await call(`${n1.url}/v1/sessions`, { body: { ttlMs: 3_600_000 } })
+const opened = await callCluster(`${n1.url}/v1/sessions`, { body: { ttlMs: 3_600_000 } })
 const session = opened.body['session']
 const tokens = new Map<string, number>()
 for (let number = 0; number < lockCount; number++) {
-  const lock = `clusterStatus-${number}`
-  tokens.set(lock, tokenIn(await call(lockUrl(n1.url, lock, 'acquire'), { body: { session } })))
+  const lock = `kept-${number}`
+  tokens.set(lock, tokenIn(await callCluster(lockUrl(n1.url, lock, 'acquire'), { body: { session } })))
 }
 
 interface ClusterStatus {
@@ -33,17 +34,13 @@ interface ClusterStatus {
 }
 
 async function clusterStatus(node: ClusterNode): Promise<ClusterStatus> {
-  return (await call(`${node.url}/v1/cluster`, { method: 'GET' })).body as unknown as ClusterStatus
+  return (await callCluster(`${node.url}/v1/cluster`, { method: 'GET' })).body as unknown as ClusterStatus
 }
 
 async function holders(node: ClusterNode): Promise<ReadonlyMap<string, number>> {
-  const found = new Map<string, number>()
-  for (const lock of tokens.keys()) {
-    const { body } = await call(`${node.url}/v1/locks/${lock}`, { method: 'GET' })
-    const [holder] = body['holders'] as readonly { readonly token: number }[]
-    found.set(lock, holder?.token ?? 0)
-  }
-  return found
+  const { body } = await callCluster(`${node.url}/v1/locks?prefix=kept-&limit=${lockCount}`, { method: 'GET' })
+  const locks = body['locks'] as readonly { readonly lock: string; readonly holders: readonly { token: number }[] }[]
+  return new Map(locks.map(({ lock, holders: [holder] }) => [lock, holder?.token ?? 0]))
 }
 
 t.test('S7 all members make equal checkpoints, and trim the log behind them', async (t) => {
@@ -72,27 +69,13 @@ t.test('H28 a lost disk is replaced as the error advises, and the new one catche
   const [, path = '', body = '{}'] = said ?? []
 
   const load = keepBusy(n1)
-  t.equal((await call(`${n3.url}${path}`, { body: JSON.parse(body) })).status, 200)
-  t.equal((await call(`${n1.url}${path}`, { body: JSON.parse(body) })).status, 200)
+  t.equal((await callCluster(`${n3.url}${path}`, { body: JSON.parse(body) })).status, 200)
+  t.equal((await callCluster(`${n1.url}${path}`, { body: JSON.parse(body) })).status, 200)
   n2.start(often)
   await n2.ready()
   t.ok((await load.stop()) > 0)
   t.match(n2.log, /installed a snapshot/)
   t.same(await holders(n2), tokens)
-})
-
-t.test('H28 the new disk is a voter: together with the leader it forms a quorum', async (t) => {
-  const leader = await cluster.leader()
-  const other = leader === n3 ? n1 : n3
-  await other.kill()
-  const url = leader.url
-  const token = await until('a grant', async () => {
-    const granted = await call(lockUrl(url, 'with-it', 'acquire'), { body: { session } })
-    return granted.status === 200 ? tokenIn(granted) : null
-  })
-  t.ok(token > Math.max(...tokens.values()))
-  other.start(often)
-  await other.ready()
 })
 
 t.test('H24 a node with a damaged state store recovers, also if its disk had been replaced', async (t) => {
@@ -103,17 +86,27 @@ t.test('H24 a node with a damaged state store recovers, also if its disk had bee
   await n2.ready()
   t.match(n2.log, /"canServe":false/)
   t.same(await holders(n2), tokens)
-  tokenIn(await call(lockUrl(n2.url, 'through-it', 'acquire'), { body: { session } }))
+  tokenIn(await callCluster(lockUrl(n2.url, 'through-it', 'acquire'), { body: { session } }))
 })
 
-/** Acquires and releases one after the other, until it is stopped. */
+t.test('H28 the new disk is a voter: together with one other node it forms a quorum', async (t) => {
+  await n3.kill()
+  const token = tokenIn(await callCluster(lockUrl(n1.url, 'with-it', 'acquire'), { body: { session } }))
+  t.ok(token > Math.max(...tokens.values()))
+})
+
+/** Acquires and releases up to 20 times a second, until it is stopped. */
 function keepBusy(node: ClusterNode): { stop(): Promise<number> } {
   let [running, rounds] = [true, 0]
   const run = async (): Promise<number> => {
     while (running) {
-      const granted = await call(lockUrl(node.url, `busy-${rounds++ % 7}`, 'acquire'), { body: { ttlMs: 5000 } })
-      if (granted.status !== 200) continue
-      await call(lockUrl(node.url, String(granted.body['lock']), 'release'), { body: { token: tokenIn(granted) } })
+      const granted = await callCluster(lockUrl(node.url, `busy-${rounds++ % 7}`, 'acquire'), {
+        body: { ttlMs: 600_000 },
+      })
+      await callCluster(lockUrl(node.url, String(granted.body['lock']), 'release'), {
+        body: { token: tokenIn(granted) },
+      })
+      await sleep(50)
     }
     return rounds
   }

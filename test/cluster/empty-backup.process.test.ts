@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import t from 'tap'
 import { commandsBelow, pathWithCli } from '../support/docs/pages.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
@@ -13,7 +13,8 @@ t.setTimeout(300_000)
 t.test('a restore of an empty backup continues above the tokens of a lost cluster, also a second time', async (t) => {
   const cluster = await ProcessCluster.start(t, 1)
   const node = cluster.node('n1')
-  const acquire = async () => tokenIn(await call(lockUrl(node.url, 'fenced', 'acquire'), { body: { ttlMs: 600_000 } }))
+  const acquire = async () =>
+    tokenIn(await callCluster(lockUrl(node.url, 'fenced', 'acquire'), { body: { ttlMs: 600_000 } }))
   const commands = commandsBelow('docs/reference/recovery.md', 'Restore without a backup')
   await promisify(execFile)('bash', ['-ec', commands.replaceAll('7111', String(await freePort()))], {
     cwd: cluster.directory,

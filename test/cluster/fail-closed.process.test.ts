@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { createKey } from '../../src/access/access-keys.ts'
 import { LockClient } from '../../src/client/lock-client.ts'
 import { holdfast } from '../support/processes/command-line.ts'
-import { call } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { call, callCluster } from '../support/processes/http-client.ts'
+import { ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
 import { authority, certificate, writeCredentials } from '../support/tls/test-certificates.ts'
 
 t.setTimeout(300_000)
@@ -15,7 +15,7 @@ const [admin, reader] = [createKey(), createKey()]
 const keysOf = ({ id, sha256 }: typeof admin) => [{ id, sha256 }]
 const identities = { admin: { administer: true, keys: keysOf(admin) }, reader: { read: ['x'], keys: keysOf(reader) } }
 const accessFile = join(t.testdir({ 'access.json': JSON.stringify({ identities }) }), 'access.json')
-const cluster = await ProcessCluster.prepare(t, 3)
+const cluster = await ProcessCluster.prepare(t, 3, stableLeader)
 const [n1, n3] = [cluster.node('n1'), cluster.node('n3')]
 const ca = await authority()
 const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3']), ca.certificate)
@@ -27,6 +27,12 @@ const get = (url: string, key?: string) =>
   call(url, { method: 'GET', headers: key === undefined ? {} : { authorization: `Bearer ${key}` } })
 const status = (endpoints = n1.url, ...flags: string[]) =>
   holdfast(t, ['status', ...flags], { HOLDFAST_ENDPOINTS: endpoints, HOLDFAST_KEY: admin.key })
+/** A node omits the members that do not report within half a second, so a single `status` may miss a problem. */
+const statusReports = (code: number, remark: RegExp) =>
+  until(`status exits with ${code} and reports ${remark}`, async () => {
+    const ended = await status()
+    return ended.code === code && remark.test(ended.err)
+  })
 const isClosed = async () => (await get(`${n3.url}/readyz`)).text.includes('has no access file')
 
 /** Sends anonymous calls to n3 from its first moment on, until it reports that it is closed. Returns those it served. */
@@ -56,12 +62,12 @@ t.test('a node without an access file serves no client, and clients with a key f
   await until('the other nodes report it, for the console', async () =>
     (await get(`${n1.url}/v1/cluster?details=true`, admin.key)).text.includes('serves no clients'),
   )
-  t.match(await status(), { code: 120, err: /n3: access_file failed to reload/ })
+  await statusReports(120, /n3: access_file failed to reload/)
 })
 
 t.test('it stays closed after a restart, and with a wiped disk', async (t) => {
   const headers = { authorization: `Bearer ${admin.key}` }
-  await call(`${n1.url}/v1/locks/secret/acquire`, { body: { ttlMs: 600_000 }, headers })
+  await callCluster(`${n1.url}/v1/locks/secret/acquire`, { body: { ttlMs: 600_000 }, headers })
   await n3.kill()
   n3.start(tls)
   t.same(await servedUntilClosed(), [])
@@ -78,14 +84,14 @@ t.test('it stays closed after a restart, and with a wiped disk', async (t) => {
   )
   n3.start(tls)
   t.same(await servedUntilClosed(), [])
-  t.match((await get(`${n1.url}/v1/locks/secret`, admin.key)).body, { holders: { length: 1 } })
+  t.match((await callCluster(`${n1.url}/v1/locks/secret`, { method: 'GET', headers })).body, { holders: { length: 1 } })
 })
 
 t.test('with --access open it serves all callers', async (t) => {
   await n3.kill()
   n3.start({ ...tls, access: 'open' })
   await n3.ready()
-  t.equal((await get(`${n3.url}/v1/locks/secret`)).status, 200)
+  t.equal((await callCluster(`${n3.url}/v1/locks/secret`, { method: 'GET' })).status, 200)
   await until('status reports the difference', async () => /modes differ .*n3: open/.test((await status()).err))
 })
 
@@ -93,8 +99,8 @@ t.test('a node with --access report fails status only with --strict', async (t) 
   await n3.kill()
   n3.start({ ...tls, 'access-file': accessFile, access: 'report' })
   await n3.ready()
-  await until('status reports the difference', async () => /modes differ .*n3: report/.test((await status()).err))
-  t.match([await status(), await status(n1.url, '--strict')], [{ code: 0 }, { code: 120 }])
+  await statusReports(0, /modes differ .*n3: report/)
+  t.match(await status(n1.url, '--strict'), { code: 120 })
 })
 
 t.test('a key that is removed on only two nodes fails status, and shows in the metrics', async (t) => {
@@ -106,11 +112,7 @@ t.test('a key that is removed on only two nodes fails status, and shows in the m
   const closedUrl = 'http://127.0.0.1:0'
   n3.start({ ...tls, 'access-file': staleFile, 'http-url': closedUrl })
   await n3.ready()
-  const difference = /the access files differ \(n1, n2: \w{12}; n3: \w{12}\)/
-  await until('status reports the difference', async () => {
-    const { code, err } = await status()
-    return code === 120 && difference.test(err)
-  })
+  await statusReports(120, /the access files differ \(n1, n2: \w{12}; n3: \w{12}\)/)
   const digestOf = async (url: string) =>
     /config_info\{setting="access_file",value="(\w+)"\} 1/.exec((await get(`${url}/metrics`, reader.key)).text)?.[1]
   t.not(await digestOf(n1.url), await digestOf(n3.url))
@@ -132,4 +134,9 @@ t.test('files that failed to reload show in the API, status and the metrics unti
   t.notMatch(text, accessFile, 'only administrators see the cause')
   for (const [file, content] of before) writeFileSync(file, content)
   await until('status succeeds', async () => (await status()).code === 0)
+})
+
+t.test('no node has logged the secret of a key', async (t) => {
+  const logs = cluster.nodes.map(({ log }) => log).join()
+  for (const { key } of [admin, reader]) t.notOk(logs.includes(key.slice(16)))
 })

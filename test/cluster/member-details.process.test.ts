@@ -2,8 +2,8 @@
 import t from 'tap'
 import type { Static } from 'typebox'
 import type { ClusterView } from '../../src/api/cluster.ts'
-import { call, lockUrl } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { callCluster, lockUrl } from '../support/processes/http-client.ts'
+import { ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { authority, certificate, dayMs, days, writeCredentials } from '../support/tls/test-certificates.ts'
 
@@ -13,20 +13,19 @@ async function membersAt(
   { url }: ClusterNode,
   query = '?details=true',
 ): Promise<Static<typeof ClusterView>['members']> {
-  return JSON.parse((await call(`${url}/v1/cluster${query}`, { method: 'GET' })).text).members
+  return JSON.parse((await callCluster(`${url}/v1/cluster${query}`, { method: 'GET' })).text).members
 }
 
 t.test("every node reports every member's certificates and replication lag", async (t) => {
   t.testdir()
-  const cluster = await ProcessCluster.prepare(t, 3)
+  // A new leader would not know the lag of the paused member.
+  const cluster = await ProcessCluster.prepare(t, 3, stableLeader)
   const ca = await authority()
   const issue = async (id: string, validDays: number) =>
     writeCredentials(t, id, await certificate(ca, [id], days(-1, validDays + 0.5)), ca.certificate)
   for (const [index, node] of cluster.nodes.entries()) {
     const files = await issue(node.id, 10 * (index + 1))
-    const tls = { 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' }
-    // A new leader would not know the lag of the paused member.
-    node.start({ ...tls, 'election-timeout-min-ms': '3000' })
+    node.start({ 'peer-cert': files.certificate, 'peer-key': files.key, 'peer-ca': files.authorities ?? '' })
   }
   await Promise.all(cluster.nodes.map((node) => node.ready()))
   const reports = (node: ClusterNode, expected: string) =>
@@ -47,6 +46,6 @@ t.test("every node reports every member's certificates and replication lag", asy
   paused.signal('SIGSTOP')
   const statusOfPaused = async () => (await membersAt(observer)).find(({ id }) => id === paused.id)
   t.equal((await statusOfPaused())?.certificates, undefined, 'an unresponsive member does not block the response')
-  for (let n = 0; n < 30; n++) await call(lockUrl(observer.url, `lock-${n}`, 'acquire'), { body: {} })
+  for (let n = 0; n < 30; n++) await callCluster(lockUrl(observer.url, `lock-${n}`, 'acquire'), { body: {} })
   await t.resolves(until('a follower sees the lag', async () => ((await statusOfPaused())?.lagEntries ?? 0) >= 30))
 })

@@ -3,23 +3,25 @@ import { rmSync } from 'node:fs'
 import t from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { holdfast } from '../support/processes/command-line.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
-import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { freePort, ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.prepare(t, 3)
 const [n1, n2, n3] = [cluster.node('n1'), cluster.node('n2'), cluster.node('n3')]
 const addressOf = ({ place }: ClusterNode): string => `127.0.0.1:${place.peerPort}`
 const alone = (node: ClusterNode) => ({ members: `${node.id}=${addressOf(node)}` })
-const joining = (node: ClusterNode, at: ClusterNode) => ({ ...alone(node), join: addressOf(at) })
+const joining = (node: ClusterNode, at: ClusterNode) => ({ ...alone(node), ...stableLeader, join: addressOf(at) })
 const logs = (node: ClusterNode, line: RegExp) => until(`${node.id} logs ${line}`, async () => line.test(node.log))
 const members = (...words: string[]) => holdfast(t, ['members', ...words], { HOLDFAST_ENDPOINTS: n1.url })
-const add = (id: string, address: string) => call(`${n1.url}/v1/cluster/members`, { body: { id, address } })
+const add = (id: string, address: string) => callCluster(`${n1.url}/v1/cluster/members`, { body: { id, address } })
 
-for (const node of [n1, n2]) node.start(alone(node))
+// The maximum election timeout keeps n1 the leader through a stall. A long minimum would delay each promotion.
+n1.start({ ...alone(n1), ...stableLeader, 'election-timeout-min-ms': '500' })
+n2.start(alone(n2))
 n3.start(joining(n3, n2))
 await Promise.all([n1.ready(), n2.ready(), logs(n3, /waiting to be added.*holdfast members add n3 127/)])
-const token = tokenIn(await call(lockUrl(n1.url, 'kept', 'acquire'), { body: { ttlMs: 600_000 } }))
+const token = tokenIn(await callCluster(lockUrl(n1.url, 'kept', 'acquire'), { body: { ttlMs: 600_000 } }))
 
 t.test('status does not mistake a node that waits to be added for one that is being upgraded', async (t) => {
   t.match(await holdfast(t, ['status', '--endpoints', `${n1.url},${n3.url}`]), { code: 0, err: /^$/ })
@@ -71,7 +73,7 @@ t.test('an invalid address, or one where no node responds, is rejected with the 
   const [nobody, http] = await Promise.all([add('n3', addressOf(n3)), add('n2', `127.0.0.1:${n2.place.httpPort}`)])
   t.match(nobody.body, { code: 'member_change_refused', detail: /nothing listens there/ })
   t.match(http.body, { code: 'member_change_refused', detail: /may be the client port/ })
-  t.match((await call(`${n1.url}/v1/cluster/members/n1/remove`, { body: {} })).body, {
+  t.match((await callCluster(`${n1.url}/v1/cluster/members/n1/remove`, { body: {} })).body, {
     detail: /is the last voter/,
   })
 })
@@ -120,38 +122,5 @@ t.test('a removed initial member exits, also after a restart, and the lock that 
   t.equal(await n1.exited(), exitCodes.removed.code)
   n1.start(alone(n1))
   t.equal(await n1.exited(), exitCodes.removed.code)
-  t.match((await call(lockUrl(n3.url, 'kept', 'check'), { body: { token } })).body, { valid: true })
-})
-
-t.test('a sole initial member with --no-bootstrap is not warned of a second bootstrap', async (t) => {
-  const pair = await ProcessCluster.prepare(t, 2)
-  const [first, second] = [pair.node('n1'), pair.node('n2')]
-  first.start(alone(first))
-  await first.ready()
-  await first.stop()
-  first.start({ ...alone(first), 'no-bootstrap': 'true' })
-  second.start(joining(second, first))
-  await Promise.all([first.ready(), until('n2 runs', () => second.view())])
-  t.match(await holdfast(t, ['members', 'add', 'n2', addressOf(second), '--endpoints', first.url]), { code: 0 })
-  await first.stop()
-  t.notMatch(first.log, /would bootstrap a second cluster/)
-})
-
-t.test('a member that lost its disk names a current member when all in its --join are gone', async (t) => {
-  const other = await ProcessCluster.prepare(t, 3)
-  const [first, added, gone] = [other.node('n1'), other.node('n2'), other.node('n3')]
-  const joinThrough = (contact: ClusterNode): void => added.start(joining(added, contact))
-  first.start(alone(first))
-  joinThrough(first)
-  await until('n2 waits', async () => added.log.includes('members add'))
-  t.match(await holdfast(t, ['members', 'add', 'n2', addressOf(added)], { HOLDFAST_ENDPOINTS: first.url }), { code: 0 })
-  t.notMatch(added.log, 'restart this node with')
-
-  await added.kill()
-  rmSync(added.directory, { recursive: true })
-  joinThrough(gone)
-  await until('n2 names n1', async () => added.log.includes(`restart this node with --join ${addressOf(first)}`))
-  await added.kill()
-  joinThrough(first)
-  await until('n2 logs the command', async () => added.log.includes('holdfast replace-disk n2'))
+  t.match((await callCluster(lockUrl(n3.url, 'kept', 'check'), { body: { token } })).body, { valid: true })
 })

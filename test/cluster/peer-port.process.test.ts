@@ -6,12 +6,12 @@ import { decodeFrame, encodeFrame } from '../../src/codec/frame.ts'
 import type { LinkFrame } from '../../src/codec/frame.ts'
 import { protocolVersion } from '../../src/codec/handshake.ts'
 import { createTcpWire } from '../../src/node/links/tcp.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 
 const node = (await ProcessCluster.start(t, 1)).node('n1')
-const view = async () => (await call(`${node.url}/v1/cluster`, { method: 'GET' })).body
-const limits = { frameBytesMax: 100_000, queueBytesMax: 100_000, dialTimeoutMs: 2000 }
+const view = async () => (await callCluster(`${node.url}/v1/cluster`, { method: 'GET' })).body
+const limits = { frameBytesMax: 100_000, queueBytesMax: 100_000, dialTimeoutMs: 60_000 }
 const wire = await createTcpWire({ listen: { host: '127.0.0.1', port: 0 }, ...limits })
 t.teardown(() => wire.close())
 
@@ -37,7 +37,7 @@ async function send(...frames: object[]): Promise<LinkFrame[]> {
 }
 
 t.test('commands, membership changes and Raft messages from a node that is not a member have no effect', async (t) => {
-  const token = tokenIn(await call(lockUrl(node.url, 'held', 'acquire'), { body: { ttlMs: 600_000 } }))
+  const token = tokenIn(await callCluster(lockUrl(node.url, 'held', 'acquire'), { body: { ttlMs: 600_000 } }))
   const before = await view()
   const [description] = await send()
   if (description?.kind !== 'description') throw new Error('the node describes itself')
@@ -75,7 +75,7 @@ t.test('commands, membership changes and Raft messages from a node that is not a
     { kind: 'raft', voter: null, message: { entries: [], ...append } },
   )
   t.equal(welcome?.kind, 'welcome')
-  t.match(await call(lockUrl(node.url, 'held', 'renew'), { body: { token } }), { status: 200 })
+  t.match(await callCluster(lockUrl(node.url, 'held', 'renew'), { body: { token } }), { status: 200 })
   t.match(await view(), { term: before['term'], members: { length: 1 } })
   t.equal(node.log.match(/ignored a request from n9, which is not a member/g)?.length, 1)
 })

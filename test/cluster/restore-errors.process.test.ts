@@ -3,9 +3,10 @@ import { join } from 'node:path'
 import t from 'tap'
 import { firstClusterVersion } from '../../src/base/ids.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
+import { readRestorable } from '../../src/server/restore-file.ts'
 import { BackupEncoder } from '../../src/storage/backup-format.ts'
 import { someBootstrapRecord } from '../storage/builders.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -31,31 +32,28 @@ t.test('a file that is not an intact backup is rejected before anything is writt
     ['newer', newer, /format version 99/],
     ['missing', null, /ENOENT/],
   ]
-  const cluster = await ProcessCluster.prepare(t, 1)
-  const [node] = cluster.nodes
-  if (node === undefined) throw new Error('one node expected')
-  for (const [name, content, said] of wrong) {
+  for (const [name, content, message] of wrong) {
     const path = join(folder, `${name}.backup`)
     if (content !== null) writeFileSync(path, content)
-    node.start({ restore: path })
-    t.equal(await node.exited(), exitCodes.backup_damaged.code, name)
-    t.match(node.log.split('\n').at(-2), said)
+    await t.rejects(readRestorable(path, { keepsRuns: true, quarantine: 0 }), { code: 'backup_damaged', message })
   }
-  t.notOk(existsSync(node.directory), 'no data folder was created')
+  const node = (await ProcessCluster.prepare(t, 1)).node('n1')
+  node.start({ restore: join(folder, 'flipped.backup') })
+  t.equal(await node.exited(), exitCodes.backup_damaged.code)
+  t.match(node.log.split('\n').at(-2), /its checksum is wrong/)
+  t.notOk(existsSync(node.directory), 'no data directory was created')
 })
 
 t.test('members do not bootstrap a cluster unless all are given the same backup', async (t) => {
-  const cluster = await ProcessCluster.prepare(t, 3)
-  const [with1, with2, without] = cluster.nodes
-  if (with1 === undefined || with2 === undefined || without === undefined) throw new Error('three nodes expected')
-  with1.start({ restore: file })
-  with2.start({ restore: file })
+  const cluster = await ProcessCluster.prepare(t, 2)
+  const [restored, without] = [cluster.node('n1'), cluster.node('n2')]
+  restored.start({ restore: file })
   without.start()
   await until('the refusal is in the log', async () => without.log.includes('other_backup'))
-  const ready = await until('it answers', async () => call(`${with1.url}/readyz`, { method: 'GET' }))
+  const ready = await until('it answers', async () => call(`${restored.url}/readyz`, { method: 'GET' }))
   t.equal(ready.status, 503)
   await without.stop()
   without.start({ restore: file })
   await Promise.all(cluster.nodes.map((node) => node.ready()))
-  t.ok(tokenIn(await call(lockUrl(without.url, 'a', 'acquire'), { body: {} })) > 10 ** 12)
+  t.ok(tokenIn(await callCluster(lockUrl(without.url, 'a', 'acquire'), { body: {} })) > 10 ** 12)
 })

@@ -5,7 +5,7 @@ import { LockClient } from '../../src/client/index.ts'
 import { holdfast, isAlive, RunningProcess, start } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call } from '../support/processes/http-client.ts'
+import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
@@ -22,7 +22,8 @@ t.test('a holder with a blocked event loop learns of a revocation or a break, an
     t.teardown(() => holder.signal('SIGKILL'))
     await holder.waitForOutput('working')
     await client[verb](name)
-    if (verb === 'revoke') await client.withLock(name, () => t.notOk(isAlive(holder.pid), `${name}: no overlap`))
+    if (verb === 'revoke')
+      await client.withLock(name, { waitMs: Infinity }, () => t.notOk(isAlive(holder.pid), `${name}: no overlap`))
     const told = { code: 0, out: `told ${verb === 'revoke' ? 'revoked' : 'broken'}` }
     t.match(await holder.ended, onLost === 'abort' ? told : { signal: 'SIGKILL' }, name)
   }
@@ -50,7 +51,11 @@ t.test(
 
 t.test('`holdfast run` gives a revoked command its grace period, and then releases the lock', async (t) => {
   const script = 'trap "sleep 0.2; echo cleaned up; exit 0" TERM; echo started; while :; do sleep 0.1; done'
-  const run = start(t, ['run', 'deploy', '--ttl', '1h', '--owner', 'build-7', '--', 'sh', '-c', script], here)
+  const run = start(
+    t,
+    ['run', 'deploy', '--ttl', '1h', '--grace', '10m', '--owner', 'build-7', '--', 'sh', '-c', script],
+    here,
+  )
   await run.waitForOutput('started')
   t.match(await holdfast(t, ['revoke', 'deploy', '--reason', 'it hangs'], here), {
     code: 0,
@@ -69,8 +74,8 @@ t.test('`holdfast elect` kills a revoked command after its grace period, and cam
 })
 
 t.test('the operator is told when a whole session is revoked', async (t) => {
-  const { session } = (await call(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
-  for (const lock of ['a', 'b']) await call(`${url}/v1/locks/${lock}/acquire`, { body: { session } })
+  const { session } = (await callCluster(`${url}/v1/sessions`, { body: { ttlMs: 600_000 } })).body
+  for (const lock of ['a', 'b']) await callCluster(`${url}/v1/locks/${lock}/acquire`, { body: { session } })
   t.match((await holdfast(t, ['revoke', 'a'], here)).out, /session s-\d+ .* whole session is revoked \(2 locks\)/)
   t.match((await holdfast(t, ['show', 'b'], here)).out, 'revoked, ends within')
 })

@@ -28,7 +28,7 @@ const own = writeCredentials(t, 'all', await certificate(ca, ['n1', 'n2', 'n3'])
 const closed = { 'peer-cert': own.certificate, 'peer-key': own.key, 'peer-ca': join(t.testdirName, 'all.ca') }
 const secured = { ...closed, 'access-file': file('access.json') }
 
-writeFileSync(file('systemd-notify'), `#!/bin/sh\necho >>"$NOTIFY_SOCKET"\n`, { mode: 0o755 })
+writeFileSync(file('systemd-notify'), `#!/bin/sh\necho "$*" >>"$NOTIFY_SOCKET"\n`, { mode: 0o755 })
 const [n1, n2, n3] = cluster.nodes.map(({ id, place }) => {
   const through = [
     'env',
@@ -41,7 +41,7 @@ const [n1, n2, n3] = cluster.nodes.map(({ id, place }) => {
   return node
 }) as [ClusterNode, ClusterNode, ClusterNode]
 const notifications = ({ id }: ClusterNode): number =>
-  existsSync(file(`${id}.notified`)) ? readFileSync(file(`${id}.notified`)).length : 0
+  existsSync(file(`${id}.notified`)) ? readFileSync(file(`${id}.notified`), 'utf8').split('--ready\n').length - 1 : 0
 const get = ({ url }: ClusterNode, path: string) =>
   call(url + path, { method: 'GET', headers: { authorization: `Bearer ${key}` } })
 const shows = (node: ClusterNode, path: string, text: string) =>
@@ -57,11 +57,17 @@ async function restartEndsAtN1(reason: string): Promise<void> {
 }
 
 writeAccessFile()
-for (const node of [n1, n2, n3]) node.start(secured)
-await until('n1 has notified systemd', async () => notifications(n1) === 1)
-await until('a session opens, so the cluster requires access control', async () => {
-  const headers = { authorization: `Bearer ${key}` }
-  return (await call(`${n1.url}/v1/sessions`, { body: {}, headers })).status < 300
+
+t.test('systemd is notified when a node is ready, and not while it has no quorum', async (t) => {
+  n1.start(secured)
+  await until('n1 listens', async () => n1.log.includes('"msg":"started"'))
+  t.equal(notifications(n1), 0)
+  for (const node of [n2, n3]) node.start(secured)
+  await until('each node has notified systemd', async () => [n1, n2, n3].every((node) => notifications(node) === 1))
+  await until('a session opens, so the cluster requires access control', async () => {
+    const headers = { authorization: `Bearer ${key}` }
+    return (await call(`${n1.url}/v1/sessions`, { body: {}, headers })).status < 300
+  })
 })
 
 t.test('a node that restarts without its access file is not ready, and holds back the next one', async (t) => {

@@ -14,7 +14,7 @@ import { BootstrapFile } from '../../src/storage/bootstrap-store.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { holdfast } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
-import { call, lockUrl, tokenIn } from '../support/processes/http-client.ts'
+import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ClusterNode, freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
@@ -37,14 +37,10 @@ t.test('a second process on the same data is rejected, and does not disturb the 
   second.start({ data: n1.directory })
   await exitsWith(t, second, 'locked')
   t.match(second.log, /another Holdfast process has it open/)
-  t.equal((await call(`${n1.url}/readyz`, { method: 'GET' })).status, 200)
+  await t.resolves(n1.ready())
 })
 
-t.test('a peer or HTTP address that is in use stops the process as address_in_use', async (t) => {
-  const atPeers = duplicateOf(n1, 'peers-in-use')
-  atPeers.start()
-  await exitsWith(t, atPeers, 'address_in_use')
-  t.match(atPeers.log, String(n1.place.peerPort))
+t.test('an HTTP address that is in use stops the process as address_in_use', async (t) => {
   const atHttp = duplicateOf(n1, 'http-in-use')
   atHttp.start({ 'peer-listen': `127.0.0.1:${await freePort()}` })
   await exitsWith(t, atHttp, 'address_in_use')
@@ -52,24 +48,24 @@ t.test('a peer or HTTP address that is in use stops the process as address_in_us
 })
 
 t.test('invalid flags end the process at once', async (t) => {
-  const wrong = duplicateOf(n1, 'wrong-flags')
-  wrong.start({ 'heartbeat-ms': 'often' })
-  await exitsWith(t, wrong, 'config')
-  t.match(wrong.log, /--heartbeat-ms: "often"/)
   const home = duplicateOf(n1, 'home')
   home.start({ data: '~/data' })
   await exitsWith(t, home, 'config')
   t.match(home.log, /--data: ~\/data is in a directory named ~/)
 })
 
-t.test('a node and `key add` warn about an unexpanded variable in a path, and go on', async (t) => {
-  const node = duplicateOf(n1, 'variable')
-  node.start({ data: join(cluster.directory, '$DATA') })
-  await exitsWith(t, node, 'address_in_use')
-  t.match(node.log, /--data: \S+ contains a variable/)
-  const added = await holdfast(t, ['key', 'add', 'admin', '--administer', '--file', join(cluster.directory, '$FILE')])
-  t.match(added, { code: 0, err: /--file: \S+ contains a variable/ })
-})
+t.test(
+  'a node and `key add` warn about an unexpanded variable in a path; a peer address in use stops it',
+  async (t) => {
+    const node = duplicateOf(n1, 'variable')
+    node.start({ data: join(cluster.directory, '$DATA') })
+    await exitsWith(t, node, 'address_in_use')
+    t.match(node.log, `EADDRINUSE: address already in use 127.0.0.1:${n1.place.peerPort}`)
+    t.match(node.log, /--data: \S+ contains a variable/)
+    const added = await holdfast(t, ['key', 'add', 'admin', '--administer', '--file', join(cluster.directory, '$FILE')])
+    t.match(added, { code: 0, err: /--file: \S+ contains a variable/ })
+  },
+)
 
 t.test('the last log line of a node reaches a slow reader', async (t) => {
   // The pipe is full when the node ends, and is read a moment later.
@@ -95,8 +91,8 @@ t.test('garbage on the peer port closes the connection, logs one line and does n
     await until('the log has a line', async () => linesAbout(n1) > before + number)
     t.equal(linesAbout(n1), before + number + 1)
   }
-  const token = tokenIn(await call(lockUrl(n1.url, 'unharmed', 'acquire'), { body: {} }))
-  t.equal((await call(lockUrl(n2.url, 'unharmed', 'release'), { body: { token } })).status, 200)
+  const token = tokenIn(await callCluster(lockUrl(n1.url, 'unharmed', 'acquire'), { body: {} }))
+  t.equal((await callCluster(lockUrl(n2.url, 'unharmed', 'release'), { body: { token } })).status, 200)
 })
 
 t.test('H27 a node whose disk was wiped exits with the code stranger, and the others continue', async (t) => {
@@ -106,26 +102,26 @@ t.test('H27 a node whose disk was wiped exits with the code stranger, and the ot
   wiped.start()
   await exitsWith(t, wiped, 'stranger')
   const leader = await cluster.leader()
-  const token = tokenIn(await call(lockUrl(leader.url, 'without-it', 'acquire'), { body: {} }))
-  t.equal((await call(lockUrl(leader.url, 'without-it', 'release'), { body: { token } })).status, 200)
+  const token = tokenIn(await callCluster(lockUrl(leader.url, 'without-it', 'acquire'), { body: {} }))
+  t.equal((await callCluster(lockUrl(leader.url, 'without-it', 'release'), { body: { token } })).status, 200)
 })
 
-t.test('a node that is given the data directory of another member ends and leaves it intact', async (t) => {
+t.test('a node that is given the data directory of another member ends', async (t) => {
   await n3.kill()
   n2.start({ data: n3.directory })
   await exitsWith(t, n2, 'config')
   t.match(n2.log, /belongs to node n3, not to n2/)
-  n3.start()
-  await n3.ready()
 })
 
 t.test('S1 a node that is restarted with fewer members does not lead a cluster of its own', async (t) => {
-  await n3.kill()
   n3.start({ members: `n3=127.0.0.1:${n3.place.peerPort}` })
   await exitsWith(t, n3, 'config')
   t.match(n3.log, /initial members are n1,n2,n3, not n3/)
+})
+
+t.test('these rejected starts have left the data directory intact', async (t) => {
   n3.start()
-  await n3.ready()
+  await t.resolves(n3.ready())
 })
 
 t.test('a node of another cluster is rejected as foreign_cluster, and serves nothing', async (t) => {

@@ -7,7 +7,8 @@ import type { Lock } from '../../../src/client/index.ts'
 
 const [url = '', name = '', how = '', given = ''] = process.argv.slice(2)
 const onLost = given === 'kill' || given === 'exit' ? given : 'abort'
-const client = new LockClient({ endpoints: [url], ttlMs: 5000, onLost, onTrouble: () => {} })
+// The holder learns of a revocation at its next renewal, after a third of the TTL.
+const client = new LockClient({ endpoints: [url], ttlMs: 36_000, onLost, onTrouble: () => {} })
 
 function work(lock: Lock): void {
   writeSync(1, 'working\n')
