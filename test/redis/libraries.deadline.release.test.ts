@@ -16,6 +16,8 @@ import { prepareRedisCluster } from './real-cluster.ts'
 t.setTimeout(300_000)
 
 const { cluster, redisPort, sentinelPort, start, run, startHolder } = await prepareRedisCluster(t)
+// With an empty build cache, compiling the library can take longer than the lease of the holder before it.
+await run(t, { language: 'go', text: 'package main\nimport _ "gopkg.in/redis.v5"\nfunc main() {}' }).ended
 for (const node of cluster.nodes) start(node)
 const native = new LockClient({ endpoints: cluster.nodes.map(({ url }) => url), onTrouble: () => {} })
 t.teardown(() => native.close())
