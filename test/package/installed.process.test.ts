@@ -12,14 +12,6 @@ t.test('npm installs it where engines are strict; ES modules and CommonJS get th
   const project = createProject(t)
   project.run('npm', 'install', '--engine-strict', '--no-audit', fullTarball)
   runsCluster(t, project)
-  t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)
-  const { components } = JSON.parse(project.run('npm', 'sbom', '--sbom-format', 'cyclonedx'))
-  const listed = components.map(({ name }: { name: string }) => name)
-  t.same(
-    ['fastify', 'ajv', 'jose', '@peculiar/x509', '@fastify/swagger-ui'].filter((name) => !listed.includes(name)),
-    [],
-    'the SBOM lists the packages that face the network',
-  )
   project.add('commonjs.cjs')
   t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')
   t.equal(

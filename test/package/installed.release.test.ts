@@ -9,7 +9,7 @@ import { clientTarball, createProject, fullTarball, installTools, runsCluster, v
 
 const strict = ['--strict', '--target', 'es2022', '--types', 'node', '--skipDefaultLibCheck']
 
-/** Installing takes most of the time, so the tests of compilers and test runners share a project. */
+/** Installing takes most of the time, so the tests with the latest npm share a project. */
 const npmProject = createProject(t)
 
 t.test('npm 10 keeps every package that the server needs with --omit=optional', async (t) => {
@@ -27,9 +27,22 @@ for (const manager of ['yarn', 'pnpm'])
     runsCluster(t, project)
   })
 
+t.test('npm lists the bundled packages', async (t) => {
+  const project = npmProject
+  project.run('npm', 'install', '--no-audit', fullTarball)
+  t.match(project.run('npm', 'ls', 'fastify', 'jose'), /fastify@\d[^]*jose@\d/)
+  const { components } = JSON.parse(project.run('npm', 'sbom', '--sbom-format', 'cyclonedx'))
+  const listed = components.map(({ name }: { name: string }) => name)
+  t.same(
+    ['fastify', 'ajv', 'jose', '@peculiar/x509', '@fastify/swagger-ui'].filter((name) => !listed.includes(name)),
+    [],
+    'the SBOM lists the packages that face the network',
+  )
+})
+
 t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {
   const project = npmProject
-  project.run('npm', 'install', '--no-audit', fullTarball, 'typescript@5.0', '@types/node@20')
+  project.run('npm', 'install', '--no-audit', 'typescript@5.0', '@types/node@20')
   project.add('app.ts')
   for (const [type, module] of [
     ['commonjs', 'node16'],
