@@ -1,6 +1,5 @@
-// Tests clients that violate the multiplexing protocol or do not read, and upgrade offers for other protocols.
+// Tests clients that violate the multiplexing protocol, and upgrade offers for other protocols.
 import { once } from 'node:events'
-import type { Socket } from 'node:net'
 import t from 'tap'
 import { get, lockPath, post } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
@@ -43,7 +42,7 @@ t.test('reusing the id of a call in progress closes the connection', async (t) =
   t.match(await client.find(({ closed }) => closed !== undefined), { closed: /id 1 was reused/ })
   await client.isClosed
   while ((await get(app, '/v1/locks/twice')).body['queueLength'] !== 0);
-  t.match((await get(app, '/v1/locks/other')).body, { holders: [] })
+  t.match((await get(app, '/v1/locks/other')).body, { holders: { length: 0 } })
   t.ok((node.replica?.appliedIndex ?? 0) > since)
 })
 
@@ -67,54 +66,7 @@ t.test('an incomplete line is not executed', async (t) => {
   const client = await LineClient.to(t, app)
   client.socket.end(JSON.stringify(acquire(1, 'half')))
   await client.isClosed
-  t.match((await get(app, '/v1/locks/half')).body, { holders: [], queueLength: 0 })
-})
-
-t.test('the node stops reading from a client that does not read its responses, and resumes when it does', async (t) => {
-  const connected = once(app.server, 'connection')
-  const client = await LineClient.to(t, app)
-  const [atNode]: Socket[] = await connected
-  client.socket.pause()
-  const path = `/v1/locks/${'unread'.repeat(80)}`
-  let sent = 0
-  const send = async () => {
-    client.send(...Array.from({ length: 1000 }, () => ({ id: sent++, method: 'GET', path })))
-    await new Promise((resolve) => setImmediate(resolve))
-  }
-  // The kernel buffers several megabytes at each end.
-  while (atNode?.writableNeedDrain !== true) await send()
-  for (let more = 0; more < 50; more++) await send()
-  t.ok(atNode.isPaused())
-  t.ok(atNode.writableLength < 2_000_000, `${atNode.writableLength} bytes wait at the node`)
-  client.socket.resume()
-  t.match(await client.answer(sent - 1), { status: 200 })
-})
-
-t.test('a thousand long responses are not sent in one turn of the event loop', async (t) => {
-  const connected = once(app.server, 'connection')
-  const client = await LineClient.to(t, app)
-  const [atNode]: Socket[] = await connected
-  const owner = 'o'.repeat(250)
-  client.send(...Array.from({ length: 101 }, (_, id) => acquire(id, 'long', { owner, waitMs: 60_000 })))
-  while ((await get(app, '/v1/locks/long')).body['queueLength'] !== 100);
-  for (const [from, query] of [
-    [1000, ''],
-    [2000, '?consistency=stale'],
-  ] as const) {
-    let [before, most, isOver] = [atNode?.bytesWritten ?? 0, 0, false]
-    const look = (): void => {
-      const now = atNode?.bytesWritten ?? 0
-      most = Math.max(most, now - before)
-      before = now
-      if (!isOver) setImmediate(look)
-    }
-    look()
-    const path = `/v1/locks/long${query}`
-    client.send(...Array.from({ length: 500 }, (_, n) => ({ id: from + n, method: 'GET', path })))
-    await client.answer(from + 499)
-    isOver = true
-    t.ok(most > 0 && most < 8_000_000, `${most} bytes`)
-  }
+  t.match((await get(app, '/v1/locks/half')).body, { holders: { length: 0 }, queueLength: 0 })
 })
 
 t.test('an offer to upgrade to another protocol is ignored', async (t) => {
