@@ -23,7 +23,8 @@ t.test(
     const long = { ...good, countedUntil: 10 }
     const late = { ...next, answeredAt: 11, countedUntil: 12 }
     t.match(violationsIn([long, late, { ...next, token: 3, requestId: 'r3', answeredAt: 9 }]), [
-      /^S1: a was granted to r3/,
+      /^S1: a was granted to r3 .* while r2 held it/,
+      /^S1: a was granted to r3 .* while r1 held it/,
     ])
     t.end()
   },

@@ -97,10 +97,13 @@ t.test('ls, show and sessions print locks, holders, waiters and sessions', async
     .split('\n')
     .map((line) => line.split(/ {2,}/))
   t.same(header, ['LOCK', 'HOLDER', 'TOKEN', 'HELD', 'EXPIRES', 'WAITERS'])
-  t.match(rows, [
-    ['list/a', 'o\\x1b[1m'],
-    ['list/b', 'worker 7', String(token)],
-  ])
+  t.match(
+    rows.map((row) => row.slice(0, 3)),
+    [
+      ['list/a', 'o\\x1b[1m', /^\d+$/],
+      ['list/b', 'worker 7', String(token)],
+    ],
+  )
   t.equal(rows[1]?.at(-1), '1')
   const cut = await holdfast(t, ['ls', 'list/', '--limit', '1', '--json'], here)
   t.match(JSON.parse(cut.out), { locks: [{ lock: 'list/a' }], isCut: true })

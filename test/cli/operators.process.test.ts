@@ -100,7 +100,7 @@ t.test('top prints held locks and queues, frame after frame', async (t) => {
   t.match(out, new RegExp(`on-top +climber +${token}`))
   t.notMatch(out, '\u001b')
   const json = await holdfast(t, ['top', '--once', '--json'], here)
-  t.match(JSON.parse(json.out), { nodes: [{}, {}, {}], isCut: false })
+  t.match(JSON.parse(json.out), { nodes: { length: 3 }, isCut: false })
 })
 
 t.test('status and top find the quorum through a follower if the advertised URLs lead elsewhere', async (t) => {

@@ -34,7 +34,7 @@ t.test('a client can adopt a lock by its token, and renews and releases it', asy
 
 t.test('inspect() says who holds a lock and who waits for it', async (t) => {
   const { client, other, queued } = await startWorld(t)
-  t.match(await client.inspect('seen'), { lock: 'seen', holders: [], queueLength: 0, queue: [] })
+  t.match(await client.inspect('seen'), { lock: 'seen', holders: { length: 0 }, queueLength: 0, queue: { length: 0 } })
   const { token } = await client.acquire('seen', { metadata: { step: 1 } })
   const wait = other({ owner: 'next' }).acquire('seen')
   wait.catch(() => {})

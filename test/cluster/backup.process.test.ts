@@ -50,7 +50,7 @@ t.test('a cluster restored from a backup gives higher tokens, and old sessions a
     body: { code: 'session_ended' },
   })
   t.match(await callCluster(lockUrl(y2.url, 'held', 'check'), { body: { token: 1 } }), {
-    body: { valid: false, holders: [] },
+    body: { valid: false, holders: { length: 0 } },
   })
   t.match(await callCluster(lockUrl(y2.url, 'lock-1', 'release'), { body: { token: lastToken } }), {
     status: 412,

@@ -158,8 +158,8 @@ for (const event of [...events, ...nodeEvents]) {
       const warnings = t.capture(process, 'emitWarning')
       await reportOutage(cluster, trials)
       t.match(
-        warnings.args(),
-        trials.map(() => [/^onTrouble failed .* the logger is broken/]),
+        warnings.args().map(([message]) => message),
+        trials.map(() => /^onTrouble failed .* the logger is broken/),
       )
     }
     for (const trial of trials) trial.start()

@@ -37,7 +37,7 @@ t.test('the lock page shows the holder, the waiters with their reasons, and rece
   await visit(page, pages.lock)
   t.match(await page.locator('.lead').textContent(), /^Held by importer-1 for .*active/)
   t.same(await column(page, 'Queue', 2), ['importer-2', 'web-1', 'scheduler-b'])
-  t.match(await page.getByRole('listitem').allTextContents(), [
+  t.match((await page.getByRole('listitem').allTextContents()).slice(0, 5), [
     /scheduler-b joined the queue/,
     /web-1 joined the queue/,
     /importer-2 joined the queue/,

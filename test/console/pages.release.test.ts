@@ -36,7 +36,11 @@ t.test('the lock list groups names into folders, and sorts the page by a column'
     await page.getByRole('button', { name, exact: true }).click()
     await page.locator(`[aria-sort=${order}]`, { hasText: name }).waitFor()
   }
-  t.match(await names(), ['api/partner-quota', 'cache/prices'], 'a lock that is alone in its folder is listed directly')
+  t.same(
+    (await names()).slice(0, 2),
+    ['api/partner-quota', 'cache/prices'],
+    'a lock that is alone in its folder is listed directly',
+  )
   const folders = page.getByRole('list', { name: 'Folders' }).getByRole('link')
   t.match(await folders.allTextContents(), [
     /leader\/2 locks/,
@@ -45,10 +49,14 @@ t.test('the lock list groups names into folders, and sorts the page by a column'
     /search\/4 locks/,
   ])
   await sortBy('Waiters', 'descending')
-  t.match(await names(), ['cache/prices', 'import/orders', 'migrations/2026-12'])
+  t.same((await names()).slice(0, 3), ['cache/prices', 'import/orders', 'migrations/2026-12'])
   await sortBy('Longest wait', 'descending')
   await sortBy('Longest wait', 'ascending')
-  t.match(await names(), ['migrations/2026-12', 'cache/prices', 'import/orders'], 'locks without waiters come last')
+  t.same(
+    (await names()).slice(0, 3),
+    ['migrations/2026-12', 'cache/prices', 'import/orders'],
+    'locks without waiters come last',
+  )
 
   await folders.filter({ hasText: 'partitions/' }).click()
   await page.getByRole('link', { name: 'partitions/0' }).waitFor()

@@ -342,13 +342,13 @@ t.test('the error for a guessed field, path or method names the right one', asyn
   for (const field of ['ttl', 'ttl_ms', 'TTLSeconds'])
     t.match((await acquire(app, 'bad', { [field]: 30 })).body, { field, detail: /use ttlMs, in milliseconds$/ })
   t.match((await acquire(app, 'bad', { timeout: 30 })).body, { detail: /this call accepts .*waitMs/ })
-  t.match((await post(app, '/v1/locks/bad', {})).body, { status: 405, detail: '{lock}/acquire' })
-  t.match((await remove(app, '/v1/locks/bad')).body, { status: 405, detail: '{lock}/release' })
+  t.match((await post(app, '/v1/locks/bad', {})).body, { status: 405, detail: 'POST /v1/locks/{lock}/acquire' })
+  t.match((await remove(app, '/v1/locks/bad')).body, { status: 405, detail: 'POST /v1/locks/{lock}/release' })
   for (const [guess, detail] of Object.entries({
-    lock: '/acquire',
-    extend: '/renew',
-    unlock: '/release',
-    '17/acquire': '%2F',
+    lock: /\/acquire/,
+    extend: /\/renew/,
+    unlock: /\/release/,
+    '17/acquire': /%2F/,
   }))
     t.match((await post(app, `/v1/locks/bad/${guess}`, {})).body, { status: 404, detail })
   t.match((await post(app, '/v1/locks/bad/release', {})).body, { field: 'token', detail: '{"token": 42}' })

@@ -31,7 +31,11 @@ t.test('while disk space is low, new work is rejected, but renewals, releases an
   t.equal((await post(app, lockPath('a', 'release'), { token: held.body['token'] })).status, 200)
   t.equal((await post(app, lockPath('b', 'release'), { token: alone.body['token'] })).status, 200)
   t.equal((await remove(app, `/v1/locks/c/requests/${requestId}`)).status, 200)
-  t.match((await get(app, '/v1/locks/c')).body, { holders: [], queueLength: 0 }, 'the refused call had no effect')
+  t.match(
+    (await get(app, '/v1/locks/c')).body,
+    { holders: { length: 0 }, queueLength: 0 },
+    'the refused call had no effect',
+  )
   t.equal((await remove(app, `/v1/sessions/${session}`)).status, 204)
   const { text } = await get(app, '/metrics')
   t.match(text, /^holdfast_disk_low 1$/m)

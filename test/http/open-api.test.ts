@@ -174,7 +174,8 @@ t.test('code generators find a name for every call, a type for every header, and
 
 t.test('every object has a name, and every integer has 64 bits', (t) => {
   t.notMatch(JSON.stringify(document.paths), '"properties"')
-  t.has(document.components.schemas, { Grant: { properties: { token: { format: 'int64' } } }, Holder: {}, Run: {} })
+  t.has(document.components.schemas, { Grant: { properties: { token: { format: 'int64' } } } })
+  t.hasProps(document.components.schemas, ['Holder', 'Run'])
   const formats = new Set()
   JSON.stringify(document, (_key, value) => {
     if ([value?.type].flat().includes('integer')) formats.add(value.format)

@@ -217,7 +217,7 @@ t.test('an internal error is logged under an id, and the client gets only that i
     isProblem(t, failed, 'internal', { instance: /^urn:uuid:[0-9a-f-]{36}$/ })
     t.notMatch(failed.text, 'secret')
     const line = lines.shift()
-    t.match(line, [{ instance: failed.body.instance, err: { message: 'a secret of the server' } }])
+    t.match(line, [{ instance: failed.body.instance, err: { message: 'a secret of the server' } }, /this is a bug/])
     t.notMatch(JSON.stringify(line), 'password')
   }
 })

@@ -42,7 +42,7 @@ t.test('the services become healthy, grant locks inside and outside, and survive
     }
   const n1 = await start('n1')
   await until('n1 listens', () => network.shell('curl -fs 127.0.0.1:7101/healthz'))
-  await t.rejects(checkHealth(n1), 'alone it is not healthy')
+  await t.rejects(checkHealth(n1), /ended with/, 'alone it is not healthy')
   const n2 = await start('n2')
   const n3 = await start('n3')
   for (const node of [n1, n2, n3]) await until('it is healthy', () => checkHealth(node))

@@ -275,7 +275,7 @@ t.test('finishing an install drops the log if that does not have the last entry 
     harness.receive(...received)
     const { log, applied } = harness.loaded()
     t.equal(applied, 50)
-    t.match(log, { start: { index: 50 }, lastIndex: 50, spans: [], notes: [] })
+    t.match(log, { start: { index: 50 }, lastIndex: 50, spans: { length: 0 }, notes: { length: 0 } })
     const { start, lastIndex, lastTime, spans, notes } = harness.disk.openLog().stored
     t.same({ ...log }, { start, lastIndex, lastTime, spans, notes })
   }

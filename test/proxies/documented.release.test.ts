@@ -35,7 +35,7 @@ for (const name of ['nginx', 'haproxy'] as const) {
       await first.waitForOutput('first')
       await watch.waitForOutput('granted')
       const path = `/v1/locks/${encodeURIComponent(lock)}`
-      t.match(JSON.parse((await sendRequest(proxy, { path })).text), { lock, holders: [{}] })
+      t.match(JSON.parse((await sendRequest(proxy, { path })).text), { lock, holders: { length: 1 } })
       const next = holdfast(t, ['run', '--wait', '5m', lock, '--', 'echo', 'second'], environment)
       await until('it waits', async () => {
         const { body } = await call(`${node.url}${path}`, { method: 'GET' })

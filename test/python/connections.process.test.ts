@@ -154,7 +154,7 @@ on_connect(lambda *_: clock.advance(1))
 client = holdfast.Client(timeout=4, ${options})
 client.leader("a")
 with report(): client.leader("a")`)
-    t.match([result, learned.sockets.length > 0], expected)
+    t.match([result?.split(' ')[0], learned.sockets.length > 0], expected)
   })
 
 t.test('after one silent learned member, the client returns to the node that it can reach', async (t) => {

@@ -236,7 +236,7 @@ t.test(
     becomeFollowerOf(core, 'n2', 2)
     const [note, more] = [replacement(1, 2, 'n1', 'n1.2'), entriesFrom(2, [2])]
     const first = receive(core, 'n2', append({ term: 2, round: 2, entries: [note] }))
-    t.notMatch(lines(first), [/stores/], 'not committed')
+    t.notMatch(lines(first).join(), /stores/, 'not committed')
     const second = receive(core, 'n2', append({ term: 2, round: 3, after: [1, 2], entries: more, commit: 1 }))
     t.notOk(lines(second).includes('stores that n1.2 is a voter since entry 1'), 'not durable')
     t.ok(lines(persistAll(core)).includes('stores that n1.2 is a voter since entry 1'))

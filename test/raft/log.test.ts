@@ -153,7 +153,14 @@ t.test('§7 a log that was reset to a snapshot continues after it', async (t) =>
   t.equal(log.changes.length, 1, 'entry 2 replaces a member')
   const after = { index: asIndex(9), term: asTerm(4), time: asClusterTime(90) }
   resetTo(log, after)
-  t.match(log, { lastIndex: 9, lastTime: 90, spans: [], window: [], windowBytes: 0, changes: [] })
+  t.match(log, {
+    lastIndex: 9,
+    lastTime: 90,
+    spans: { length: 0 },
+    window: { length: 0 },
+    windowBytes: 0,
+    changes: { length: 0 },
+  })
   t.equal(lastTerm(log), 4)
   t.equal(termAt(log, asIndex(9)), 4)
   t.equal(termAt(log, asIndex(8)), null, 'the old entries are gone')

@@ -56,7 +56,13 @@ t.test(
     }
     t.ok(sends > 1000, `${sends} appends were sent`)
     acknowledged(progress, asIndex(lastIndex))
-    t.match(progress, { matchIndex: lastIndex, nextIndex: lastIndex + 1, inflightBytes: 0, inflight: [], probe: null })
+    t.match(progress, {
+      matchIndex: lastIndex,
+      nextIndex: lastIndex + 1,
+      inflightBytes: 0,
+      inflight: { length: 0 },
+      probe: null,
+    })
   },
 )
 

@@ -120,7 +120,7 @@ t.test('thesis §10.2.1 messages and bytes in flight to one member are limited',
     receive(core, 'n2', accepted({ term: 1, match: 2 }))
     t.same(sent(tickAfter(core, 0)), ['-> n2 appendEntries term 1 after 3/1 + 4/1:c 5/1:d commit 1 round 1'])
     receive(core, 'n2', accepted({ term: 1, match: 5 }))
-    t.match(progressOf(core, n2), { inflightBytes: 0, inflight: [] })
+    t.match(progressOf(core, n2), { inflightBytes: 0, inflight: { length: 0 } })
   }
 })
 
@@ -305,7 +305,7 @@ t.test('§5.3 the entries that a probe carried count as sent once the member acc
   t.match(progressOf(core, n2), { mode: 'replicate', nextIndex: 2, inflight: [{ lastIndex: 1 }] })
   t.same(sent(tickAfter(core, 0)), [], 'its disk is slow, so nothing is sent twice')
   receive(core, 'n2', accepted({ term: 1, match: 1 }))
-  t.match(progressOf(core, n2), { matchIndex: 1, inflight: [], inflightBytes: 0 })
+  t.match(progressOf(core, n2), { matchIndex: 1, inflight: { length: 0 }, inflightBytes: 0 })
 })
 
 t.test(
@@ -318,7 +318,13 @@ t.test(
     persistAll(core)
     receive(core, 'n2', accepted({ term: 1, match: 2 }))
     give(core, { kind: 'peerConnected', peer: n2, restarted: false })
-    t.match(progressOf(core, n2), { mode: 'probe', matchIndex: 2, nextIndex: 3, inflight: [], inflightBytes: 0 })
+    t.match(progressOf(core, n2), {
+      mode: 'probe',
+      matchIndex: 2,
+      nextIndex: 3,
+      inflight: { length: 0 },
+      inflightBytes: 0,
+    })
     give(core, { kind: 'peerConnected', peer: n2, restarted: true })
     t.match(
       progressOf(core, n2),

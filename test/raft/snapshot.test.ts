@@ -218,7 +218,10 @@ t.test('§7 B79 a snapshot beyond the end of the log, or of another history, rep
     const core = follower()
     t.same(lines(receiveSnapshot(core, [index, term])), [`installs a snapshot of ${index}/${term}, write 1`])
     const { log, commitIndex, appliedIndex } = core.state
-    t.match({ ...log, commitIndex, appliedIndex }, { start: { index, term }, lastIndex: index, window: [], spans: [] })
+    t.match(
+      { ...log, commitIndex, appliedIndex },
+      { start: { index, term }, lastIndex: index, window: { length: 0 }, spans: { length: 0 } },
+    )
     t.same([commitIndex, appliedIndex], [index, index])
   }
 })
@@ -229,7 +232,7 @@ t.test("§7 if the log has the snapshot's last entry, the entries after it are k
   t.match(core.state, { commitIndex: 4, appliedIndex: 4, log: { start: { index: 4, term: 2 }, lastIndex: 5 } })
   t.equal(core.state.durability.durableIndex, 5, 'what was durable stays durable')
   const applied = lines(receive(core, 'n2', append({ term: 3, round: 3, after: [5, 2], commit: 5 })))
-  t.match(applied, ['asks for entries 5..5'], 'it continues after the snapshot')
+  t.match(applied, ['asks for entries 5..5', /appendAccepted/], 'it continues after the snapshot')
 })
 
 t.test('B79 B89 a follower ignores a snapshot at or below its commit index, a leader every one', async (t) => {
@@ -261,6 +264,7 @@ t.test('B80 entries that were being read to be applied are dropped after an inst
   becomeFollowerOf(core, 'n2', 3)
   t.match(lines(receive(core, 'n2', append({ term: 3, round: 2, after: [3, 2], commit: 3 }))), [
     'asks for entries 1..3',
+    /appendAccepted/,
   ])
   const [load] = [...core.state.loads.keys()]
   receiveSnapshot(core, [4, 2])
@@ -357,7 +361,10 @@ t.test(
     const polls = lines(tickAfter(core, 600))
     t.match(polls, ['-> n2 preVote term 4 round 1 last 9/3', /n3/, 'asks for pre-votes in term 3'])
     const campaigns = lines(receive(core, 'n3', preVoteResponse({ term: 4, preVoteRound: 1, granted: true })))
-    t.match(campaigns, ['asks for write 2: term 4 vote n1', /requestVote term 4 last 9\/3 \(after write 2\)/])
+    t.match(campaigns.slice(0, 2), [
+      'asks for write 2: term 4 vote n1',
+      /requestVote term 4 last 9\/3 \(after write 2\)/,
+    ])
     // The member still adopts a later term, and a snapshot install that hangs for a second prevents further pre-votes.
     t.match(lines(receive(core, 'n2', append({ term: 5, after: [9, 3] }))), [
       /write 3: term 5/,
@@ -383,5 +390,5 @@ t.test('§7 B28 B29 an append from before an empty log, or at its start, is no c
   }
   const next = startCore({ term: 3, start: [5, 2] })
   const entries = entriesFrom(6, [3])
-  t.match(lines(receive(next, 'n2', append({ term: 3, after: [5, 2], entries }))), ['asks for write 1: entries 6/3'])
+  t.equal(lines(receive(next, 'n2', append({ term: 3, after: [5, 2], entries })))[0], 'asks for write 1: entries 6/3')
 })

@@ -286,8 +286,8 @@ t.test('§5.4.1 B10 a target asks for votes only when the last entry that it nam
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)
   const writes = lines(receive(core, 'n2', append({ term: 1, round: 2, entries: entriesFrom(1, [1, 1]) })))
-  t.match(writes, ['asks for write 2: entries 1/1 2/1'])
-  t.match(lines(receive(core, 'n2', timeoutNow(1, 2))), [
+  t.equal(writes[0], 'asks for write 2: entries 1/1 2/1')
+  t.same(lines(receive(core, 'n2', timeoutNow(1, 2))).slice(0, 3), [
     'asks for write 3: term 2 vote n1',
     '-> n2 requestVote term 2 last 2/1 transfer (after write 3)',
     '-> n3 requestVote term 2 last 2/1 transfer (after write 3)',

@@ -224,7 +224,7 @@ t.test('H86 libraries with their default settings release their locks at a stopp
   await until('the releases are late', async () => performance.now() > lateAt)
   cluster.nodes[0]?.signal('SIGCONT')
 
-  for (const { name, ended } of holders) t.match(await ended, { code: 0, output: 'releasing' }, name)
+  for (const { name, ended } of holders) t.match(await ended, { code: 0, output: /releasing/ }, name)
   const { send } = await openRaw(t, redisPort(await cluster.leader()))
   t.equal(await send('EXISTS', ...Object.keys(withDefaults)), ':0')
 })

@@ -253,7 +253,7 @@ async function useRevocation(t: Test, { client, cluster, build }: User): Promise
   t.doesNotThrow(() => kept.assertHeld())
 
   await client.once('kept', build.version, () => {}, { keep: true })
-  t.has((await cluster.member(0).get('/v1/jobs/kept')).body, { runs: [{ state: 'done', keep: true }] })
+  t.has((await cluster.member(0).get('/v1/jobs/kept')).body, { runs: { 0: { state: 'done', keep: true } } })
 }
 
 /** Starts two workers and stops them again. After every step the shares must be even. */
@@ -337,7 +337,7 @@ async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<v
     ['transfer n3', 'n3'],
     [`backup ${backup}`, backup],
   ] as const)
-    t.match(await cluster.startCli(build, command.split(' ')).exit, { code: 0, out }, command)
+    t.match(await cluster.startCli(build, command.split(' ')).exit, { code: 0, out: new RegExp(out) }, command)
   t.has(await cluster.startCli(current, ['verify-backup', backup]).exit, { code: 0 })
 }
 
@@ -356,7 +356,10 @@ async function connect(t: Test, cluster: MixedCluster, build: Build): Promise<Us
 /** Tests the current client and CLI against 0.1.0 nodes, which have only exclusive locks and no events. */
 async function useMissingFeatures(t: Test, { client, cluster }: User): Promise<void> {
   for (const options of [{ mode: 'shared' }, { limit: 3 }, { maxHoldMs: 5000 }, { lockDelayMs: 5000 }] as const)
-    await t.rejects(client.acquire('new', options), { code: 'invalid_request', message: Object.keys(options)[0] })
+    await t.rejects(client.acquire('new', options), {
+      code: 'invalid_request',
+      message: new RegExp(`${Object.keys(options)[0]}`),
+    })
   await t.rejects(client.acquireAll(['new', 'more']), { code: 'invalid_request', message: /cluster version 4/ })
   await t.rejects(client.break('new'), { code: 'not_found' })
   await (await client.acquire('new', { waitMs: 0 })).release()

@@ -93,7 +93,7 @@ export async function testUpgradeFrom(t: Test, version: string): Promise<void> {
 }
 
 async function expectIncomplete(t: Test, member: Member, release: Build): Promise<void> {
-  const rejection = { status: 409, body: { code: 'upgrade_incomplete', detail: release.version } }
+  const rejection = { status: 409, body: { code: 'upgrade_incomplete', detail: new RegExp(release.version) } }
   t.match(await member.post(finalize), rejection, 'finalization is rejected while a member runs the release')
 }
 

@@ -93,7 +93,8 @@ t.test('a backup round-trips its header, records, and entries with their notes',
 t.test('a backup without a checkpoint begins with entry 1, or is empty', async (t) => {
   const parts = await readWhole(make({ checkpoint: null, records: [], entries: someEntries({ from: 1, to: 5 }) }))
   t.equal(parts.flatMap((part) => (part.kind === 'entries' ? part.entries : [])).length, 5)
-  t.match(await readWhole(make({ checkpoint: null, records: [], entries: [] })), [{ kind: 'header', checkpoint: null }])
+  const [header] = await readWhole(make({ checkpoint: null, records: [], entries: [] }))
+  t.match(header, { kind: 'header', checkpoint: null })
 })
 
 t.test('a backup in another version of the format is refused as such, not as damaged', async (t) => {

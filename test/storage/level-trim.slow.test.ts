@@ -95,7 +95,7 @@ t.test('H31 an install deletes the entries that contradict the snapshot in the s
   const crashed = copyOf(directory, 'crashed')
   await store.close()
   const reopened = await openLevelLogStore(crashed)
-  t.match(reopened.stored, { start: { index: 10, term: 2 }, lastIndex: 10, spans: [] })
+  t.match(reopened.stored, { start: { index: 10, term: 2 }, lastIndex: 10, spans: { length: 0 } })
   await reopened.close()
   t.equal((await keysIn(crashed)).filter((key) => key.startsWith('65')).length, 0)
 })

@@ -57,7 +57,12 @@ export function testTrims(t: Test, newDisk: NewDisk): void {
     await write(store, { trimTo: asIndex(5) })
     await store.close()
     const reopened = await open()
-    t.match(reopened.stored, { start: { index: 5, term: 2, time: 50 }, lastIndex: 5, lastTime: 50, spans: [] })
+    t.match(reopened.stored, {
+      start: { index: 5, term: 2, time: 50 },
+      lastIndex: 5,
+      lastTime: 50,
+      spans: { length: 0 },
+    })
     await t.rejects(write(reopened, { entries: someEntries({ from: 6, to: 6, term: 1 }) }), AssertionFailure)
     await reopened.close()
     const again = await open()

@@ -111,7 +111,7 @@ export function testTruncation(t: Test, newDisk: NewDisk): void {
     await write(store, { truncateFrom: asIndex(1) })
     await store.close()
     const reopened = await open()
-    t.match(reopened.stored, { lastIndex: 0, lastTime: 0, spans: [], hardState: { currentTerm: 9 } })
+    t.match(reopened.stored, { lastIndex: 0, lastTime: 0, spans: { length: 0 }, hardState: { currentTerm: 9 } })
     await reopened.close()
   })
 

@@ -140,9 +140,15 @@ t.test('work that finishes before its client has noticed the break fails with th
 t.test('durations and reasons out of range are rejected before anything is sent', async (t) => {
   const client = cluster.client()
   for (const options of [{ maxHoldMs: 30 }, { maxHoldMs: NaN }, { lockDelayMs: -1 }, { lockDelayMs: 3_600_001 }])
-    await t.rejects(client.acquire('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })
+    await t.rejects(client.acquire('a', options), {
+      code: 'invalid_option',
+      message: new RegExp(`^${Object.keys(options)[0]}:`),
+    })
   for (const options of [{ reason: 'x'.repeat(257) }, { token: 0 }])
-    await t.rejects(client.break('a', options), { code: 'invalid_option', message: Object.keys(options)[0] })
+    await t.rejects(client.break('a', options), {
+      code: 'invalid_option',
+      message: new RegExp(`^${Object.keys(options)[0]}:`),
+    })
 })
 
 t.test('a maximum hold time and a lock delay apply to elections, and as defaults of a client or session', async (t) => {

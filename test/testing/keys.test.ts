@@ -58,5 +58,10 @@ t.test('a watch outlasts a rejected key if the key comes from a file, which may 
   writeFileSync(keyFile, cluster.keyOf('new'))
 
   t.match(await next, [{ value: { token } }, { value: { type: 'granted' } }])
-  t.match(troubles, [{ kind: 'unreachable', message: /unauthenticated/ }, {}, { kind: 'recovered' }, {}])
+  t.match(troubles, [
+    { kind: 'unreachable', message: /unauthenticated/ },
+    { kind: 'unreachable' },
+    { kind: 'recovered' },
+    { kind: 'recovered' },
+  ])
 })

@@ -24,6 +24,6 @@ t.test('if a node cannot open its server, the error reaches the test process, no
   const thrown = once(process, 'uncaughtException')
   const client = connect(Number(new URL(member.httpUrl).port), '127.0.0.1')
   client.on('error', () => {})
-  t.match(await thrown, [{ message: 'cannot be loaded here' }])
+  t.match((await thrown)[0], { message: 'cannot be loaded here' })
   await once(client, 'close')
 })

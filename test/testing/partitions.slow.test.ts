@@ -140,7 +140,7 @@ t.test('an onError that throws does not end the worker', async (t) => {
   join('a', 1, { work: fail, onError: fail })
   await cluster.advance(1500)
   t.same(log, ['+a0', '-a0', '+a0', '-a0'])
-  t.match(warnings(), { length: 2, 0: { args: [/^partition 0 of orders failed/] } })
+  t.match(warnings(), { length: 2, 0: { args: [/^partition 0 of orders failed/, 'HoldfastWarning'] } })
 })
 
 t.test(

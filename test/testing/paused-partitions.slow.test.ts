@@ -30,7 +30,7 @@ t.test('a paused partition keeps its worker until it is revoked, and is not show
   t.match(await view(), {
     notRunning: 1,
     paused: 1,
-    partitions: [{}, { state: 'paused', holder: { owner: 'a' } }, { state: 'failing' }],
+    partitions: [Object, { state: 'paused', holder: { owner: 'a' } }, { state: 'failing' }],
   })
   t.match(
     await (await fetch(`${cluster.endpoints[0]}/metrics`)).text(),

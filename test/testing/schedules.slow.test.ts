@@ -145,7 +145,9 @@ t.test('a run survives a rolling deployment that replaces every process, and use
     await cluster.until(client.close())
   }
   await cluster.advance(100)
-  t.match(await start().client.runs(t.name), [{ state: 'done', attempt: 1, failures: [{ counted: false }] }])
+  t.match(await start().client.runs(t.name), [
+    { state: 'done', attempt: 1, failures: [{ counted: false }, { counted: false }, { counted: false }] },
+  ])
   t.same(errors, [])
 })
 
@@ -402,7 +404,10 @@ t.test('a scheduler executes a retried run, even after its period', async (t) =>
   await post('retry', { run: '2026-12-24T23:59:00Z' })
   await cluster.advance(10_000)
   t.same(begun.slice(2), ['2026-12-25T23:59:00Z 1', '2026-12-24T23:59:00Z 3'])
-  t.match(await client.runs(t.name), [{ state: 'done', attempt: 3, maxAttempts: 3, failures: { length: 2 } }])
+  t.match(await client.runs(t.name), [
+    { state: 'done', attempt: 3, maxAttempts: 3, failures: { length: 2 } },
+    { state: 'done', attempt: 1 },
+  ])
 })
 
 t.test('a successor that is cut off during a deployment still completes the interrupted run', async (t) => {

@@ -65,7 +65,11 @@ t.test('the page is self-contained and escapes all texts', (t) => {
 
 t.test('a round with too little activity is reported', (t) => {
   const found = shortfallsIn(played.stats)
-  t.match(found, [/1 grants to clients of the kind bare, at least 100/, /0 grants .* library/, /0 grants .* run/])
+  t.match(found.slice(0, 3), [
+    /1 grants to clients of the kind bare, at least 100/,
+    /0 grants .* library/,
+    /0 grants .* run/,
+  ])
   t.ok(found.some((line) => /: 0 x "a disk is full", at least 1/.test(line)))
   t.notOk(found.some((line) => line.includes('a member is killed')))
   t.end()

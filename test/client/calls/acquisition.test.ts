@@ -170,7 +170,7 @@ t.test('an acquire is not withdrawn if no node can have received it, or if it go
   const held = start(() => problem(423, 'lock_held', { holders: [], queueLength: 2 }))
   await t.rejects(held.world.run(held.operations.acquire({ lock: 'x', waitMs: 0 })), {
     code: 'lock_held',
-    details: { holders: [], queueLength: 2 },
+    details: { holders: { length: 0 }, queueLength: 2 },
   })
   const polled = start((request, count) => (count === 0 ? stillWaiting(request) : problem(423, 'wait_timeout')))
   await t.rejects(polled.world.run(polled.operations.acquire({ lock: 'x', session: 's-1', waitMs: 90_000 })), {

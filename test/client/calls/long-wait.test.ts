@@ -16,7 +16,10 @@ t.test('a long wait queues in a session of its own, which ends with the lock', a
   await holder.release()
   const lock = await waiting
   lock.assertHeld()
-  t.match(leases.held, [{ what: { kind: 'session' }, onLost: 'kill' }])
+  t.match(leases.held, [
+    { what: { kind: 'session' }, onLost: 'kill' },
+    { what: { kind: 'lock' }, onLost: 'kill' },
+  ])
   await lock.release()
   t.equal(leases.held.length, 0)
   await free('long')

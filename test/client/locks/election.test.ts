@@ -86,7 +86,7 @@ t.test('the onLost option applies to an elected leader, not to a candidate that 
   t.equal(leases.last.onLost, 'abort')
   await holder.release()
   await election.elected()
-  t.match(leases.held, [{ onLost: 'exit' }])
+  t.match(leases.held, [{ onLost: 'exit' }, { onLost: 'exit' }])
 })
 
 t.test('resign() leaves no lock, no queued request and no session behind', async (t) => {

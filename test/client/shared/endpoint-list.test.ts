@@ -34,7 +34,7 @@ t.test('a malformed list is rejected with its cause', async (t) => {
     'http://a:7100/v1': 'has a path',
     'a:71000': 'has an invalid port',
     'a:http': 'has an invalid port',
-    '::1:7100': 'IPv6',
+    '::1:7100': 'an IPv6 address',
     '["a:1"]': 'quotation mark',
     'a*b:1': 'has no valid host',
     '--json': 'starts with a dash',

@@ -109,7 +109,7 @@ t.test('H14 a canceled call leaves neither a queued request nor a lock', async (
   while ((await queueOf('given up')) !== 0);
   holder.send(release(2, 'given up', token))
   await holder.answer(2)
-  t.match((await get(app, '/v1/locks/given%20up')).body, { holders: [], queueLength: 0 })
+  t.match((await get(app, '/v1/locks/given%20up')).body, { holders: { length: 0 }, queueLength: 0 })
   t.notOk(client.lines.some(({ id }) => id !== undefined))
 })
 

@@ -56,7 +56,7 @@ t.test('events are sent as server-sent events, and Last-Event-ID resumes after a
   t.match(events, [
     { id: /^$/, data: { type: 'reset' } },
     { id: /^$/, data: { type: 'held', lock: 'é/1', holder: { token, owner, metadata: { port: 80 } } } },
-    { id: `${cluster}.`, data: { type: 'synced' } },
+    { id: new RegExp(`^${cluster}\\.`), data: { type: 'synced' } },
     { data: { type: 'released', endedBy: 'released', holder: { token, expiresInMs: 0 } } },
     { data: { type: 'granted', holder: { mode: 'shared' } } },
   ])
@@ -123,7 +123,7 @@ t.test('H61 a node validates a cursor only after it has applied all committed en
   const id = `${String((await get(behind, '/healthz')).headers['holdfast-cluster'])}.1.1`
   const { response, upTo } = await open(t, `after=${id}`, {}, behind)
   if (t.equal(response.statusCode, 200))
-    t.match(await upTo('dropped'), [{ data: { lock: 'unseen' } }, { name: 'synced' }])
+    t.match(await upTo('dropped'), [{ data: { lock: 'unseen' } }, { name: 'synced' }, { name: 'dropped' }])
 })
 
 t.test('an invalid selection is rejected', async (t) => {
@@ -169,7 +169,13 @@ t.test('the recent events of a lock are listed newest first', async (t) => {
   await post(app, lockPath('past', 'break'), { reason: 'it hangs' })
   const { events } = (await get(app, '/v1/locks/past/events?limit=3')).body
   t.match(events, [
-    { type: 'broken', id: `${cluster}.`, agoMs: Number, reason: 'it hangs', holder: { owner: 'billing-7' } },
+    {
+      type: 'broken',
+      id: new RegExp(`^${cluster}\\.`),
+      agoMs: Number,
+      reason: 'it hangs',
+      holder: { owner: 'billing-7' },
+    },
     { type: 'granted' },
     { type: 'released' },
   ])

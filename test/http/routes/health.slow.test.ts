@@ -135,9 +135,9 @@ t.test('a node that serves is healthy and ready, and one that stops is healthy b
   isProblem(t, alone, 'outcome_unknown', { requestId: 'alone-0123456789' })
 
   t.equal((await get(app, '/healthz')).status, 200)
-  isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: 'stopping' })
-  isProblem(t, await acquire(app, 'b'), 'no_leader', { detail: 'stopping' })
-  isProblem(t, await get(app, '/v1/locks/b'), 'no_leader', { detail: 'stopping' })
+  isProblem(t, await get(app, '/readyz'), 'no_leader', { detail: 'is stopping' })
+  isProblem(t, await acquire(app, 'b'), 'no_leader', { detail: 'is stopping' })
+  isProblem(t, await get(app, '/v1/locks/b'), 'no_leader', { detail: 'is stopping' })
   await app.close()
 })
 

@@ -22,7 +22,7 @@ t.test('the holder of a broken lock receives the reason', async (t) => {
   const checked = await ask(app, { method: 'POST', url: lockPath('x', 'check'), headers, body: { token } })
   t.match(checked.body, { valid: false, endedBy: 'broken', reason: 'billing-7 hangs' })
   isProblem(t, await breakLock('x', { token }), 'token_stale')
-  t.match((await breakLock('x')).body, { ended: 0, holders: [] })
+  t.match((await breakLock('x')).body, { ended: 0, holders: { length: 0 } })
 
   isProblem(t, await post(app, lockPath('x', 'renew'), { token }), 'token_stale', { endedBy: 'unknown' })
   t.match(
@@ -36,7 +36,7 @@ t.test('a session learns with its next renewal that a lock was taken from it', a
   const session = await openSession(app)
   for (const lock of ['a', 'b']) await acquire(app, lock, { session })
   const renew = () => post(app, `/v1/sessions/${session}/renew`, {})
-  t.notHas((await renew()).body, 'lost')
+  t.equal((await renew()).body['lost'], undefined)
   await breakLock('a')
   t.match((await renew()).body, { requests: 1, lost: 1 })
   t.match((await post(app, '/v1/sessions/renew', { sessions: [session] })).body, { renewed: [{ lost: 1 }] })

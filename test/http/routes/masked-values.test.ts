@@ -16,7 +16,7 @@ t.test('every masked mode comes with actualMode', async (t) => {
   const waiters = [{ mode: 'exclusive', actualMode: 'shared' }]
 
   t.match((await acquire(app, 'pool')).body, { code: 'lock_held', holders })
-  t.match((await get(app, '/v1/locks/pool')).body, { holders, queue: waiters })
+  t.match((await get(app, '/v1/locks/pool')).body, { holders, queue: [...waiters, ...waiters] })
   t.match((await get(app, '/v1/locks?prefix=pool')).body, { locks: [{ holders }] })
   t.match((await get(app, `/v1/sessions/${session}`)).body, { holds: holders })
   t.match((await post(app, lockPath('pool', 'check'), { token })).body, { holders })

@@ -26,9 +26,9 @@ t.test(
       isProblem(t, renewed, 'token_stale', { endedBy, actualEndedBy: 'revoked', reason })
     }
     t.match((await post(app, lockPath('x', 'check'), { token })).body, { valid: true, holders: [{ revoked: true }] })
-    t.match((await get(app, '/v1/locks/x/events')).body, { events: [{ type: 'revoked', reason }] })
+    t.match((await get(app, '/v1/locks/x/events')).body, { events: [{ type: 'revoked', reason }, { type: 'granted' }] })
     t.match(await post(app, lockPath('x', 'release'), { token }), { status: 200 })
-    t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: [] })
+    t.match((await revoke('x')).body, { revoked: 0, endsInMs: 0, holders: { length: 0 } })
   },
 )
 

@@ -61,5 +61,5 @@ t.test('breaking a lock starts its lock delay, and breaking it again ends the co
   t.match(table.lastResult(next), { kind: 'queued' })
   t.match(breakLock(table), { holders: [{ mode: 'resting' }] })
   t.match(table.lastResult(next), { kind: 'granted' })
-  t.match(breakLock(new Table()), { holders: [] }, 'a free lock has nobody to end')
+  t.match(breakLock(new Table()), { holders: { length: 0 } }, 'a free lock has nobody to end')
 })

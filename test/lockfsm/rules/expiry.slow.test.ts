@@ -76,7 +76,7 @@ t.test('H6 a wait that is due ends before it could get a lock that becomes free 
   const due = table.acquire({ waitMs: 101 })
   const next = table.acquire({ waitMs: 5_000 })
   table.at(101)
-  t.match(table.lastResult(due), { code: 'wait_timeout', holders: [] })
+  t.match(table.lastResult(due), { code: 'wait_timeout', holders: { length: 0 } })
   t.match(table.lastResult(next), { kind: 'granted', token: 2 })
 })
 

@@ -29,7 +29,7 @@ const kinds: Readonly<Record<string, AcquireOptions>> = {
 for (const [kind, options] of Object.entries(kinds)) {
   t.test(`a quarantine holds back a request until its last millisecond: ${kind}`, async (t) => {
     const table = quarantined()
-    t.match(table.acquire(options).result, { code: 'lock_held', holders: [], quarantineMs: 10_000 })
+    t.match(table.acquire(options).result, { code: 'lock_held', holders: { length: 0 }, quarantineMs: 10_000 })
     t.equal(table.state.locks.size, 0, 'a rejected request leaves no record')
     const impatient = table.acquire({ ...options, waitMs: 4000 })
     const first = table.acquire({ ...options, session: table.open(), waitMs: 60_000 })
@@ -68,7 +68,7 @@ t.test('the end of a quarantine is a deadline, so that cluster time passes in an
 t.test('a waiter in a quarantine is shown as waiting for a cooldown', async (t) => {
   const table = quarantined()
   table.acquire({ waitMs: 60_000 })
-  t.match(viewLock(table.state, asLockName('x')), { holders: [], queue: [{ waitsFor: 'rest' }] })
+  t.match(viewLock(table.state, asLockName('x')), { holders: { length: 0 }, queue: [{ waitsFor: 'rest' }] })
 })
 
 t.test('the limit on waiters applies during a quarantine', async (t) => {

@@ -56,7 +56,7 @@ t.test('H26 a waiter is served as soon as the one ahead of it leaves, not only a
   const behind = table.acquire({ requestId: 'behind', waitMs: 50_000 })
   // The grant expires and the first waiter times out in the same entry. No release follows.
   table.at(5_000)
-  t.match(table.lastResult(ahead), { code: 'wait_timeout', holders: [], queueLength: 1 })
+  t.match(table.lastResult(ahead), { code: 'wait_timeout', holders: { length: 0 }, queueLength: 1 })
   t.match(table.lastResult(behind), { kind: 'granted' })
 })
 

@@ -233,7 +233,7 @@ t.test('if a snapshot replaces the log, the backup fails without reporting corru
     node.pull(backup)
     if (when === 'before the read') node.start = asIndex(3)
     else node.host.defer(() => (node.start = asIndex(3)))
-    t.throws(() => node.pull(backup), when)
+    t.throws(() => node.pull(backup), when === 'before the read' ? /removed log entries/ : /an entry is missing/, when)
     t.equal(node.backups.retainsLogFrom, null)
     t.same(node.host.failures, [])
   }

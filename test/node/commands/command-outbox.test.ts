@@ -431,7 +431,7 @@ t.test('H24 when an epoch ends, sent commands fail, and the result of queued one
   harness.apply(1, { kind: 'queued' })
   harness.submit(acquire)
   harness.commands.epochEnded()
-  t.match(harness.results, [[/^queued/, 'unknown'], [/not done|notApplied/], [/not done|notApplied/], []])
+  t.match(harness.results, [[/^queued/, 'unknown'], [/not done|notApplied/], [/not done|notApplied/], { length: 0 }])
   t.equal(harness.commands.size, 1, 'what was not sent belongs to the new epoch')
 })
 

@@ -275,7 +275,7 @@ t.test('H30 an install is a barrier: earlier writes are durable before it, and l
   prepared()
   t.match(harness.batches[1], {
     installed: { start: position, keepsTail: true, version: firstClusterVersion },
-    entries: [],
+    entries: { length: 0 },
     hardState: null,
     trimTo: null,
   })
