@@ -9,6 +9,7 @@ import { once } from 'node:events'
 import { resolve } from 'node:path'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
+import './exact-patterns.mjs'
 import { cpuSeconds, resultLine, startLine } from './results.mjs'
 
 const timeout = Number(process.env.TAP_TIMEOUT ?? 900) * 1000

@@ -17,8 +17,9 @@ export async function runSingleFiles(files, { grep, nodeFlags }) {
   const selectedTest = `${'    '.repeat(Math.max(0, grep.length - 1))}# Subtest`
   let hasMatch = grep.length === 0
   for (const file of files) {
-    const loader = file.endsWith('.ts') ? [`--import=${new URL('from-source.mjs', import.meta.url).href}`] : []
-    const { child, status } = run([...nodeFlags, ...loader, file], { env, stdio: ['inherit', 'pipe', 'inherit'] })
+    const preloads = [...(file.endsWith('.ts') ? ['from-source.mjs'] : []), 'exact-patterns.mjs']
+    const imports = preloads.map((name) => `--import=${new URL(name, import.meta.url).href}`)
+    const { child, status } = run([...nodeFlags, ...imports, file], { env, stdio: ['inherit', 'pipe', 'inherit'] })
     for await (const line of createInterface({ input: child.stdout })) {
       hasMatch ||= line.startsWith(selectedTest)
       console.log(line)

@@ -26,11 +26,15 @@ export async function runTest(
   test: TestSelection,
   isHung: (silentMs: number) => boolean,
 ): Promise<TestResult> {
-  const child = spawn(process.execPath, [...v8Flags, compiledPath(test.file)], {
-    cwd: directory,
-    env: environmentFor(test),
-    stdio: ['ignore', 'pipe', 'ignore'],
-  })
+  const child = spawn(
+    process.execPath,
+    [...v8Flags, '--import=./scripts/test/exact-patterns.mjs', compiledPath(test.file)],
+    {
+      cwd: directory,
+      env: environmentFor(test),
+      stdio: ['ignore', 'pipe', 'ignore'],
+    },
+  )
   const kill = (): void => void child.kill('SIGKILL')
   process.once('exit', kill)
   const state = { hasFailed: false, hasHung: false, title: null as string | null, silentMs: 0, silenceMs: 0 }

@@ -16,3 +16,7 @@ t.test("tap's own runner runs a source file that starts the compiler and another
     stdout: /^ok 1 - test\/base\/unique-id/m,
   })
 })
+
+t.test("tap's own runner gets the exact patterns", async (t) => {
+  t.match(node('node_modules/.bin/tap', 'test/repo/patterns.test.ts'), { status: 0 })
+})

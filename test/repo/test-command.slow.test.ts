@@ -16,6 +16,10 @@ t.test('a file runs in the debugger', async (t) => {
   t.match(npmTest(file, '--inspect=0'), { status: 0, stderr: /Debugger listening/ })
 })
 
+t.test('a single file gets the exact patterns of the runner', async (t) => {
+  t.match(npmTest('test/repo/patterns.test.ts'), { status: 0 })
+})
+
 t.test('a mistake in the arguments gets a message of one line', async (t) => {
   for (const args of [
     ['test/missing'],
