@@ -1,5 +1,4 @@
 // Finds the differences between two results that a program could notice. A new field is not one of them.
-import type { Recording } from './recordings.ts'
 
 /** Only the types of these fields are compared. */
 const unstableFields = [
@@ -25,7 +24,10 @@ const placeholders = [
 ] as const
 
 /** Returns one line for each difference: `STEP | FIELD: BEFORE -> AFTER`. */
-export function changesBetween(before: Recording, after: Recording): readonly string[] {
+export function changesBetween(
+  before: ReadonlyMap<string, object>,
+  after: ReadonlyMap<string, object>,
+): readonly string[] {
   return [...before].flatMap(([step, result]) =>
     differences(result, after.get(step)).map((line) => `${step} | ${line}`),
   )
