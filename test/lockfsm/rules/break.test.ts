@@ -34,7 +34,7 @@ t.test('H49 each renewal of a surviving session reports how many of its locks we
   table.acquire({ lock: 'v', session, waitMs: day })
   table.release(own?.token ?? NaN, { lock: 'w', session })
   const told = () => table.renew(session)
-  t.notMatch(told(), { renewals: [{ lost: Number }] }, 'what it releases itself is not lost')
+  t.notMatch(told(), { renewals: { 0: { lost: Number } } }, 'what it releases itself is not lost')
   breakLock(table)
   table.reload()
   t.match(told(), { renewals: [{ lost: 1, requests: 3 }] })
