@@ -48,7 +48,7 @@ const cli = [
     commit: 'ff899460',
     isSafety: true,
     file: `${supervise}/process-tree.ts`,
-    edit: ['.sort((a, b) => a.startedAt - b.startedAt || a.pid - b.pid)', ''],
+    edit: ['(a, b) => a.startedAt - b.startedAt', '(b, a) => a.startedAt - b.startedAt'],
     test: 'cli/process-tree',
   }),
   revert('leftover processes are signaled one by one, so that a fork escapes', {
@@ -173,7 +173,7 @@ const upgrades = [
     commit: 'ddc6c81d',
     file: 'src/service/operations/status.ts',
     edit: ['to <= current || node.replica?.hasState !== true', 'to <= current'],
-    test: 'cluster/members',
+    test: 'cluster/joining-status',
   }),
 ]
 
