@@ -70,7 +70,7 @@ export async function runSuites(selected, { required, coverage, journal, jobs: j
 
   const isDone = (suite, name) => results.some((result) => result.suite === suite.name && result.name === name)
   const jobs = jobsOf(runnable, isDone)
-  const context = { scratch, coverage, report, stalls, isResumed: (journal?.earlier.length ?? 0) > 0 }
+  const context = { scratch, coverage, report, stalls }
   const isAlone = ({ suite }) => suite.phase === 'deadlines'
   const sharing = jobs.filter((job) => !isAlone(job))
   const work = async () => {
@@ -130,10 +130,9 @@ async function runJob({ suite, files, name, installError }, context) {
 }
 
 async function runProgram(suite, name, context) {
-  const resume = context.isResumed && suite.resumes ? ['--resume'] : []
   const { exitCode, output, stalled, ...times } = await runLogged(
     suite,
-    [`build/${suite.program}`, ...(suite.args ?? []), ...resume],
+    [`build/${suite.program}`, ...(suite.args ?? [])],
     context,
   )
   if (exitCode === 0) process.stdout.write(output)

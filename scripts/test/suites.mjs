@@ -30,7 +30,6 @@ import {
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
  * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
  * @property {'none'} [tier] The program runs only when it is named.
- * @property {true} [resumes] The program takes `--resume`.
  * @property {'deadlines'} [phase] The program runs alone, because it has real deadlines or uses all cores.
  * @property {number} [hoursMax] The time limit of each process, if it needs more than a few minutes.
  * @property {import('./needs.mjs').Need[]} [needs]
