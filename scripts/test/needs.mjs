@@ -1,6 +1,6 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import {
   cache,
@@ -99,23 +99,15 @@ export const latestRelease = {
   install: () => run(process.execPath, 'build/test/released/compile.js', '--latest'),
 }
 
-/**
- * The packages of test/applications whose names match, in a directory of the cache.
- * @returns {Need}
- */
-export function applicationPackages(name, pattern = /./) {
-  async function install() {
-    const directory = join(cache, name)
-    const manifest = JSON.parse(readFileSync('test/applications/packages.json', 'utf8'))
-    const dependencies = Object.fromEntries(
-      Object.entries(manifest.dependencies).filter(([each]) => pattern.test(each)),
-    )
-    const text = `${JSON.stringify({ ...manifest, dependencies }, null, 2)}\n`
+/** @type {Need} The packages of test/applications, in the cache. */
+export const applicationPackages = {
+  obstacle: () => null,
+  async install() {
+    const [manifest, directory] = ['test/applications/packages.json', join(cache, 'holdfast-applications')]
     const installed = join(directory, 'installed.json')
-    if (existsSync(installed) && readFileSync(installed, 'utf8') === text) return
+    if (existsSync(installed) && readFileSync(installed).equals(readFileSync(manifest))) return
     rmSync(directory, { recursive: true, force: true })
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(join(directory, 'package.json'), text)
+    cpSync(manifest, join(directory, 'package.json'))
     await run(
       'npm',
       'install',
@@ -126,9 +118,8 @@ export function applicationPackages(name, pattern = /./) {
       '--no-audit',
       '--no-fund',
     )
-    writeFileSync(installed, text)
-  }
-  return { obstacle: () => null, install }
+    cpSync(manifest, installed)
+  },
 }
 
 /** @type {Need} A minimal Debian system in the cache. */

@@ -11,11 +11,7 @@ import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
 
-/** CI installs only the small packages. */
-export const packages = {
-  small: join(root, 'node_modules/.cache/holdfast-small-applications/node_modules'),
-  all: join(root, 'node_modules/.cache/holdfast-applications/node_modules'),
-}
+export const packages = join(root, 'node_modules/.cache/holdfast-applications/node_modules')
 
 type Variables = Readonly<Record<string, string>>
 
@@ -28,13 +24,12 @@ export class Application {
     const outer = mkdtempSync(join(tmpdir(), 'holdfast-application-'))
     t.teardown(() => rmSync(outer, { recursive: true, force: true }))
     this.#t = t
-    this.directory = join(outer, 'all/small/application')
+    this.directory = join(outer, 'packages/application')
     const holdfast = join(this.directory, 'node_modules/holdfast')
     mkdirSync(holdfast, { recursive: true })
     execFileSync('tar', ['-xzf', tarball, '-C', holdfast, '--strip-components=1'])
     // Node.js searches the parent directories: first the cached packages, and then the dependencies of the server.
-    symlinkSync(packages.small, join(outer, 'all/small/node_modules'))
-    symlinkSync(packages.all, join(outer, 'all/node_modules'))
+    symlinkSync(packages, join(outer, 'packages/node_modules'))
     symlinkSync(join(root, 'node_modules'), join(outer, 'node_modules'))
     cpSync(join(root, 'test/applications/programs'), this.directory, { recursive: true })
     this.write('package.json', '{}')

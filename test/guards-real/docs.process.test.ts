@@ -1,4 +1,4 @@
-// Runs the programs in the documentation that need PostgreSQL or Redis. test/docs/commands.process.test.ts runs the others.
+// Runs the programs in the documentation that need PostgreSQL or Redis. test/docs/commands.release.test.ts runs the others.
 import t from 'tap'
 import { execFile } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

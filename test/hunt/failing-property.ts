@@ -1,4 +1,4 @@
-// A test file for hunt.process.test.ts. Its property fails with a value that depends on the seed.
+// A test file for hunt.release.test.ts. Its property fails with a value that depends on the seed.
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
 

@@ -1,29 +1,9 @@
-// Installs each package in a fresh project with npm. installed.release.test.ts has the other tools.
-import { join } from 'node:path'
+// Installs the client package in a fresh project with npm. installed.release.test.ts has the server and the other tools.
 import t from 'tap'
-import { root } from '../support/compiled.ts'
 import { start } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
-import { clientTarball, createProject, runsCluster, version, fullTarball } from './projects.ts'
-import type { Project } from './projects.ts'
-
-t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
-  const project = createProject(t)
-  project.run('npm', 'install', '--engine-strict', '--no-audit', fullTarball)
-  runsCluster(t, project)
-  project.add('commonjs.cjs')
-  t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')
-  t.equal(
-    project.run('node', '--no-experimental-require-module', 'commonjs.cjs'),
-    'two clients\n',
-    'a Node.js that cannot require ES modules gets a copy that works',
-  )
-  t.equal(project.run('holdfast', '--version'), `${version}\n`)
-  t.equal(project.run('node', 'node_modules/holdfast/build/src/main.js', '--version'), `${version}\n`)
-  project.add('app.ts')
-  compile(project, 'app.ts')
-})
+import { clientTarball, compile, createProject, version } from './projects.ts'
 
 t.test('the client-only package is small, needs no compiler, and has the guards and holdfast run', async (t) => {
   const project = createProject(t)
@@ -49,18 +29,3 @@ t.test('the client-only package is small, needs no compiler, and has the guards 
   compile(project, 'client-alone.ts')
   t.equal(project.run('env', cluster, 'node', 'client-alone.js'), 'LockClient GuardError renewed\n')
 })
-
-/** Compiles a program of a CommonJS project with this repository's compiler. */
-function compile(project: Project, file: string): void {
-  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')]
-  project.run(
-    join(root, 'node_modules/.bin/tsc'),
-    '--strict',
-    '--target',
-    'es2022',
-    '--module',
-    'node16',
-    ...types,
-    file,
-  )
-}

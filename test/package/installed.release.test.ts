@@ -1,16 +1,33 @@
-// Installs the packages with other package managers, and uses them with old compilers and with Jest.
+// Installs the packages with each package manager, and uses them with old compilers and with Jest.
 import { cpSync, mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import t from 'tap'
 import { start } from '../support/processes/command-line.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { clientTarball, createProject, fullTarball, installTools, runsCluster, version } from './projects.ts'
+import { clientTarball, compile, createProject, fullTarball, installTools, runsCluster, version } from './projects.ts'
 
 const strict = ['--strict', '--target', 'es2022', '--types', 'node', '--skipDefaultLibCheck']
 
 /** Installing takes most of the time, so the tests with the latest npm share a project. */
 const npmProject = createProject(t)
+
+t.test('npm installs it where engines are strict; ES modules and CommonJS get the same client', async (t) => {
+  const project = createProject(t)
+  project.run('npm', 'install', '--engine-strict', '--no-audit', fullTarball)
+  runsCluster(t, project)
+  project.add('commonjs.cjs')
+  t.equal(project.run('node', 'commonjs.cjs'), 'one client\n')
+  t.equal(
+    project.run('node', '--no-experimental-require-module', 'commonjs.cjs'),
+    'two clients\n',
+    'a Node.js that cannot require ES modules gets a copy that works',
+  )
+  t.equal(project.run('holdfast', '--version'), `${version}\n`)
+  t.equal(project.run('node', 'node_modules/holdfast/build/src/main.js', '--version'), `${version}\n`)
+  project.add('app.ts')
+  compile(project, 'app.ts')
+})
 
 t.test('npm 10 keeps every package that the server needs with --omit=optional', async (t) => {
   const project = createProject(t).using(installTools(t, 'npm@10'))

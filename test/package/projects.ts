@@ -70,3 +70,18 @@ export function runsCluster(t: Test, project: Project): void {
   )
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 }
+
+/** Compiles a program of a CommonJS project with this repository's compiler. */
+export function compile(project: Project, file: string): void {
+  const types = ['--types', 'node', '--typeRoots', join(root, 'node_modules/@types')]
+  project.run(
+    join(root, 'node_modules/.bin/tsc'),
+    '--strict',
+    '--target',
+    'es2022',
+    '--module',
+    'node16',
+    ...types,
+    file,
+  )
+}

@@ -1,4 +1,4 @@
-// Tests the blocking interface of the Python client against a real node. test/examples/python.process.test.ts adds the
+// Tests the blocking interface of the Python client against a real node. test/examples/python.release.test.ts adds the
 // behavior that it shares with the example client, and test/conformance the behavior that it shares with Node.js.
 import t from 'tap'
 import type { Test } from 'tap'

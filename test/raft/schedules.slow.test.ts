@@ -3,12 +3,13 @@
 // snapshots and lost disks. Every check runs after every step. Finally all faults heal, and a leader must emerge and
 // every member catch up. Set SCHEDULES=20000 for a longer run.
 import { fc, propertySeed } from '../support/fast-check.ts'
+import { runCount } from '../support/run-count.ts'
 import t from 'tap'
 import { playSchedule, schedules } from '../support/raft/schedule.ts'
 import type { Action } from '../support/raft/schedule.ts'
 import type { World, WorldEvent } from '../support/raft/world.ts'
 
-const count = Number(process.env['SCHEDULES'] ?? 500)
+const count = Number(process.env['SCHEDULES'] ?? runCount(500))
 // A long run exceeds tap's time limit for a test.
 if (process.env['SCHEDULES'] !== undefined) t.setTimeout(0)
 
@@ -67,7 +68,7 @@ t.test(`${count} random schedules violate no invariant, and every cluster recove
   })
   const missing = () => wanted.filter((what) => !seen.has(what))
   fc.assert(property, { numRuns: count })
-  // The rarest event occurs in one of a hundred schedules, so 500 miss it now and then.
+  // The rarest event occurs in one of a hundred schedules, so one round misses it now and then.
   for (let more = 1; more <= 10 && missing().length > 0; more++)
     fc.assert(property, { numRuns: count, seed: propertySeed + more })
   t.comment(`${leaders} leaders, ${commits} entries committed`)

@@ -3,7 +3,6 @@
 import t from 'tap'
 import { stableLeader } from '../support/processes/process-cluster.ts'
 import { current, latestRelease as release } from './builds.ts'
-import { useCurrentClient, useReleasedClient } from './clients.ts'
 import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
 import { storeRecords } from './records.ts'
@@ -13,7 +12,6 @@ t.test(`a cluster of ${release.version}`, async (t) => {
   const flags = { ...frequentCheckpoints, ...stableLeader }
   const cluster = await MixedCluster.start(t, release, { flags, ttlMs: 30_000 })
   const first = cluster.member(0)
-  await t.test('serves the current client', (t) => useCurrentClient(t, cluster, release))
   const releasedNames = await servedNames(cluster)
   const records = await storeRecords(cluster, release, 'released')
 
@@ -31,10 +29,5 @@ t.test(`a cluster of ${release.version}`, async (t) => {
     await records.check(t, cluster.member(1))
     t.ok(releasedNames.includes('label holdfast_peer_connected peer'))
     t.same(missingNames(releasedNames, await servedNames(cluster)), [])
-  })
-  await t.test('serves the client of the release', async (t) => {
-    await first.post('/v1/cluster/finalize-upgrade')
-    await cluster.reachesVersion(current.clusterVersion)
-    await useReleasedClient(t, cluster, release)
   })
 })

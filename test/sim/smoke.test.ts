@@ -1,4 +1,4 @@
-// A quick test of the simulator: it runs the first seeds once each. seeds.slow.test.ts continues from there.
+// A quick test of the simulator: it runs the first seeds once each. seeds.release.test.ts continues from there.
 import t from 'tap'
 import { createRandom } from '../support/random.ts'
 import { runSeed } from './runner/run.ts'

@@ -1,7 +1,7 @@
 // Lets CI run a part of an expensive test. The `full-counts` suite of the release tier repeats every file that calls
 // `runCount`, and the hunt also uses the full counts.
 
-/** Returns a fifth of `full`, rounded up, in the suites `unit` and `slow-unit`, and `full` everywhere else. */
+/** Returns a fifth of `full`, rounded up, in the in-process suites of CI, and `full` everywhere else. */
 export function runCount(full: number): number {
   return process.env['TEST_RUNS'] === 'reduced' ? Math.ceil(full / 5) : full
 }

@@ -9,7 +9,7 @@ exports.defineTests = ({ runner, timers, load }) => {
   test('a client keeps and renews its lock, however far the fake clock advances', async () => {
     timers.useFakeTimers()
     const { LockClient } = await load('holdfast')
-    const client = new LockClient({ ttlMs: 30_000, timeoutMs: 60_000 })
+    const client = new LockClient({ ttlMs: 6000 })
     await client.withLock('import', async ({ lock }) => {
       timers.advanceTimersByTime(3_600_000)
       for (let before = Infinity; lock.remainingMs() < before; await sleep(50)) {

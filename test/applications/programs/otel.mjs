@@ -15,7 +15,7 @@ import { instrumentHoldfast } from 'holdfast/otel'
 const exporter = new InMemorySpanExporter()
 new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }).register()
 const tracer = trace.getTracer('application')
-const client = new LockClient({ ttlMs: 300_000, timeoutMs: 60_000 })
+const client = new LockClient()
 after(() => client.close())
 
 class Reader extends MetricReader {

@@ -53,7 +53,7 @@ const { once } = require('node:events')
 const { LockClient } = require('holdfast')
 
 async function useClient() {
-  const client = new LockClient({ ttlMs: 300_000, timeoutMs: 60_000 })
+  const client = new LockClient()
   const { holders } = await client.withLock('orders', () => client.inspect('orders'))
   await client.once('report', 'monday', () => {})
   const runs = await client.runs('report')

@@ -1,4 +1,4 @@
-// The scripts that differential.process.test.ts runs under both flock(1) and `holdfast run`, and the steps that other
+// The scripts that differential.release.test.ts runs under both flock(1) and `holdfast run`, and the steps that other
 // tests share.
 import type { Test } from 'tap'
 import { Script } from './shell.ts'

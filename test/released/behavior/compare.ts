@@ -11,8 +11,7 @@ import { readRecording, scenarios, stepsOf } from './recordings.ts'
 const hasDeadline = (step: string): boolean => /holdfast (status|top) |--timeout/.test(step)
 
 /**
- * Tests one tier's share of the scenarios. CI has those of the latest release, except for `cluster`, whose membership
- * changes report another result if the machine stalls. One run serves all releases with the same steps.
+ * Tests one tier's share of the scenarios. CI has `locks` of the latest release. One run serves all releases with the same steps.
  */
 export function testBehavior(t: Test, tier: 'long' | 'release'): void {
   const isCompared = (line: string): boolean => tier === 'release' || !hasDeadline(line)
@@ -20,7 +19,7 @@ export function testBehavior(t: Test, tier: 'long' | 'release'): void {
     const texts = releases.map((release) => stepsOf(scenario, release).join('\n'))
     for (const text of new Set(texts.filter(Boolean))) {
       const group = releases.filter((_, position) => texts[position] === text)
-      const isInCi = group.includes(latestRelease) && scenario !== 'cluster'
+      const isInCi = group.includes(latestRelease) && scenario === 'locks'
       if (tier === 'long' ? !isInCi : isInCi && !hasDeadline(text)) continue
       t.test(`${scenario}.txt has the results of ${group.map(({ version }) => version).join(' and ')}`, async (t) => {
         const recorded = group.map((release) => [release.version, readRecording(scenario, release)] as const)

@@ -1,13 +1,13 @@
 // Runs programs/fake-timers.cjs under Vitest and Jest, each with its own fake timers.
 import { join } from 'node:path'
-import type { Test } from 'tap'
+import t from 'tap'
 import { fullTarball } from '../package/projects.ts'
 import { Application, packages } from './application.ts'
 
 const runners = {
   Vitest: {
     command: [
-      join(packages.small, 'vitest/vitest.mjs'),
+      join(packages, 'vitest/vitest.mjs'),
       'run',
       '--no-cache',
       '--globals',
@@ -18,14 +18,13 @@ const runners = {
     prelude: `import { defineTests } from './fake-timers.cjs'; const timers = vi, load = (name) => import(name)`,
   },
   Jest: {
-    command: [join(packages.all, 'jest/bin/jest.js'), '--no-cache', '--no-watchman', '--runInBand', '--json'],
+    command: [join(packages, 'jest/bin/jest.js'), '--no-cache', '--no-watchman', '--runInBand', '--json'],
     extension: 'js',
     prelude: `const { defineTests } = require('./fake-timers.cjs'); const timers = jest, load = require`,
   },
 }
 
-export function testFakeTimers(t: Test, name: keyof typeof runners): void {
-  const { command, extension, prelude } = runners[name]
+for (const [name, { command, extension, prelude }] of Object.entries(runners)) {
   t.test(`under the fake timers of ${name}, the client and the testing kit work or name the cause`, async (t) => {
     const application = new Application(t, fullTarball)
     const { variables } = await application.startCluster(t)

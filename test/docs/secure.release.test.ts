@@ -1,4 +1,4 @@
-// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.process.test.ts. The
+// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.release.test.ts. The
 // cluster starts with a single node, because the commands are not retried and would fail during an election.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'

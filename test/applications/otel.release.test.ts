@@ -1,8 +1,9 @@
-// Runs programs/otel.mjs, which tests `holdfast/otel` with the OpenTelemetry SDK.
-import type { Test } from 'tap'
+// Runs programs/otel.mjs, which tests `holdfast/otel` with the OpenTelemetry SDK, against both packages.
+import t from 'tap'
+import { clientTarball, fullTarball } from '../package/projects.ts'
 import { Application } from './application.ts'
 
-export function testOtel(t: Test, name: string, tarball: string): void {
+for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-client': clientTarball })) {
   t.test(`the package ${name} records spans and metrics with the OpenTelemetry SDK`, async (t) => {
     const application = new Application(t, tarball)
     const { variables } = await application.startCluster(t)

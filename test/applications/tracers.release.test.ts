@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { gunzipSync } from 'node:zlib'
+import t from 'tap'
 import type { Test } from 'tap'
 import { clientTarball } from '../package/projects.ts'
 import { Application } from './application.ts'
@@ -22,7 +23,7 @@ async function startCollector(t: Test) {
   return { bodies, address: `127.0.0.1:${(server.address() as AddressInfo).port}` }
 }
 
-export function testTracer(t: Test, tracer: 'opentelemetry' | 'dd-trace' | 'sentry'): void {
+for (const tracer of ['opentelemetry', 'dd-trace', 'sentry']) {
   t.test(`with ${tracer} loaded, the client works with a cluster that requires TLS and a key`, async (t) => {
     const application = new Application(t, clientTarball)
     const { variables } = await application.startCluster(t)
