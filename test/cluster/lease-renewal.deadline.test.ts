@@ -104,10 +104,13 @@ t.test('with onLost exit, a process that is cut off exits cleanly and runs its e
 })
 
 t.test('with onLost exit, a process that is blocked and cut off is killed', async (t) => {
-  const holder = await Holder.start(t, { name: 'cannot exit', ttlMs, onLost: 'exit' })
+  const holder = await Holder.start(t, { name: 'cannot exit', ttlMs: widestMarginTtlMs, onLost: 'exit' })
   const exited = once(holder.process, 'exit')
   holder.tell('block 600000')
+  const granted = next('cannot exit')
   holder.proxy.cut()
+  await granted
+  t.equal(isAlive(holder.process.pid ?? 0), false, 'dead when the next holder is granted it')
   t.same(await exited, [null, 'SIGKILL'])
 })
 

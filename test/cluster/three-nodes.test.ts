@@ -41,6 +41,7 @@ t.test('every node accepts acquires and releases, and tokens grow across all nod
     const body = { requestId: `the-request-after-${last}` }
     const granted = await acquire(node, 'everywhere', body)
     t.ok(tokenIn(granted) > last)
+    t.ok(cluster.nodes.some(({ url }) => url === granted.headers['holdfast-leader']))
     last = tokenIn(granted)
     await until(`${node.id} names the leader`, async () => {
       const { headers } = await acquire(node, 'everywhere', body)

@@ -36,7 +36,11 @@ const losses: readonly Event[] = ['outage longer than the TTL', 'revoked']
 const modes: Record<string, Mode> = {
   run: { row: rows.run, words: () => ['run'], events },
   'run, multi-lock': { row: rows.run, words: (lock) => ['run', '--also', `${lock}/other`], events: losses },
-  'run, once': { row: rows.run, words: () => ['run', '--once', 'today'], events: losses },
+  'run, once': {
+    row: rows.run,
+    words: () => ['run', '--once', 'today'],
+    events: [...losses, 'work throws', 'closed', 'maximum hold time'],
+  },
   elect: { row: rows.electCommand, words: () => ['elect'], events },
 }
 

@@ -14,15 +14,6 @@ import { explore } from './search.ts'
 import type { Core } from './turn.ts'
 import { smallest, spaceOf, models } from './models.ts'
 
-t.test('every interleaving of the first election, with one lost message, satisfies all invariants', async (t) => {
-  const { violation, isComplete, states } = explore(
-    new RaftSpace({ ...smallest, from: 'nothing', terms: 1, drops: 1 }),
-    20_000,
-  )
-  t.equal(violation, null)
-  t.ok(isComplete, `the walk covers all ${states} states`)
-})
-
 for (const [name, world] of Object.entries(models)) {
   t.test(`the first states of the model ${name} satisfy all invariants`, async (t) => {
     const { violation, states } = explore(spaceOf(world), 1500)

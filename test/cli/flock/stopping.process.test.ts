@@ -5,7 +5,7 @@ import t from 'tap'
 import { callCluster, lockUrl } from '../../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { deathOf, isAlive, isFree, nextGrant, start, watchdogOf } from '../../support/processes/command-line.ts'
-import { finishAfter, startWithBystanders } from './scenarios.ts'
+import { finishAfter, scenarios, startWithBystanders } from './scenarios.ts'
 import { Script } from './shell.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
@@ -17,6 +17,22 @@ async function revoke(lock: string): Promise<void> {
   const { status, text } = await callCluster(lockUrl(url, lock, 'revoke'), { body: {} })
   if (status !== 200) throw new Error(text)
 }
+
+// differential.release.test.ts compares all scenarios with flock. These two concern mutual exclusion.
+t.test(
+  'the processes that a command leaves behind finish before the next holder starts',
+  { buffered: true },
+  async (t) => {
+    const chosen = scenarios.filter(({ title }) => title.endsWith('before the next holder starts'))
+    t.equal(chosen.length, 2)
+    for (const { title, script, outcome } of chosen)
+      t.equal(
+        await new Script(t, { tool: 'run', shell: 'bash', hasTerminal: false, url }, script).outcome(),
+        outcome,
+        title,
+      )
+  },
+)
 
 const asRoot = {
   skip: process.getuid?.() === 0 ? false : 'only root can start a process as another user',

@@ -2,12 +2,13 @@
 // no two clients hold a lock at once, tokens increase, acknowledged grants survive, and the healed cluster grants
 // again. PARTITIONS=5000 runs more schedules than the default; PARTITIONS_SEED replays those of a failure.
 import { fc } from '../../support/fast-check.ts'
+import { runCount } from '../../support/run-count.ts'
 import t from 'tap'
 import { runSchedule, ScheduleFailed } from './run.ts'
 import { describe, schedules } from './schedule.ts'
 import type { Schedule, Step } from './schedule.ts'
 
-const count = Number(process.env['PARTITIONS'] ?? 120)
+const count = Number(process.env['PARTITIONS'] ?? runCount(120))
 const given = process.env['PARTITIONS_SEED']
 // A long run, or shrinking a failure, exceeds tap's time limit for a test.
 t.setTimeout(process.env['PARTITIONS'] === undefined ? 240_000 : 0)
