@@ -11,7 +11,8 @@ t.test('a lock has spans and metrics that are named after its category, until th
   const startActiveSpan = (name: string, { attributes }: { attributes: Attributes }, run: (span: object) => unknown) =>
     run({ setAttributes: () => ({ end: () => spans.push([name, attributes]) }) })
   const createInstrument = (name: string) => {
-    const record = (_value: number, labels: Attributes) => measured.add(`${name} ${String(labels['holdfast.category'])}`)
+    const record = (_value: number, labels: Attributes) =>
+      measured.add(`${name} ${String(labels['holdfast.category'])}`)
     return { record, add: record }
   }
   const meter = { createHistogram: createInstrument, createCounter: createInstrument }
@@ -29,6 +30,8 @@ t.test('a lock has spans and metrics that are named after its category, until th
   ])
   t.strictSame(
     [...measured].sort(),
-    ['holdfast.lock.hold.duration', 'holdfast.lock.losses', 'holdfast.lock.wait.duration'].map((name) => `${name} orders`),
+    ['holdfast.lock.hold.duration', 'holdfast.lock.losses', 'holdfast.lock.wait.duration'].map(
+      (name) => `${name} orders`,
+    ),
   )
 })
