@@ -40,6 +40,8 @@ checkFlag(chosen.length > 0, 'no mutant matches these flags')
 
 // Exiting also removes the copies and kills the children.
 whenInterrupted(() => process.exit(1))
+// Each copy and each child has a listener for that.
+process.setMaxListeners(0)
 process.chdir(root)
 const baselines = new Baselines()
 const results: TrialResult[] = []
