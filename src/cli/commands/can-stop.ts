@@ -1,6 +1,6 @@
 // `holdfast can-stop`: reports in its exit code whether a member can be stopped without losing quorum, and can wait
 // until it can. Rolling restarts call it before each node.
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isCount, descriptionOf, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
@@ -47,7 +47,7 @@ export function addCanStop(program: Command): void {
     let result = await check(store.operations, id, flags)
     if (result instanceof Failure && flags.wait > 0) output.remark(`waiting: ${result.message}`)
     while (result instanceof Failure && performance.now() < until) {
-      await pause(pollMs)
+      await sleep(pollMs)
       result = await check(store.operations, id, flags)
     }
     if (result instanceof Failure) throw result

@@ -1,6 +1,6 @@
 // Cluster administration: `transfer-leader` moves leadership, `replace-disk` gives a member a new disk, and
 // `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { descriptionOf, isHoldfastError, isRecord, processEnvironment } from '../../client/internal.ts'
 import { openConnection } from '../common/connection.ts'
@@ -96,7 +96,7 @@ export async function requireLeader({ endpoints, timeout }: ConnectionFlags): Pr
     const until = performance.now() + timeout
     // If no member responds, the request itself reports why. Later silence does not mean that there is a leader.
     if (!isLeaderless(await query())) return
-    for (; performance.now() < until; await pause(pollMs)) if (knowsLeader(await query())) return
+    for (; performance.now() < until; await sleep(pollMs)) if (knowsLeader(await query())) return
   } finally {
     environment.close()
   }

@@ -1,5 +1,5 @@
 // `holdfast members`: lists the cluster members, and adds, removes or moves one while the cluster keeps serving.
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { processEnvironment } from '../../client/internal.ts'
 import type { ClusterStatus } from '../../client/internal.ts'
@@ -92,7 +92,7 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
   if (response.voters.includes(id)) return report(flags, changed, `${id} is already a member`)
   if (wait === 0) return report(flags, changed, `${id} is a learner, and becomes a voter when it has caught up`)
   new Output(flags).remark(`${id} is a learner; waiting for it to catch up`)
-  for (const until = performance.now() + wait; performance.now() < until; await pause(pollMs)) {
+  for (const until = performance.now() + wait; performance.now() < until; await sleep(pollMs)) {
     const view = await bestView(flags)
     if (view === null) continue
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)

@@ -115,7 +115,7 @@ class Screen implements Disposable {
     process.on('exit', this.#leave)
     signals.deliverTo((signal) => {
       if (signal === 'SIGWINCH') this.#repaint()
-      else if (signal === 'SIGTSTP') this.#pause()
+      else if (signal === 'SIGTSTP') this.#suspend()
       else if (signal === 'SIGCONT') this.#resume()
       else if (signal !== 'SIGUSR1' && signal !== 'SIGUSR2') signals.end(signal)
     })
@@ -147,7 +147,7 @@ class Screen implements Disposable {
     process.stdout.write('\x1b[?25h\x1b[?1049l')
   }
 
-  #pause(): void {
+  #suspend(): void {
     this.#leave()
     process.kill(process.pid, 'SIGSTOP')
   }
@@ -163,7 +163,7 @@ class Screen implements Disposable {
     const text = keys.toString()
     if (text === 'q' || text === 'Q') this.#signals.end(null)
     if (text === '\x03') this.#signals.end('SIGINT')
-    if (text === '\x1a') this.#pause()
+    if (text === '\x1a') this.#suspend()
   }
 }
 

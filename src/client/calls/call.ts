@@ -11,7 +11,7 @@ import type { Endpoints, Route } from './endpoints.ts'
 import { aborted, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse, Platform } from './exchange.ts'
-import { pause } from '../shared/stop-signal.ts'
+import { sleep } from '../shared/stop-signal.ts'
 import type { Check } from './shapes.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { MonitoredExchange, NodeMonitor, OutageReporter } from './node-monitor.ts'
@@ -198,7 +198,7 @@ export class RetryingCall {
     const retryAfterMs = endpoint === undefined ? endpoints.pauseMs(environment.clock.now().monotonicMs) : 0
     const nextMs = Math.max(jitteredMs, retryAfterMs)
     if (this.elapsedMs() + nextMs >= timeoutMs) throw this.finalError()
-    await pause(environment, { delayMs: nextMs, signal }).catch(() => {})
+    await sleep(environment, { delayMs: nextMs, signal }).catch(() => {})
   }
 
   /**

@@ -7,7 +7,7 @@
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant, Timer } from '../shared/clock.ts'
 import type { Trouble } from '../shared/types.ts'
-import { pause, Stopper } from '../shared/stop-signal.ts'
+import { sleep, Stopper } from '../shared/stop-signal.ts'
 import { ExchangeError } from './exchange.ts'
 import { parseProblem } from './responses.ts'
 import { TransientSet } from '../../base/transient.ts'
@@ -152,14 +152,14 @@ export class Probe {
 
   async examine(endpoint: string, others: readonly string[]): Promise<ProbeResult> {
     const own = this.#getReadiness(endpoint)
-    const early = await Promise.race([own, this.#pause(headStartMs)])
+    const early = await Promise.race([own, this.#sleep(headStartMs)])
     if (early === 'ready') return early
     const isBetter = (other: Readiness): boolean => (early === 'unready' ? other === 'ready' : other !== 'silent')
     const comparison = this.#isAny(others, isBetter)
     if (early !== null) return (await comparison) ? 'worse' : early
     const compared = async (): Promise<ProbeResult> => {
       if (!(await comparison)) return own
-      await this.#pause(graceMs)
+      await this.#sleep(graceMs)
       return 'worse'
     }
     const verdict = compared()
@@ -203,8 +203,8 @@ export class Probe {
     }
   }
 
-  async #pause(delayMs: number): Promise<null> {
-    await pause(this.#environment, { delayMs, signal: this.#stopper }).catch(() => {})
+  async #sleep(delayMs: number): Promise<null> {
+    await sleep(this.#environment, { delayMs, signal: this.#stopper }).catch(() => {})
     return null
   }
 }

@@ -15,7 +15,7 @@ import { categoryOf, HoldfastError, isHoldfastError, isPermanent } from '../shar
 import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
 import { report } from '../shared/report.ts'
-import { listenTo, pause, Stopper } from '../shared/stop-signal.ts'
+import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
 import { closeRun, decide, initialProgress } from './decision.ts'
@@ -228,7 +228,7 @@ export class RunningSchedule implements Schedule {
     if (delayMs <= 0) return
     const returned = new Stopper()
     void ended.then(() => returned.stop())
-    await pause(environment, { delayMs, signal: returned }).catch(() => {})
+    await sleep(environment, { delayMs, signal: returned }).catch(() => {})
   }
 
   #handleFailure({ run, hasStarted }: Attempt, error: unknown): void {
@@ -297,7 +297,7 @@ export class RunningSchedule implements Schedule {
       const now = this.#now()
       if (now >= wakeAt || now < this.#progress.checkedUntil) break
       const delayMs = Math.min(wakeAt - now, clockCheckMs)
-      await scope.run(wakeUp, (signal) => pause(environment, { delayMs, signal })).catch(() => {})
+      await scope.run(wakeUp, (signal) => sleep(environment, { delayMs, signal })).catch(() => {})
     }
     leave()
   }

@@ -7,7 +7,7 @@ import type { Time } from '../shared/clock.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import type { Holder, Pause } from '../shared/errors.ts'
 import type { PauseOptions, PauseResult } from '../shared/pause-types.ts'
-import { pause as sleep } from '../shared/stop-signal.ts'
+import { sleep } from '../shared/stop-signal.ts'
 
 type HeldLock = LockPage['locks'][number]
 type Options = Omit<PauseOptions, 'signal'> &

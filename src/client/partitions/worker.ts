@@ -6,7 +6,7 @@ import type { ClientContext } from '../locks/context.ts'
 import { HeldSession } from '../locks/session.ts'
 import type { PartitionList, PartitionOptions, PartitionWork, PartitionWorker } from '../shared/partition-types.ts'
 import { report } from '../shared/report.ts'
-import { listenTo, pause, Stopper } from '../shared/stop-signal.ts'
+import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import { groupOf } from './group.ts'
 import type { Group } from './group.ts'
@@ -139,7 +139,7 @@ export class RunningWorker implements PartitionWorker {
     const waiting = new Stopper()
     const closed = this.#workload.drained({ exceptHung: true }).then(() => session.closeLost(signal))
     void closed.then(() => waiting.stop())
-    await pause(environment, { delayMs: drainMaxMs, signal: waiting }).catch(() => {})
+    await sleep(environment, { delayMs: drainMaxMs, signal: waiting }).catch(() => {})
   }
 
   readonly #report = (error: unknown, partition: number | string | null): void => {

@@ -10,7 +10,7 @@ import { elapsedMs } from '../shared/clock.ts'
 import type { Timer } from '../shared/clock.ts'
 import type { PartitionWork } from '../shared/partition-types.ts'
 import { causeText } from '../shared/run-outcome.ts'
-import { allowManyListeners, listenTo, pause, Stopper } from '../shared/stop-signal.ts'
+import { allowManyListeners, listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { ClientLock } from '../shared/types.ts'
 
@@ -112,7 +112,7 @@ export class Workload {
       onChange()
     }
     const delayMs = backoffMs({ firstMs: retryMs, maxMs: this.#delayMaxMs }, failures - 1)
-    await pause(environment, { delayMs, signal }).catch(() => {})
+    await sleep(environment, { delayMs, signal }).catch(() => {})
   }
 
   get #delayMaxMs(): number {
@@ -133,7 +133,7 @@ export class Workload {
       const hasFailed = !stopper.aborted && (cause !== null || lock.remainingMs() === 0)
       if (!hasFailed || elapsedMs({ from, to: environment.clock.now() }) > this.#delayMaxMs) this.#failures.delete(name)
       if (hasFailed) await this.backOff(name, cause ?? 'the work released its lock', stopper)
-      else await pause(environment, { delayMs: retryMs, signal: stopper }).catch(() => {})
+      else await sleep(environment, { delayMs: retryMs, signal: stopper }).catch(() => {})
     }
     for (const unsubscribe of unsubscribes) unsubscribe()
   }

@@ -1,6 +1,6 @@
 // Exponential backoff, and the retry loop that uses it. Every delay between retries in the client comes from here.
 import type { Timers } from './clock.ts'
-import { pause } from './stop-signal.ts'
+import { sleep } from './stop-signal.ts'
 import type { StopSignal } from './stop-signal.ts'
 
 /** A delay that starts at `firstMs` and doubles with each consecutive failure, up to `maxMs`. */
@@ -39,6 +39,6 @@ export async function retry<Result>(
       if (!policy.shouldRetry(error, retries + 1)) throw error
     }
     const delayMs = backoffMs(policy.backoff, retries, environment.random())
-    await pause(environment, { delayMs, signal: policy.signal })
+    await sleep(environment, { delayMs, signal: policy.signal })
   }
 }

@@ -86,7 +86,7 @@ function relay(signal: AbortSignal): Relay {
 }
 
 /** Resolves after `delayMs`, or rejects with `aborted` if the signal aborts first. */
-export function pause(
+export function sleep(
   environment: Timers,
   { delayMs, signal }: { readonly delayMs: number; readonly signal: StopSignal | undefined },
 ): Promise<void> {

@@ -13,7 +13,7 @@ import type { ByteStream, Platform } from '../calls/exchange.ts'
 import type { Operations } from '../calls/operations.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { backoffMs } from '../shared/backoff.ts'
-import { listenTo, pause } from '../shared/stop-signal.ts'
+import { listenTo, sleep } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
@@ -72,7 +72,7 @@ export class Subscription implements AsyncIterable<Batch> {
         if (signal.aborted) return
         this.#onFailure(error)
       }
-      await this.#pause(backoffMs(backoff, this.#failures++, this.#deps.environment.random()))
+      await this.#sleep(backoffMs(backoff, this.#failures++, this.#deps.environment.random()))
     }
   }
 
@@ -150,7 +150,7 @@ export class Subscription implements AsyncIterable<Batch> {
       if (found !== this.#polled)
         yield [{ id: null, type: 'reset' }, ...(state ? stateOf(now) : []), { id: null, type: 'synced' }]
       this.#polled = found
-      await this.#pause(pollMs)
+      await this.#sleep(pollMs)
     }
   }
 
@@ -162,8 +162,8 @@ export class Subscription implements AsyncIterable<Batch> {
     this.#isKeyRejected = false
   }
 
-  #pause(delayMs: number): Promise<void> {
-    return pause(this.#deps.environment, { delayMs, signal: this.#options.signal }).catch(() => {})
+  #sleep(delayMs: number): Promise<void> {
+    return sleep(this.#deps.environment, { delayMs, signal: this.#options.signal }).catch(() => {})
   }
 }
 
