@@ -2,7 +2,7 @@
 import type { ProblemDetails } from '../api/problem.ts'
 import { since } from '../lockfsm/state/version.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
-import { createsRequest } from '../lockfsm/rules/commands.ts'
+import { isStamped } from '../lockfsm/rules/commands.ts'
 import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
@@ -87,7 +87,7 @@ export class CommandCall implements CallRequest {
     const { auth, backend } = this.#call
     if (this.waitMs > 0) backend.reauthorizer?.forget(auth)
     // The node gives an abandoned acquire or session opening no result. Other commands continue.
-    if (createsRequest(this.command)) this.#admission.leaveAll()
+    if (isStamped(this.command)) this.#admission.leaveAll()
     cancel()
   }
 

@@ -124,7 +124,7 @@ export const commandMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/node/commands/command-outbox.ts',
-        find: '(!ready && createsRequest(command.submission.command))',
+        find: '(!ready && isStamped(command.submission.command))',
         put: 'false',
       },
     ],

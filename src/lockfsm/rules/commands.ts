@@ -49,8 +49,8 @@ interface Declaration<C> {
   readonly cost: number | ((command: Unstamped<C>) => number)
   /** Returns the identity that owns the target. Of several targets, it picks one that the actor does not own. */
   readonly owner: ((state: LockState, command: C, actor: string | null) => string | null) | null
-  /** Decides when the node sends the command: see `createsRequest` and `renewsOrReleases`. */
-  readonly role: C extends Stamped ? 'createsRequest' : 'renewsOrReleases' | 'other'
+  /** Decides when the node sends the command: see `isStamped` and `renewsOrReleases`. */
+  readonly role: C extends Stamped ? 'stamped' : 'renewsOrReleases' | 'other'
   /** Whether the command adds data to the lock table. All other commands may use the reserves (DESIGN 3). */
   readonly consumesSpace: boolean | ((command: Unstamped<C>) => boolean)
   /** The leases that the command may start or extend. The quarantine of a restored cluster waits them out. */
@@ -85,7 +85,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command, id) => openSession(state, id, command),
     cost: 1,
     owner: ownerOfOpening,
-    role: 'createsRequest',
+    role: 'stamped',
     consumesSpace: true,
     leases: ({ ttlMs }) => [{ of: 'a session', ttlMs }],
   },
@@ -127,7 +127,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: (step, command, id) => acquire(step, id, command),
     cost: ({ others }) => 1 + (others?.length ?? 0),
     owner: ownerOfNamedRequest,
-    role: 'createsRequest',
+    role: 'stamped',
     consumesSpace: true,
     leases: (command) => [leaseOfRequest(command)],
   },
@@ -195,7 +195,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: changeLocks,
     cost: ({ keys }) => Math.max(1, keys.length),
     owner: ownerOfChangedKeys,
-    role: 'createsRequest',
+    role: 'stamped',
     consumesSpace: ({ keys }) =>
       keys.some(({ change }) => change !== null && change.kind !== 'delete' && change.value !== null),
     leases: ({ keys }) => keys.flatMap(leaseOfKey),
@@ -247,7 +247,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => pauseScope(state, command),
     cost: entryCostMax / 4,
     owner: null,
-    role: 'createsRequest',
+    role: 'stamped',
     consumesSpace: false,
     leases: null,
   },
@@ -255,7 +255,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: resumeScope,
     cost: entryCostMax / 4,
     owner: null,
-    role: 'createsRequest',
+    role: 'stamped',
     consumesSpace: false,
     leases: null,
   },
@@ -372,8 +372,8 @@ export function otherOwner(state: LockState, command: Command, { identity }: Act
  * so only these are stamped with their node's cluster time. That time must be current, so they are held until the node
  * is ready (DESIGN 5, "no late copies").
  */
-export function createsRequest(command: Unstamped<Command>): command is Unstamped<Extract<Command, Stamped>> {
-  return declarationOf(command).role === 'createsRequest'
+export function isStamped(command: Unstamped<Command>): command is Unstamped<Extract<Command, Stamped>> {
+  return declarationOf(command).role === 'stamped'
 }
 
 /** Such a command names existing grants or sessions, so it does not depend on commands that are still unsent. */

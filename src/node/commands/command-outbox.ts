@@ -8,7 +8,7 @@ import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
-import { consumesSpace, costOf, createsRequest, renewsOrReleases } from '../../lockfsm/rules/commands.ts'
+import { consumesSpace, costOf, isStamped, renewsOrReleases } from '../../lockfsm/rules/commands.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
 import { isOutOfTime } from './submission.ts'
@@ -225,7 +225,7 @@ export class CommandOutbox implements Submitter {
         continue
       }
       const stamp = leftMs === undefined ? plainStamp : this.#deps.limitValidity(leftMs)
-      if (stamp === null || !this.#hasRoomFor(command) || (!ready && createsRequest(command.submission.command))) {
+      if (stamp === null || !this.#hasRoomFor(command) || (!ready && isStamped(command.submission.command))) {
         kept.push(command)
         continue
       }
@@ -331,7 +331,7 @@ function mayResend({ abandoned, submission }: OutboxCommand): boolean {
 
 /** Adds the stamp in place, because copying an acquire command takes longer than encoding it. */
 function stamped(command: UnstampedCommand, stamp: ValidityStamp): Command {
-  return createsRequest(command) ? Object.assign(command, stamp) : command
+  return isStamped(command) ? Object.assign(command, stamp) : command
 }
 
 const noBytes = new Uint8Array(0)
