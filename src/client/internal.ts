@@ -2,8 +2,9 @@
 // renewal, because a command such as `holdfast acquire` exits while its lock is still held. Code that must start
 // without loading the whole client, such as the watchdog, imports from shared/ instead.
 export type { NamedGrant } from './calls/acquisition.ts'
-export { ByteStream, ExchangeError, isTlsFailure } from './calls/exchange.ts'
-export type { Platform } from './calls/exchange.ts'
+export { ExchangeError, isTlsFailure } from './calls/exchange.ts'
+export { ByteStream } from './calls/byte-stream.ts'
+export type { Platform } from './calls/platform.ts'
 export { Operations } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
 export { isClusterView, isPause, parseRejection } from './calls/responses.ts'
@@ -29,7 +30,8 @@ export { Scope } from './locks/scope.ts'
 export { elapsedMs, systemClock, systemTimers } from './shared/clock.ts'
 export type { Instant } from './shared/clock.ts'
 export { categoryOf, descriptionOf, howEnded, isHoldfastError, isRevocation } from './shared/errors.ts'
-export type { ErrorCode, Holder, HoldfastError, Pause, RunFailure, RunInfo } from './shared/errors.ts'
+export type { ErrorCode, HoldfastError } from './shared/errors.ts'
+export type { Holder, MultiLockWaiter, Pause, RunFailure, RunInfo, Waiter } from './shared/status-types.ts'
 export type { WatchTarget, WatchEvent } from './shared/event-types.ts'
 export { checkLockNames, checkRun, lockDelayMaxMs, retryDefaultMs, runAttemptsMax } from './shared/lock-options.ts'
 export type { ResumeResult } from './shared/pause-types.ts'
@@ -45,9 +47,7 @@ export type {
   LockGroup,
   RevokeResult,
   RunOptions,
-  MultiLockWaiter,
   ShareOptions,
   Trouble,
-  Waiter,
 } from './shared/types.ts'
 export { firstHolders, Subscription } from './watching/subscription.ts'

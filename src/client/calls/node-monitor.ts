@@ -13,7 +13,7 @@ import { parseProblem } from './responses.ts'
 import { TransientSet } from '../../base/transient.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { Endpoints } from './endpoints.ts'
-import type { Platform } from './exchange.ts'
+import type { Platform } from './platform.ts'
 
 const intervalMinMs = 200
 /** Requests of an unreachable node keep their queue positions for 12 s (DESIGN 5), which allows for two probes. */

@@ -5,7 +5,8 @@ import { errorRowOf } from '../shared/error-table.ts'
 import type { RetryClass } from '../shared/error-table.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import type { EndedBy, Mode, RunState, TakenReason, WaitsFor } from '../../base/enums.ts'
-import type { CommonDetails, Holder, Pause, RunInfo } from '../shared/errors.ts'
+import type { CommonDetails } from '../shared/errors.ts'
+import type { Holder, Pause, RunInfo } from '../shared/status-types.ts'
 import type { ExchangeResponse } from './exchange.ts'
 import {
   acceptingApiType,

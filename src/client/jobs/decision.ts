@@ -10,7 +10,7 @@
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
 import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
 import type { JobStatus } from '../calls/responses.ts'
-import type { Pause, RunInfo } from '../shared/errors.ts'
+import type { Pause, RunInfo } from '../shared/status-types.ts'
 import { latestTime, runBefore, runTimeFor } from './periods.ts'
 import { runNameOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'

@@ -2,7 +2,7 @@
 // release when it closes, and the locks that it holds.
 import { TransientMap } from '../../base/transient.ts'
 import type { OpenResources } from '../shared/open-resources.ts'
-import type { Platform } from '../calls/exchange.ts'
+import type { Platform } from '../calls/platform.ts'
 import type { LeaseManager, RenewalOptions } from '../renewal/lease-manager.ts'
 import type { Operations } from '../calls/operations.ts'
 import type { ResolvedOptions } from '../shared/options.ts'

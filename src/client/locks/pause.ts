@@ -5,7 +5,7 @@ import type { LockPage } from '../calls/responses.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Time } from '../shared/clock.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
-import type { Holder, Pause } from '../shared/errors.ts'
+import type { Holder, Pause } from '../shared/status-types.ts'
 import type { PauseOptions, PauseResult } from '../shared/pause-types.ts'
 import { sleep } from '../shared/stop-signal.ts'
 

@@ -6,7 +6,7 @@ import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
 import { Renewer, sendBy } from './renewer.ts'
 import type { RenewerDeps } from './renewer.ts'
-import type { Platform } from '../calls/exchange.ts'
+import type { Platform } from '../calls/platform.ts'
 
 export interface SameThreadDeps {
   readonly environment: Pick<Platform, 'clock' | 'setTimer' | 'random' | 'exchange'>

@@ -5,7 +5,8 @@ import { channel, tracingChannel } from 'node:diagnostics_channel'
 import type { TracingChannel } from 'node:diagnostics_channel'
 import type { Mode } from '../../base/enums.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
-import type { HeldRun, HoldfastError } from './errors.ts'
+import type { HoldfastError } from './errors.ts'
+import type { HeldRun } from './status-types.ts'
 
 /** The fields that the messages of all tracing channels have. */
 export interface TraceMessage {

@@ -1,7 +1,6 @@
 // The public types of `watch` and `observe`. docs/reference/events.md describes when each event occurs.
 import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
-import type { Holder, UntypedMetadata } from './errors.ts'
-import type { Waiter } from './types.ts'
+import type { Holder, UntypedMetadata, Waiter } from './status-types.ts'
 
 /** The locks to watch: one lock by name, or all locks whose names start with `prefix`. */
 export type WatchTarget = string | { readonly prefix: string }

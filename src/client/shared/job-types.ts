@@ -1,5 +1,5 @@
 // The public types of `once` and `schedule`. The conventions in types.ts apply here too.
-import type { HeldRun, RunInfo } from './errors.ts'
+import type { HeldRun, RunInfo } from './status-types.ts'
 import type { ClientLock, WithLockOptions } from './types.ts'
 
 /** The options of `once`. */

@@ -3,7 +3,7 @@
 // `LockOptions` in types.ts defines them. After an option is added there, the compiler requires it in `withLockOptions`
 // and in option-table.ts, and every acquire then sends it.
 import { checkLockName, ttlMaxMs, ttlMinMs } from './options.ts'
-import type { HeldRun } from './errors.ts'
+import type { HeldRun } from './status-types.ts'
 import { invalid, mustBe } from './errors.ts'
 import type { HoldingOptions, LockOptions, RunOptions, ShareOptions } from './types.ts'
 import type { limits } from '../../api/limits.ts'

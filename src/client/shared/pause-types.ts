@@ -1,5 +1,5 @@
 // The public types for pausing and resuming locks.
-import type { Pause } from './errors.ts'
+import type { Pause } from './status-types.ts'
 import type { CallOptions } from './types.ts'
 
 /** The options of `pause`. */

@@ -2,8 +2,9 @@
 // reject only with a `HoldfastError` (errors.ts), except that errors from the user's own functions pass through
 // unchanged. An `undefined` option counts as absent, so an optional `AbortSignal` can be passed on as is, even with
 // `exactOptionalPropertyTypes`.
-import type { Mode, RunOutcome, WaitsFor } from '../../base/enums.ts'
-import type { HeldRun, Holder, Pause, HoldfastError, UntypedMetadata } from './errors.ts'
+import type { Mode, RunOutcome } from '../../base/enums.ts'
+import type { HoldfastError } from './errors.ts'
+import type { HeldRun, Holder, MultiLockWaiter } from './status-types.ts'
 
 /**
  * What the client does when a lock is lost, either because no renewal succeeded before its deadline or because the
@@ -421,66 +422,6 @@ export interface BreakResult {
   readonly ended: number
   /** The first ten holders that lost the lock. */
   readonly holders: readonly Holder[]
-}
-
-/** A request that is waiting in a lock's queue. */
-export interface Waiter {
-  /** The queue position, where 1 is next. */
-  readonly position: number
-  /** The sequence number of the request. Later requests have higher numbers. */
-  readonly sequence: number
-  /** The ID of the request's session; null if it has none. */
-  readonly session: string | null
-  /** The `owner` label that the waiting client chose. */
-  readonly owner: string | null
-  /** How long the request has been waiting. */
-  readonly waitedMs: number
-  /** What is blocking the request. Older clusters omit this, `waitEndsInMs` and `attended`. */
-  readonly waitsFor?: WaitsFor | undefined
-  /** The time until the wait times out. */
-  readonly waitEndsInMs?: number | undefined
-  /** Whether a call is currently waiting for the response to this request. */
-  readonly attended?: boolean | undefined
-  /** The requested mode. The oldest nodes omit it. */
-  readonly mode?: Mode | undefined
-  /** For a semaphore: the number of permits requested. */
-  readonly permits?: number | undefined
-  /** For a semaphore: its total number of permits. */
-  readonly limit?: number | undefined
-}
-
-/** A waiting multi-lock request, as made by `acquireAll`. */
-export interface MultiLockWaiter extends Waiter {
-  /** All locks that the request wants. */
-  readonly locks: readonly string[]
-  /** The requested locks that are currently unavailable. */
-  readonly busy: readonly string[]
-}
-
-/** A lock as `listLocks` yields it: its holders and the number of its waiters, at the time of the response. */
-export interface LockSummary<Metadata = UntypedMetadata> {
-  /** The name of the lock. */
-  readonly lock: string
-  /** The current holders; empty if the lock is free. */
-  readonly holders: readonly Holder<Metadata>[]
-  /**
-   * The number of holders that share the lock; absent if it is not shared. `holders` may list only the first of them.
-   */
-  readonly holderCount?: number | undefined
-  /** The total number of waiters in the queue. */
-  readonly queueLength: number
-  /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
-  readonly severalCount?: number | undefined
-  /** Set if an operator has paused the lock. */
-  readonly pause?: Pause | undefined
-}
-
-/** The holders and waiters of a lock, at the time of the response. */
-export interface LockInfo<Metadata = UntypedMetadata> extends LockSummary<Metadata> {
-  /** The waiters in queue order. For a long queue, only the first are listed. */
-  readonly queue: readonly Waiter[]
-  /** The first of the multi-lock requests that are waiting for this lock; absent if there are none. */
-  readonly waitingForSeveral?: readonly MultiLockWaiter[] | undefined
 }
 
 /** The options of `lead`. */

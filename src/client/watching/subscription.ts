@@ -3,13 +3,14 @@
 // cluster rejects it.
 //
 // Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
-import type { Holder } from '../shared/errors.ts'
+import type { Holder } from '../shared/status-types.ts'
 import { LineError, LineReader } from '../../base/line-reader.ts'
 import { isHolder } from '../calls/responses.ts'
 import { isCount, isRecord, isString, orAbsent, orNull, shapeOf } from '../calls/shapes.ts'
 import type { WatchEvent, WatchOptions, WatchTarget } from '../shared/event-types.ts'
 import type { LockStatus } from '../calls/responses.ts'
-import type { ByteStream, Platform } from '../calls/exchange.ts'
+import type { ByteStream } from '../calls/byte-stream.ts'
+import type { Platform } from '../calls/platform.ts'
 import type { Operations } from '../calls/operations.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { backoffMs } from '../shared/backoff.ts'

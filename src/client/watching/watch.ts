@@ -2,7 +2,7 @@
 // the loop is left, its signal aborts, or the client is closed.
 import { checkCall, checkOptions } from '../shared/option-table.ts'
 import type { ClientContext } from '../locks/context.ts'
-import type { Holder } from '../shared/errors.ts'
+import type { Holder } from '../shared/status-types.ts'
 import { checkLockName, checkPrefix } from '../shared/options.ts'
 import { listenTo, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'

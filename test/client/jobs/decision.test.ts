@@ -5,7 +5,7 @@ import t from 'tap'
 import { closeRun, decide, initialProgress, runsNamedMax } from '../../../src/client/jobs/decision.ts'
 import type { Decision, History, Plan, Progress } from '../../../src/client/jobs/decision.ts'
 import { runNameOf } from '../../../src/client/jobs/timetable.ts'
-import type { RunInfo } from '../../../src/client/shared/errors.ts'
+import type { RunInfo } from '../../../src/client/shared/status-types.ts'
 import { fc } from '../../support/fast-check.ts'
 
 const periodMs = 600_000

@@ -1,7 +1,7 @@
 // Tests a worker whose events lag behind the responses to its requests, against a scripted node.
 import t from 'tap'
 import { PassThrough } from 'node:stream'
-import { ByteStream } from '../../../src/client/calls/exchange.ts'
+import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { groupOf } from '../../../src/client/partitions/group.ts'
 import { ManualLeaseManager } from '../../support/client/client-world.ts'

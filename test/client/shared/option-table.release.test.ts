@@ -1,7 +1,7 @@
 // Every option is passed to every call. The test does not read the table: it compares what the client does with and
 // without the option, against scripted responses on virtual time.
 import t from 'tap'
-import { ByteStream } from '../../../src/client/calls/exchange.ts'
+import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { groupOf } from '../../../src/client/partitions/group.ts'
 import type { RenewalOptions } from '../../../src/client/renewal/lease-manager.ts'

@@ -1,6 +1,6 @@
 // Tests subscriptions against nodes that the testing kit cannot simulate: release 0.1.0, and a restored cluster.
 import t from 'tap'
-import { ByteStream } from '../../../src/client/calls/exchange.ts'
+import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Stopper } from '../../../src/client/shared/stop-signal.ts'
 import { Subscription } from '../../../src/client/watching/subscription.ts'
