@@ -13,7 +13,7 @@ const electionTimeouts = 3
 const slowWriteMs = 400
 const slowReportEveryMs = 60_000
 
-export interface OutageReporterDeps {
+export interface OutageLoggerDeps {
   readonly host: Host
   readonly core: RaftDriver
   leader(): NodeId | null
@@ -21,13 +21,13 @@ export interface OutageReporterDeps {
   readonly roster: Pick<Roster, 'givenAddress'>
 }
 
-export class OutageReporter {
-  readonly #deps: OutageReporterDeps
+export class OutageLogger {
+  readonly #deps: OutageLoggerDeps
   #leaderlessSince: number | null = null
   #isReported = false
   #slowReportedAt = -Infinity
 
-  constructor(deps: OutageReporterDeps) {
+  constructor(deps: OutageLoggerDeps) {
     this.#deps = deps
   }
 
