@@ -25,6 +25,8 @@ export type Index = Brand<number, 'Index'>
 export type WriteNumber = Brand<number, 'WriteNumber'>
 /** Sum of the hashes of all records of a state, modulo 2^48. Equal states have equal digests. */
 export type Digest = Brand<number, 'Digest'>
+/** Identifies a log up to one entry: the first 16 bytes, in hexadecimal, of a SHA-256 over it and the previous hash. */
+export type ChainHash = string
 /** The replicated clock, in whole milliseconds. It is 0 when the cluster is bootstrapped. */
 export type ClusterTime = Brand<number, 'ClusterTime'>
 

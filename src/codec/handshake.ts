@@ -13,10 +13,11 @@ import {
   type ProcessEpoch,
   type Term,
 } from '../base/ids.ts'
-import type { BootstrapRecord } from '../storage/bootstrap-store.ts'
+import { bootstrapRecord, limits, sha256 } from './bootstrap-record.ts'
+import type { BootstrapRecord } from './bootstrap-record.ts'
 import { address } from './configuration.ts'
-import { clusterId, disk, epoch, flag, index, node, sequence, term, text, token } from './fields.ts'
-import { addedLater, layoutOf, noneOrOne, orNull, rowOf, rowsOf } from './layout.ts'
+import { clusterId, disk, epoch, flag, index, node, term, text } from './fields.ts'
+import { addedLater, layoutOf, noneOrOne, orNull, rowOf } from './layout.ts'
 import type { Field, WritingField } from './layout.ts'
 import { FormatError } from './msgpack.ts'
 
@@ -86,42 +87,6 @@ const version: Field<number> = {
     return found
   },
 }
-
-const limits: Field<Readonly<Record<string, number>>> = {
-  put: (byName, row) => void row.push(Object.entries(byName)),
-  take: (reader) => {
-    const entries = reader.rows(100).map((row) => [row.text(64), row.count()] as const)
-    if (entries.some(([, limit]) => limit === 0)) throw new FormatError('a limit of nothing')
-    return Object.fromEntries(entries)
-  },
-}
-
-const member = rowsOf(layoutOf<BootstrapRecord['members'][number]>({ id: node, diskId: disk }), 100)
-const members: Field<BootstrapRecord['members']> = {
-  ...member,
-  take: (reader) => {
-    const found = member.take(reader)
-    if (found.length === 0 || new Set(found.map(({ id }) => id)).size < found.length)
-      throw new FormatError('no members, or one twice')
-    return found
-  },
-}
-
-const sha256: Field<string> = {
-  take: (reader) => {
-    const digits = reader.text(64)
-    if (!/^[0-9a-f]{64}$/.test(digits)) throw new FormatError('not a SHA-256')
-    return digits
-  },
-}
-
-const restored = layoutOf<NonNullable<BootstrapRecord['restored']>>({
-  from: clusterId,
-  sha256,
-  firstToken: token,
-  firstSequence: sequence,
-})
-export const bootstrapRecord = layoutOf<BootstrapRecord>({ clusterId, members, limits, restored: noneOrOne(restored) })
 
 type WireHandshake = Omit<Handshake, 'releaseInfo' | 'now'>
 

@@ -3,10 +3,10 @@
 import type { ClusterId, ClusterVersion, DiskId, Index, NodeId } from '../base/ids.ts'
 import type { Configuration } from '../raft/entry.ts'
 import type { MemberChange } from '../raft/input.ts'
-import type { BootstrapRecord } from '../storage/bootstrap-store.ts'
+import type { BootstrapRecord } from './bootstrap-record.ts'
 import { address, configuration } from './configuration.ts'
 import { clusterId, clusterVersion, count, disk, flag, index, node, nodes } from './fields.ts'
-import { bootstrapRecord } from './handshake.ts'
+import { bootstrapRecord } from './bootstrap-record.ts'
 import { layoutOfKinds, noneOrOne, orNull, rowOf, enumAsNumber } from './layout.ts'
 import type { Kinds } from './layout.ts'
 

@@ -2,10 +2,11 @@
 // records, an end frame, and the receiver's replies. Transfers are numbered, so that late frames of an abandoned
 // transfer are not mistaken for the next one.
 import type { ClusterId, Term } from '../base/ids.ts'
-import type { Checkpoint, RecordBytes } from '../storage/state-store.ts'
-import { configuration } from './configuration.ts'
-import { clusterId, count, digest, index, takeHex, term, time } from './fields.ts'
-import { layoutOf, rowOf, enumAsNumber } from './layout.ts'
+import type { RecordBytes } from './record.ts'
+import { checkpoint } from './checkpoint.ts'
+import type { Checkpoint } from './checkpoint.ts'
+import { clusterId, count, term } from './fields.ts'
+import { enumAsNumber } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 import { FormatError } from './msgpack.ts'
 
@@ -50,19 +51,6 @@ export interface SnapshotWanted {
 
 const recordsMax = 1_000_000
 const replies = { taken: 0, installed: 1, refused: 2 } as const
-
-const checkpoint = rowOf(
-  layoutOf<Checkpoint>({
-    index,
-    term,
-    time,
-    chain: { take: takeHex },
-    digest,
-    records: count,
-    oldestBucket: count,
-    configuration,
-  }),
-)
 
 /** Encoded as a flat list of alternating keys and values. */
 const records: Field<readonly RecordBytes[]> = {

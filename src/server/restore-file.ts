@@ -13,7 +13,7 @@ import { defaultRestorePolicy, isRestoredFrom, restore, restoreJump } from '../n
 import type { Restorable, RestorePolicy } from '../node/membership/restore.ts'
 import { hashBackup, readBackup } from '../storage/backup-reader.ts'
 import type { BackupPart } from '../storage/backup-format.ts'
-import type { BootstrapRecord } from '../storage/bootstrap-store.ts'
+import type { BootstrapRecord } from '../codec/bootstrap-record.ts'
 import type { LogMeta } from '../storage/log-store.ts'
 import { ConfigError } from './config.ts'
 import type { Config } from './config.ts'

@@ -22,12 +22,12 @@ import {
   asToken,
   firstClusterVersion,
 } from '../base/ids.ts'
-import type { ClusterVersion, Index } from '../base/ids.ts'
+import type { ChainHash, ClusterVersion, Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
-import type { BootstrapRecord, RestoreOrigin } from './bootstrap-store.ts'
+import type { BootstrapRecord, RestoreOrigin } from '../codec/bootstrap-record.ts'
 import { chainOf, chainStart, encodeEntry, formatVersion, upgradedFormatVersion } from './log-record.ts'
-import type { ChainHash } from './log-store.ts'
-import type { Checkpoint, RecordBytes } from './state-store.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 
 export const backupMagic = Buffer.from('Holdfast backup\n')
 /** Length of the magic string plus the version byte. */

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { asSequence, asToken } from '../base/ids.ts'
-import type { ClusterId, DiskId, NodeId, Sequence, Token } from '../base/ids.ts'
+import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../codec/bootstrap-record.ts'
 import {
   formatChecksummed,
   isCount,
@@ -17,30 +17,6 @@ import {
 } from './checksummed-json.ts'
 import { damaged, FormatVersionError, classifyFileError } from './damage.ts'
 import { makeDirectory, writeDurably } from './durable-file.ts'
-
-export interface InitialMember {
-  readonly id: NodeId
-  /** The disk with which the member took part in the bootstrap. */
-  readonly diskId: DiskId
-}
-
-export interface BootstrapRecord {
-  readonly clusterId: ClusterId
-  readonly members: readonly InitialMember[]
-  /** The cluster's initial replicated limits: positive integers by name. */
-  readonly limits: Readonly<Record<string, number>>
-  /** Null unless the cluster was restored from a backup. */
-  readonly restored: RestoreOrigin | null
-}
-
-/** The origin of a cluster restored from a backup, and the values at which its counters resume. */
-export interface RestoreOrigin {
-  readonly from: ClusterId
-  /** Identifies the backup. */
-  readonly sha256: string
-  readonly firstToken: Token
-  readonly firstSequence: Sequence
-}
 
 export interface BootstrapStore {
   /** The durable record; null if there is none. Throws DamagedError. */

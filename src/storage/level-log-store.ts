@@ -21,7 +21,8 @@ import {
   releaseDirectory,
 } from './level-directory.ts'
 import { LogBytes } from './log-bytes.ts'
-import type { ChainHash, LogBatch, LogStore, StoredLog } from './log-store.ts'
+import type { LogBatch, LogStore, StoredLog } from './log-store.ts'
+import type { ChainHash } from '../base/ids.ts'
 import { type EntryRange, readEntries, type Tip } from './read-log.ts'
 import { nextRecords, putRecords, type SingletonRecords } from './singleton-records.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from './verify-log.ts'

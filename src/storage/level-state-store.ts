@@ -34,16 +34,16 @@ import {
   type PointerRecord,
 } from './state-record.ts'
 import type {
-  Checkpoint,
   CheckpointWriter,
   InstallCheck,
-  RecordBytes,
   RecordRules,
   StateInstall,
   StateStore,
   StateView,
   StoredState,
 } from './state-store.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 import { LevelStateView, SharedSnapshot } from './state-view.ts'
 import { checkWriteCounter, noWrites, readWriteCounter, storeWriteCounter } from './write-counter.ts'
 

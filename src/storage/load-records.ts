@@ -1,7 +1,8 @@
 // Loads all records of a checkpoint at startup, one chunk per turn of the event loop. It checks the record count, so
 // that a database that lost records is not mistaken for a smaller state.
 import { damagedState } from './damage.ts'
-import type { RecordBytes, StateView } from './state-store.ts'
+import type { StateView } from './state-store.ts'
+import type { RecordBytes } from '../codec/record.ts'
 
 const chunkBytes = 256 * 1024
 

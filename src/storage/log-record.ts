@@ -10,7 +10,7 @@ import { crc32 } from 'node:zlib'
 import type { Entry, HardState } from '../raft/entry.ts'
 import { type JsonObject, parseObject } from './checksummed-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
-import type { ChainHash } from './log-store.ts'
+import type { ChainHash } from '../base/ids.ts'
 import { decodeNote, encodeNote } from './note-record.ts'
 
 /** The hash before the first entry of a cluster. */

@@ -1,11 +1,8 @@
 // The storage interface for the Raft log. At most one write is in flight, and a write is one atomic, synced batch. Any
 // failure stops the process: nothing is retried or repaired (DESIGN 6).
-import type { ClusterTime, ClusterVersion, DiskId, Index, NodeId, ProcessEpoch, Term } from '../base/ids.ts'
+import type { ChainHash, ClusterTime, ClusterVersion, DiskId, Index, NodeId, ProcessEpoch, Term } from '../base/ids.ts'
 import type { Entry, EntryNote, HardState, LogStart } from '../raft/entry.ts'
 import type { TermSpan } from '../raft/log.ts'
-
-/** Identifies a log up to one entry: the first 16 bytes, in hexadecimal, of a SHA-256 over it and the previous hash. */
-export type ChainHash = string
 
 /** The identity of this disk. It is stored in the log database, so that identity and log can only be lost together. */
 export interface LogMeta {

@@ -5,7 +5,7 @@ import type { Entry } from '../raft/entry.ts'
 import { damaged, classifyDatabaseError } from './damage.ts'
 import { chainOf, decodeEntry, entryIndex, entryKey } from './log-record.ts'
 import type { Database } from './level-directory.ts'
-import type { ChainHash } from './log-store.ts'
+import type { ChainHash } from '../base/ids.ts'
 
 /** The position and chain hash of a log's last entry, which the next entry must continue. */
 export interface Tip {

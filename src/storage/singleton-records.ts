@@ -14,9 +14,9 @@ import {
   unsealJson,
   upgradedFormatVersion,
 } from './log-record.ts'
-import type { ChainHash, InstallMarker, LogBatch, LogMeta, PeerHistory } from './log-store.ts'
+import type { InstallMarker, LogBatch, LogMeta, PeerHistory } from './log-store.ts'
 import { assert } from '../base/assert.ts'
-import type { ClusterVersion } from '../base/ids.ts'
+import type { ChainHash, ClusterVersion } from '../base/ids.ts'
 import type { HardState } from '../raft/entry.ts'
 import { assertHardStateFollows, versionAfter } from './write-assertions.ts'
 import type { Batch } from './level-directory.ts'

@@ -7,12 +7,13 @@
 // bootstrap a second cluster, whose fencing tokens would restart at 1 (H27).
 //
 // The remaining checks verify that the state database matches the log.
-import type { Index, Term } from '../base/ids.ts'
+import type { ChainHash, Index, Term } from '../base/ids.ts'
 import type { TermSpan } from '../raft/log.ts'
 import { damaged, damagedState } from './damage.ts'
-import type { BootstrapRecord } from './bootstrap-store.ts'
-import type { ChainHash, LogMeta, StoredLog } from './log-store.ts'
-import type { Checkpoint, StoredState } from './state-store.ts'
+import type { BootstrapRecord } from '../codec/bootstrap-record.ts'
+import type { LogMeta, StoredLog } from './log-store.ts'
+import type { StoredState } from './state-store.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 
 export type DiskStart =
   /** Nothing was ever written, so the node generates new IDs. */

@@ -9,7 +9,8 @@ import type { JsonObject } from './checksummed-json.ts'
 import { damaged, FormatVersionError } from './damage.ts'
 import { formatVersion, recordHeaderBytes, sealJson, unsealJson } from './log-record.ts'
 import { tipFields, toTip } from './singleton-records.ts'
-import type { Checkpoint, KeyRange, StoredState } from './state-store.ts'
+import type { KeyRange, StoredState } from './state-store.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 
 export const pointerKey = Buffer.from('c')
 

@@ -3,37 +3,15 @@
 // to the current one. The store treats records as opaque bytes.
 //
 // Unlike a damaged log, a damaged state is recoverable: the node wipes it and installs a snapshot.
-import type { ClusterTime, Digest, Index, Term } from '../base/ids.ts'
-import type { Configuration } from '../raft/entry.ts'
-import { type ChainHash, DamagedError } from './log-store.ts'
-
-/** Describes a checkpoint: the state after the entry at `index`. */
-export interface Checkpoint {
-  readonly index: Index
-  readonly term: Term
-  readonly time: ClusterTime
-  /** Chain hash of the entry at `index`. */
-  readonly chain: ChainHash
-  readonly digest: Digest
-  /** How many records there are. */
-  readonly records: number
-  /** Tombstones in earlier buckets have expired, but may still be on disk. */
-  readonly oldestBucket: number
-  /** The members at `index`. */
-  readonly configuration: Configuration
-}
+import type { Checkpoint } from '../codec/checkpoint.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import { DamagedError } from './log-store.ts'
 
 export interface StoredState {
   /** Increases with every installed snapshot. */
   readonly generation: number
   /** Null before the first checkpoint. */
   readonly checkpoint: Checkpoint | null
-}
-
-/** A record as the codec encodes it. The store adds the generation and a checksum. */
-export interface RecordBytes {
-  readonly key: Uint8Array
-  readonly value: Uint8Array
 }
 
 /** The two functions that the store needs to interpret records. Both are implemented in codec/record.ts. */

@@ -5,7 +5,9 @@ import { asError, assert } from '../base/assert.ts'
 import { classifyDatabaseError, classifyStateError } from './damage.ts'
 import type { Database } from './level-directory.ts'
 import { decodeRecordValue, innerKey, keysOf } from './state-record.ts'
-import type { Checkpoint, KeyRange, RecordBytes, RecordRules, StateView } from './state-store.ts'
+import type { KeyRange, RecordRules, StateView } from './state-store.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 
 const chunkRecords = 1000
 const chunkBytes = 256 * 1024

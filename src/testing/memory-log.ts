@@ -11,7 +11,8 @@ import {
   assertTrims,
 } from '../storage/write-assertions.ts'
 import { damaged } from '../storage/damage.ts'
-import type { ChainHash, LogBatch, LogStore, StoredLog } from '../storage/log-store.ts'
+import type { LogBatch, LogStore, StoredLog } from '../storage/log-store.ts'
+import type { ChainHash } from '../base/ids.ts'
 import type { Device } from './memory-device.ts'
 import { logName, type LogImage } from './memory-log-image.ts'
 

@@ -6,17 +6,17 @@ import { asDigest } from '../base/ids.ts'
 import { damagedState } from '../storage/damage.ts'
 import { loadRecords } from '../storage/load-records.ts'
 import type {
-  Checkpoint,
   CheckpointWriter,
   InstallCheck,
   KeyRange,
-  RecordBytes,
   RecordRules,
   StateInstall,
   StateStore,
   StateView,
   StoredState,
 } from '../storage/state-store.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import type { Checkpoint } from '../codec/checkpoint.ts'
 import type { Device } from './memory-device.ts'
 
 const stateName = 'the state of the memory disk'

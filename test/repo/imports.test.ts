@@ -10,7 +10,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   lockfsm: {},
   tls: {},
   access: {},
-  codec: { types: ['raft', 'lockfsm', 'storage/state-store.ts', 'storage/bootstrap-store.ts'] },
+  codec: { types: ['raft', 'lockfsm'] },
   storage: { values: ['codec'], types: ['raft', 'lockfsm'] },
   node: {
     values: [

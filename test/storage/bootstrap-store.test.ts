@@ -5,12 +5,8 @@ import { AssertionFailure } from '../../src/base/assert.ts'
 import { asClusterId, asNodeId, asSequence, asToken } from '../../src/base/ids.ts'
 import { FormatVersionError } from '../../src/storage/damage.ts'
 import { formatChecksummed } from '../../src/storage/checksummed-json.ts'
-import {
-  BootstrapFile,
-  type BootstrapRecord,
-  type BootstrapStore,
-  type RestoreOrigin,
-} from '../../src/storage/bootstrap-store.ts'
+import { BootstrapFile, type BootstrapStore } from '../../src/storage/bootstrap-store.ts'
+import type { BootstrapRecord, RestoreOrigin } from '../../src/codec/bootstrap-record.ts'
 import { DamagedError } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { someBootstrapRecord, store } from './builders.ts'

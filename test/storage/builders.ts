@@ -2,7 +2,8 @@
 import type { Test } from 'tap'
 import { asClusterId, asClusterTime, asDiskId, asIndex, asNodeId, asProcessEpoch, asTerm } from '../../src/base/ids.ts'
 import type { Entry, HardState, MemberReplaced } from '../../src/raft/entry.ts'
-import type { BootstrapRecord, BootstrapStore } from '../../src/storage/bootstrap-store.ts'
+import type { BootstrapStore } from '../../src/storage/bootstrap-store.ts'
+import type { BootstrapRecord } from '../../src/codec/bootstrap-record.ts'
 import type { LogBatch, LogMeta, LogStore, PeerHistory } from '../../src/storage/log-store.ts'
 
 export const someMeta: LogMeta = {

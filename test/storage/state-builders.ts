@@ -4,15 +4,9 @@ import type { Test } from 'tap'
 import { crc32 } from 'node:zlib'
 import { asClusterTime, asDigest, asDiskId, asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import { initialConfiguration } from '../../src/raft/configuration.ts'
-import type {
-  Checkpoint,
-  InstallCheck,
-  RecordBytes,
-  RecordRules,
-  StateInstall,
-  StateStore,
-  StateView,
-} from '../../src/storage/state-store.ts'
+import type { InstallCheck, RecordRules, StateInstall, StateStore, StateView } from '../../src/storage/state-store.ts'
+import type { RecordBytes } from '../../src/codec/record.ts'
+import type { Checkpoint } from '../../src/codec/checkpoint.ts'
 
 export const someRules: RecordRules = {
   hashRecord: ({ key, value }) => 1 + crc32(value, crc32(key)) * 2 ** 15,

@@ -10,7 +10,7 @@ import type { RejectReason } from '../../codec/frame.ts'
 import type { BootstrapView, Handshake } from '../../codec/handshake.ts'
 import { asClusterId } from '../../base/ids.ts'
 import type { DiskId, NodeId } from '../../base/ids.ts'
-import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../../storage/bootstrap-store.ts'
+import type { BootstrapRecord, InitialMember, RestoreOrigin } from '../../codec/bootstrap-record.ts'
 import { withInitialCounters } from './restore.ts'
 import type { Restorable } from './restore.ts'
 

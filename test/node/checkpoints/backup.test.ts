@@ -15,7 +15,7 @@ import {
 } from '../../../src/node/membership/restore.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import { hashBackup, readBackup } from '../../../src/storage/backup-reader.ts'
-import type { BootstrapRecord } from '../../../src/storage/bootstrap-store.ts'
+import type { BootstrapRecord } from '../../../src/codec/bootstrap-record.ts'
 import { anyWorld, World } from '../../lockfsm/world.ts'
 import type { WorldEntry } from '../../lockfsm/world.ts'
 import { someBootstrapRecord } from '../../storage/builders.ts'

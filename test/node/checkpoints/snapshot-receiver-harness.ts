@@ -7,13 +7,9 @@ import { StateLoader } from '../../../src/node/checkpoints/state-loader.ts'
 import { SnapshotReceiver } from '../../../src/node/checkpoints/snapshot-receiver.ts'
 import type { ReceivedSnapshot } from '../../../src/node/checkpoints/snapshot-receiver.ts'
 import type { InstallMarker } from '../../../src/storage/log-store.ts'
-import type {
-  Checkpoint,
-  InstallCheck,
-  RecordBytes,
-  StateInstall,
-  StateStore,
-} from '../../../src/storage/state-store.ts'
+import type { InstallCheck, StateInstall, StateStore } from '../../../src/storage/state-store.ts'
+import type { RecordBytes } from '../../../src/codec/record.ts'
+import type { Checkpoint } from '../../../src/codec/checkpoint.ts'
 import { ManualHost } from '../../support/node/manual-host.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { checkpointOf, lockTable, recordsOf } from '../lock-tables.ts'

@@ -17,7 +17,7 @@ import type { Handshake } from '../../../src/codec/handshake.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Bootstrap } from '../../../src/node/membership/bootstrap.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
-import type { BootstrapRecord } from '../../../src/storage/bootstrap-store.ts'
+import type { BootstrapRecord } from '../../../src/codec/bootstrap-record.ts'
 import { runCount } from '../../support/run-count.ts'
 
 const members = [asNodeId('n1'), asNodeId('n2'), asNodeId('n3')]

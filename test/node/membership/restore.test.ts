@@ -17,7 +17,7 @@ import { keysWithoutTtlWarning } from '../../../src/node/membership/old-leases.t
 import { isRestoredFrom, StateRebuilder, toRestorable } from '../../../src/node/membership/restore.ts'
 import type { RestorePolicy } from '../../../src/node/membership/restore.ts'
 import { summaryOf, withPermissions } from '../../../src/server/restore-file.ts'
-import type { Checkpoint } from '../../../src/storage/state-store.ts'
+import type { Checkpoint } from '../../../src/codec/checkpoint.ts'
 import { Table } from '../../lockfsm/table.ts'
 import { someBootstrapRecord } from '../../storage/builders.ts'
 
