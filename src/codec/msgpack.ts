@@ -90,10 +90,6 @@ export class Reader {
     return value
   }
 
-  textOrNull(lengthMax: number): string | null {
-    return this.#isNull() ? null : this.text(lengthMax)
-  }
-
   /** Null if the next field is null, otherwise what `take` returns. */
   orNull<T>(take: (reader: Reader) => T): T | null {
     return this.#isNull() ? null : take(this)

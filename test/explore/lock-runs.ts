@@ -1,6 +1,6 @@
 // Checks for models in which all requests are for the same run of a job. Tracks what the clients collectively know
 // about the run, and asserts that no outcome contradicts it.
-import { defaultRunPolicy } from '../../src/lockfsm/state/lock-options.ts'
+import { defaultRunPolicy } from '../support/lockfsm/run-policy.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { Outcome } from '../../src/lockfsm/state/outcome.ts'

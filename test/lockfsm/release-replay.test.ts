@@ -8,7 +8,7 @@ import { decodePayload } from '../../src/codec/command.ts'
 import { encodeRecord, hashRecord } from '../../src/codec/record.ts'
 import { asClusterTime, asClusterVersion, asTerm } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
-import { toRecords } from '../../src/lockfsm/state/records.ts'
+import { toRecords } from '../support/lockfsm/records.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import { root } from '../support/compiled.ts'
 

@@ -65,7 +65,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
 
 /** A layer may import the layers before it. The files beside the layers assemble them, and no layer imports those. */
 const layers: Record<string, string[]> = {
-  'src/lockfsm': ['collections', 'dedup', 'state', 'rules', 'checkpoint', 'views', 'invariants'],
+  'src/lockfsm': ['collections', 'dedup', 'state', 'rules', 'checkpoint', 'views'],
   'src/node': [
     'host',
     'links',

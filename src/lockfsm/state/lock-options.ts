@@ -41,9 +41,6 @@ export interface RunOptions {
   readonly keep: boolean
 }
 
-/** The run options of a request that uses no feature of cluster version 5. */
-export const defaultRunPolicy = { retryMs: 0, mustConfirm: false, keep: false } as const satisfies Partial<RunOptions>
-
 export interface StoredOptions extends LockOptions {
   /** The fencing value that concurrent shared holders have in common; null unless held in mode `shared`. */
   readonly fence: Token | null

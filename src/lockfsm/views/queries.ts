@@ -154,17 +154,6 @@ export function sliceSession(state: LockState, id: SessionId): Iterable<SessionV
   return session === 'session_ended' ? 'ended' : slicesOf(state, session)
 }
 
-/** Reads a whole session in one step. */
-export function viewSession(state: LockState, id: SessionId): SessionView | 'unknown' | 'ended' {
-  const slices = sliceSession(state, id)
-  if (typeof slices === 'string') return slices
-  return [...slices].reduce((whole, { holds, waits }) => ({
-    ...whole,
-    holds: whole.holds.concat(holds),
-    waits: whole.waits.concat(waits),
-  }))
-}
-
 /**
  * Returns null if the request is unknown, its tombstone has expired, it was for another lock (as far as
  * `findTombstoneForLock` can tell), or its session does not exist or has ended. If `identity` has no request with this

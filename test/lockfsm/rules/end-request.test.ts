@@ -1,5 +1,5 @@
 import type { StateRecord } from '../../../src/lockfsm/state/record-types.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import { Table } from '../table.ts'
 import t from 'tap'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'

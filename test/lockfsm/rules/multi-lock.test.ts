@@ -7,7 +7,7 @@ import { multiLockLimits } from '../../../src/lockfsm/rules/multi-lock.ts'
 import { countOwnerless } from '../../../src/lockfsm/state/usage.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { lockNamed, sessionNamed, Table } from '../table.ts'
 

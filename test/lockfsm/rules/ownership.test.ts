@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asLockName, asSessionId } from '../../../src/base/ids.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import { ownerless, usedBy, viewLock } from '../../../src/lockfsm/views/queries.ts'
 import { openSession, Table } from '../table.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'

@@ -9,8 +9,8 @@ import {
   listSessions,
   sliceSession,
   viewLock,
-  viewSession,
 } from '../../../src/lockfsm/views/queries.ts'
+import { viewSession } from '../../support/lockfsm/view-session.ts'
 import { viewJob } from '../../../src/lockfsm/views/jobs.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { outcomeAfterSnapshot } from '../../../src/lockfsm/rules/results.ts'

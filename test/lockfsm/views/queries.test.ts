@@ -6,8 +6,8 @@ import {
   listSessions,
   viewLock,
   viewRequest,
-  viewSession,
 } from '../../../src/lockfsm/views/queries.ts'
+import { viewSession } from '../../support/lockfsm/view-session.ts'
 import { asRequestId, asSequence, asToken } from '../../../src/base/ids.ts'
 import { Table, lockNamed, openSession, sessionNamed, sortedRecords } from '../table.ts'
 

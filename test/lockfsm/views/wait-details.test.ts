@@ -1,6 +1,7 @@
 import t from 'tap'
 import { asRequestId } from '../../../src/base/ids.ts'
-import { listLocks, viewLock, viewRequest, viewSession } from '../../../src/lockfsm/views/queries.ts'
+import { listLocks, viewLock, viewRequest } from '../../../src/lockfsm/views/queries.ts'
+import { viewSession } from '../../support/lockfsm/view-session.ts'
 import { lockNamed, sessionNamed, Table } from '../table.ts'
 
 const waitMs = 100_000

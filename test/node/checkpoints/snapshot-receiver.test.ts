@@ -2,7 +2,7 @@
 import t from 'tap'
 import { encodeRecord } from '../../../src/codec/record.ts'
 import { asClusterId, asDigest } from '../../../src/base/ids.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import type { RecordBytes } from '../../../src/codec/record.ts'
 import type { Checkpoint } from '../../../src/codec/checkpoint.ts'
 import { checkpointOf, hold, lockTable, textOf } from '../lock-tables.ts'

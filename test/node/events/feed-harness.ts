@@ -2,7 +2,7 @@
 import { asIndex } from '../../../src/base/ids.ts'
 import { replaceState, fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import { EventFeed } from '../../../src/node/events/feed.ts'
 import type { EventSink } from '../../../src/node/events/feed.ts'
 import { EventHistory } from '../../../src/node/events/history.ts'

@@ -5,7 +5,8 @@ import { assert } from '../../../src/base/assert.ts'
 import type { ClusterTime, LockName, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import type { RequestCancelled } from '../../../src/lockfsm/state/outcome.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
-import { viewRequest, viewSession } from '../../../src/lockfsm/views/queries.ts'
+import { viewRequest } from '../../../src/lockfsm/views/queries.ts'
+import { viewSession } from '../../support/lockfsm/view-session.ts'
 import type { AppliedEntry, LifetimeChecks } from './lifetimes.ts'
 
 export interface RequestName {

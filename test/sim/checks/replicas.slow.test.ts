@@ -1,7 +1,7 @@
 // Tests the replica comparison with tables that applied the same log, and with tables that diverge.
 import t from 'tap'
 import { fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
-import { toRecords } from '../../../src/lockfsm/state/records.ts'
+import { toRecords } from '../../support/lockfsm/records.ts'
 import { defaultLimits } from '../../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { asSequence } from '../../../src/base/ids.ts'

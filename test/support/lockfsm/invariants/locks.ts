@@ -1,17 +1,23 @@
 // The invariants of locks: mutual exclusion, the order and progress of their queues, and the backlog.
-import { assert } from '../../base/assert.ts'
-import { orderedFrom } from '../collections/ordered-set.ts'
-import { hasGrantableWaiter, hasSettledWaits, isUnserved } from '../rules/backlog.ts'
-import { isCompatible, holdersIn, isCooldown } from '../rules/holders.ts'
-import { awaitedLocks, isFreeFor, multiLockWaitsFor, nextMultiLockWaiter, partsOf } from '../rules/multi-lock.ts'
-import { tokenOf } from '../rules/results.ts'
-import { nextInQueue } from '../rules/runs.ts'
-import { isBounded } from '../rules/work-budget.ts'
-import { breakOf, hasRequestEnded } from '../state/deadlines.ts'
-import type { HolderGroup, Lock, LockState, Request } from '../state/state.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { orderedFrom } from '../../../../src/lockfsm/collections/ordered-set.ts'
+import { hasGrantableWaiter, hasSettledWaits, isUnserved } from '../../../../src/lockfsm/rules/backlog.ts'
+import { isCompatible, holdersIn, isCooldown } from '../../../../src/lockfsm/rules/holders.ts'
+import {
+  awaitedLocks,
+  isFreeFor,
+  multiLockWaitsFor,
+  nextMultiLockWaiter,
+  partsOf,
+} from '../../../../src/lockfsm/rules/multi-lock.ts'
+import { tokenOf } from '../../../../src/lockfsm/rules/results.ts'
+import { nextInQueue } from '../../../../src/lockfsm/rules/runs.ts'
+import { isBounded } from '../../../../src/lockfsm/rules/work-budget.ts'
+import { breakOf, hasRequestEnded } from '../../../../src/lockfsm/state/deadlines.ts'
+import type { HolderGroup, Lock, LockState, Request } from '../../../../src/lockfsm/state/state.ts'
 import { checkOrdered } from './indexes.ts'
-import { pausesMax } from '../state/pauses.ts'
-import { findScope, isInScope, scopeText } from '../state/scopes.ts'
+import { pausesMax } from '../../../../src/lockfsm/state/pauses.ts'
+import { findScope, isInScope, scopeText } from '../../../../src/lockfsm/state/scopes.ts'
 
 /** Checks mutual exclusion (S1) and the queue's order and progress (L2). */
 export function checkLock(state: LockState, lock: Lock): void {

@@ -1,12 +1,12 @@
 // Recounts the records and their bytes, in total and for each identity, and compares them with the table's counters.
-import { assert } from '../../base/assert.ts'
-import { costs, textBytes } from '../collections/memory-costs.ts'
-import { endedTokenBytes } from '../dedup/ended-tokens.ts'
-import { holdersIn, isCooldown } from '../rules/holders.ts'
-import { minAnnouncedMemory } from '../rules/memory-limit.ts'
-import { isExtraPart } from '../rules/multi-lock.ts'
-import { ownerOfJob } from '../state/jobs.ts'
-import type { LockState, Request, Usage } from '../state/state.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { costs, textBytes } from '../../../../src/lockfsm/collections/memory-costs.ts'
+import { endedTokenBytes } from '../../../../src/lockfsm/dedup/ended-tokens.ts'
+import { holdersIn, isCooldown } from '../../../../src/lockfsm/rules/holders.ts'
+import { minAnnouncedMemory } from '../../../../src/lockfsm/rules/memory-limit.ts'
+import { isExtraPart } from '../../../../src/lockfsm/rules/multi-lock.ts'
+import { ownerOfJob } from '../../../../src/lockfsm/state/jobs.ts'
+import type { LockState, Request, Usage } from '../../../../src/lockfsm/state/state.ts'
 import {
   bytesOf,
   callBytes,
@@ -17,7 +17,7 @@ import {
   runBytes,
   scheduleBytes,
   weightOf,
-} from '../state/usage.ts'
+} from '../../../../src/lockfsm/state/usage.ts'
 import { bytesOfRuns, requestedRuns } from './jobs.ts'
 
 export function checkCounts(state: LockState, requests: readonly Request[]): void {

@@ -1,7 +1,7 @@
 // Compares an ordered index with the items that it must list.
-import { assert } from '../../base/assert.ts'
-import { orderedFrom } from '../collections/ordered-set.ts'
-import type { LazySortedSet, OrderedSet } from '../collections/ordered-set.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { orderedFrom } from '../../../../src/lockfsm/collections/ordered-set.ts'
+import type { LazySortedSet, OrderedSet } from '../../../../src/lockfsm/collections/ordered-set.ts'
 
 export function checkOrdered<Item>(ordered: OrderedSet<Item>, items: readonly Item[], rule: string): void {
   const listed = [...orderedFrom(ordered)]

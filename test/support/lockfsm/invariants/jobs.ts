@@ -1,11 +1,11 @@
 // The invariants of jobs: the attempts at their runs, and the indexes and size of the run history.
-import { assert } from '../../base/assert.ts'
-import { isDateOrTime } from '../../base/run-names.ts'
-import { costs } from '../collections/memory-costs.ts'
-import { isUnserved } from '../rules/backlog.ts'
-import { firstHolder } from '../rules/runs.ts'
-import { isBounded } from '../rules/work-budget.ts'
-import { hasRequestEnded } from '../state/deadlines.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { isDateOrTime } from '../../../../src/base/run-names.ts'
+import { costs } from '../../../../src/lockfsm/collections/memory-costs.ts'
+import { isUnserved } from '../../../../src/lockfsm/rules/backlog.ts'
+import { firstHolder } from '../../../../src/lockfsm/rules/runs.ts'
+import { isBounded } from '../../../../src/lockfsm/rules/work-budget.ts'
+import { hasRequestEnded } from '../../../../src/lockfsm/state/deadlines.ts'
 import {
   attemptsUsed,
   evictionClassOf,
@@ -15,10 +15,10 @@ import {
   isSettled,
   jobsMax,
   ownerOfJob,
-} from '../state/jobs.ts'
-import type { RunRecord } from '../state/run-record.ts'
-import type { EvictionClass, Job, LockState, Request } from '../state/state.ts'
-import { runBytes } from '../state/usage.ts'
+} from '../../../../src/lockfsm/state/jobs.ts'
+import type { RunRecord } from '../../../../src/lockfsm/state/run-record.ts'
+import type { EvictionClass, Job, LockState, Request } from '../../../../src/lockfsm/state/state.ts'
+import { runBytes } from '../../../../src/lockfsm/state/usage.ts'
 import { checkOrdered } from './indexes.ts'
 
 /** `requests` must contain every holder and waiter in the table. */

@@ -1,14 +1,14 @@
 // The invariants of a single session or request: its lease, its attempts and its cleanup.
-import { assert } from '../../base/assert.ts'
-import { isLost } from '../rules/attempts.ts'
-import { grantOf } from '../rules/holders.ts'
-import { isExtraPart } from '../rules/multi-lock.ts'
-import { queueIndexOf } from '../rules/results.ts'
-import { takenListedMax } from '../rules/taken-grants.ts'
-import type { CommandId } from '../state/command.ts'
-import { hasRequestEnded, hasSessionEnded } from '../state/deadlines.ts'
-import { grantedAttemptsOf } from '../state/state.ts'
-import type { LockState, Request, Session } from '../state/state.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { isLost } from '../../../../src/lockfsm/rules/attempts.ts'
+import { grantOf } from '../../../../src/lockfsm/rules/holders.ts'
+import { isExtraPart } from '../../../../src/lockfsm/rules/multi-lock.ts'
+import { queueIndexOf } from '../../../../src/lockfsm/rules/results.ts'
+import { takenListedMax } from '../../../../src/lockfsm/rules/taken-grants.ts'
+import type { CommandId } from '../../../../src/lockfsm/state/command.ts'
+import { hasRequestEnded, hasSessionEnded } from '../../../../src/lockfsm/state/deadlines.ts'
+import { grantedAttemptsOf } from '../../../../src/lockfsm/state/state.ts'
+import type { LockState, Request, Session } from '../../../../src/lockfsm/state/state.ts'
 
 export function checkSession(state: LockState, session: Session): void {
   assert(state.sessions.get(session.id) === session, 'a session is found by its id')

@@ -1,10 +1,10 @@
 // The invariants of the deduplication records: tombstones, release blocks and ended tokens.
-import { assert } from '../../base/assert.ts'
-import { releasesPerBlock, eachRelease } from '../dedup/release-blocks.ts'
-import { bucketNumber } from '../dedup/tombstones.ts'
-import type { Bucket } from '../dedup/tombstones.ts'
-import { isBounded } from '../rules/work-budget.ts'
-import type { LockState } from '../state/state.ts'
+import { assert } from '../../../../src/base/assert.ts'
+import { releasesPerBlock, eachRelease } from '../../../../src/lockfsm/dedup/release-blocks.ts'
+import { bucketNumber } from '../../../../src/lockfsm/dedup/tombstones.ts'
+import type { Bucket } from '../../../../src/lockfsm/dedup/tombstones.ts'
+import { isBounded } from '../../../../src/lockfsm/rules/work-budget.ts'
+import type { LockState } from '../../../../src/lockfsm/state/state.ts'
 
 export function checkTombstones(state: LockState): void {
   const { buckets, count } = state.tombstones

@@ -1,15 +1,15 @@
 // Checks the invariants that the lock table satisfies between entries, and compares each index with the records that it
 // is built from. The checks scan the whole state, so only tests and the simulator run them. `apply` asserts the cheap
 // ones itself. This file has the checks that span all sessions and requests, and invariants/ has the others by subject.
-import { assert } from '../base/assert.ts'
+import { assert } from '../../../src/base/assert.ts'
 import { checkEndedTokens, checkTombstones } from './invariants/dedup.ts'
 import { checkIndex } from './invariants/indexes.ts'
 import { checkJobs } from './invariants/jobs.ts'
 import { checkBacklog, checkLock, checkMultiLockWaits, checkPauses, checkQuarantine } from './invariants/locks.ts'
 import { checkRequest, checkSession } from './invariants/requests.ts'
 import { checkAccounts, checkBytes, checkCounts } from './invariants/usage.ts'
-import { requestDue, sessionDue } from './state/deadlines.ts'
-import type { LockState, Request, Session } from './state/state.ts'
+import { requestDue, sessionDue } from '../../../src/lockfsm/state/deadlines.ts'
+import type { LockState, Request, Session } from '../../../src/lockfsm/state/state.ts'
 
 /** Throws AssertionFailure if the state violates an invariant. */
 export function checkState(state: LockState): void {
