@@ -2,8 +2,10 @@
 // an `import` of a built-in module also loads all of its lazy parts. The bundles are therefore CommonJS. They are at the
 // depth of the compiled modules, so the relative path of package.json holds. The inputs are the sources, because the
 // compiler repeats its support code for `using` in every module.
+//
+// Packages that a node needs only a few files of are bundled or copied here too, so that users do not install them.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { asCommonJs } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 
@@ -22,6 +24,8 @@ export const bundling = {
 
 export async function bundlePrograms() {
   await Promise.all([bundleNode(), bundleCli(), bundleConsolePackages()])
+  copySwaggerUi()
+  copyLua()
 }
 
 /** Returns the input files. */
@@ -45,6 +49,31 @@ function bundleNode() {
 function bundleConsolePackages() {
   const forBrowsers = { platform: 'browser', target: 'es2022', format: 'esm', minifyIdentifiers: true }
   return bundle('build/bundled/console', { entryPoints: ['src/console/preact.js'], ...forBrowsers })
+}
+
+/** The page uses only some of these files. The others keep the URLs that earlier releases served. */
+function copySwaggerUi() {
+  const scripts = ['swagger-ui-bundle.js', 'swagger-ui-standalone-preset.js']
+  const files = [
+    ...scripts.flatMap((name) => [name, `${name}.LICENSE.txt`]),
+    ...['swagger-ui.css', 'index.css', 'swagger-ui.js', 'oauth2-redirect.html', 'oauth2-redirect.js'],
+    ...['favicon-16x16.png', 'favicon-32x32.png'],
+  ]
+  copy('build/bundled/swagger-ui', { from: 'swagger-ui-dist', files })
+}
+
+function copyLua() {
+  // The package's license omits the authors of Lua itself.
+  const notice = '\nThe module contains Lua 5.1, Copyright (C) 1994-2012 Lua.org, PUC-Rio, under the same terms.\n'
+  copy('build/bundled/lua', { from: 'wasmoon-lua5.1', files: ['dist/liblua5.1.wasm'], notice })
+}
+
+/** Copies files of the package `from` unchanged, with its license. */
+function copy(outdir, { from, files, notice = '' }) {
+  const inputs = files.map((file) => `node_modules/${from}/${file}`)
+  mkdirSync(outdir, { recursive: true })
+  for (const input of inputs) update(join(outdir, basename(input)), readFileSync(input))
+  update(join(outdir, 'LICENSES.txt'), licensesOf(inputs) + notice)
 }
 
 async function bundleProgram(outdir, options, plugin) {
@@ -93,6 +122,6 @@ function leaveOutPackages(bundler) {
 }
 
 /** Leaves an unchanged file alone, because another process may be loading it. */
-function update(path, text) {
-  if (!existsSync(path) || readFileSync(path, 'utf8') !== text) writeFileSync(path, text)
+function update(path, content) {
+  if (!existsSync(path) || !readFileSync(path).equals(Buffer.from(content))) writeFileSync(path, content)
 }

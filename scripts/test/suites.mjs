@@ -55,6 +55,7 @@ const pythonFrameworks = conda('holdfast-python/frameworks', 'python', [
   'gevent',
   'click',
 ])
+const chromium = debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')
 const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
 
@@ -101,7 +102,7 @@ export const suites = [
     about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 22, 24 and 26',
     directory: 'package/',
     budget: 0.1,
-    releaseNeeds: [debian('git'), nodejs(22), nodejs(24), newestNode],
+    releaseNeeds: [debian('git'), chromium, nodejs(22), nodejs(24), newestNode],
     before: pack,
     usesRegistry: true,
   },
@@ -184,7 +185,7 @@ export const suites = [
     about: 'the console in Chromium',
     directory: 'console/',
     budget: 0.15,
-    needs: [debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')],
+    needs: [chromium],
   },
   {
     name: 'repo',

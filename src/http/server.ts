@@ -15,6 +15,7 @@ import { addConsoleRoutes } from './console.ts'
 import { addErrorHandlers, rejectConnection, rejectOtherMethods, sendError } from './errors.ts'
 import { acceptUpgrades } from './mux/upgrade.ts'
 import { addOpenApi } from './openapi/document.ts'
+import { addPageRoutes } from './openapi/page.ts'
 import { Origins, rejectForeignPages } from './origins.ts'
 import { identify, inputOf, readJsonBodies } from './request.ts'
 import { addCommonHeaders, HttpResponder } from './response.ts'
@@ -45,13 +46,14 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   connections.rejectSpareRequests(app)
   rejectForeignPages(app, origins)
 
-  const openApiRoute = addOpenApi(app, () => addResponseConventions(fastify(), service))
+  const openApiRoute = addOpenApi(app)
   const registered: { url: string; method: string | string[] }[] = []
   app.addHook('onRoute', ({ url, method }) => void registered.push({ url, method }))
   for (const route of [openApiRoute, ...routes]) addRoute(app, service, connections, route)
   rejectOtherMethods(app, [...registered])
   // Added afterwards, so that programs get 404 instead of 405 for other methods on these paths.
   addConsoleRoutes(app)
+  addPageRoutes(app)
   acceptUpgrades(app, service, { server, origins, connections })
 
   const serve = (socket: Socket): void => server.serve(socket)

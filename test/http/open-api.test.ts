@@ -284,6 +284,40 @@ t.test('the document can be read at /docs', async (t) => {
   t.equal((await get(app, '/docs/json')).body['openapi'], '3.1.0')
 })
 
+t.test('/docs has the document as JSON and as YAML', async (t) => {
+  t.equal((await app.inject('/docs/json')).body, (await app.inject('/openapi.json')).body)
+  const { headers, body } = await app.inject('/docs/yaml')
+  t.equal(headers['content-type'], 'application/x-yaml')
+  t.match(body, /^openapi: 3\.1\.0\n[^]*operationId: acquireLock/)
+})
+
+t.test('the page finds its files from each of its paths', async (t) => {
+  for (const path of ['/docs', '/docs/', '/docs?a=b', '/docs/?a=b', '/docs/static/']) {
+    const links = [...(await app.inject(path)).body.matchAll(/(?:href|src)="(.+?)"/g)]
+    t.ok(links.length >= 5, path)
+    for (const [, link = ''] of links)
+      t.equal((await app.inject(new URL(link, `http://node${path}`).pathname)).statusCode, 200, `${link} in ${path}`)
+  }
+  t.has(await app.inject('/docs/static/index.html'), { statusCode: 302, headers: { location: '/docs/' } })
+})
+
+t.test('/docs/static has the files that it had in 0.5.0, and nothing of the directories above it', async (t) => {
+  const scripts = ['ui', 'ui-bundle', 'ui-standalone-preset', 'initializer'].map((name) => `swagger-${name}.js`)
+  for (const [type, names] of [
+    [/^\w+\/javascript/, [...scripts, 'oauth2-redirect.js']],
+    [/^text\/css/, ['swagger-ui.css', 'index.css']],
+    [/^text\/html/, ['oauth2-redirect.html']],
+    [/^image\/png/, ['favicon-16x16.png', 'favicon-32x32.png']],
+    [/^image\/svg/, ['logo.svg']],
+  ] as const)
+    for (const name of names) {
+      const { statusCode, headers } = await app.inject(`/docs/static/${name}`)
+      t.match({ statusCode, type: headers['content-type'] }, { statusCode: 200, type }, name)
+    }
+  t.match(await get(app, '/docs/static/nothing.js'), { status: 404, body: { code: 'not_found' } })
+  t.match((await app.inject('/docs/static/..%2Fnode%2Fstart.js')).json(), { code: /^(not_found|invalid_request)$/ })
+})
+
 t.test('all headers are documented, and everything but /metrics and backups is JSON', (t) => {
   const answers = operations.flatMap(({ name, operation }) =>
     Object.entries(operation.responses).map(([status, response]) => ({ name: `${name} ${status}`, ...response })),

@@ -20,6 +20,11 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
     [],
   )
   t.ok(packed.has('build/src/main.js'), 'services start this file')
+  t.same(
+    ['cli', 'console', 'lua', 'node', 'swagger-ui'].filter((name) => !packed.has(`build/bundled/${name}/LICENSES.txt`)),
+    [],
+    'the files of other packages come with their licenses',
+  )
   const deploymentFiles = readdirSync(join(root, 'deploy'), { recursive: true, withFileTypes: true })
     .filter((entry) => !entry.isDirectory())
     .map(({ parentPath, name }) => relative(root, join(parentPath, name)))

@@ -6,7 +6,16 @@ import t from 'tap'
 import { root } from '../support/compiled.ts'
 import { createProject, version } from './projects.ts'
 
-const builders = ['typescript', 'esbuild', '@types/node', 'typebox', 'preact', 'htm']
+const builders = [
+  'typescript',
+  'esbuild',
+  '@types/node',
+  'typebox',
+  'preact',
+  'htm',
+  'swagger-ui-dist',
+  'wasmoon-lua5.1',
+]
 
 t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
   const checkout = createProject(t)

@@ -1,9 +1,12 @@
 // Installs the packages with each package manager, and uses them with old compilers and with Jest.
 import { cpSync, mkdirSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { Redis } from 'ioredis'
 import t from 'tap'
+import { launch, open } from '../console/browser.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { start } from '../support/processes/command-line.ts'
-import { freePort } from '../support/processes/process-cluster.ts'
+import { freePort, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { clientTarball, compile, createProject, fullTarball, installTools, runsCluster, version } from './projects.ts'
 
@@ -51,10 +54,31 @@ t.test('npm lists the bundled packages', async (t) => {
   const { components } = JSON.parse(project.run('npm', 'sbom', '--sbom-format', 'cyclonedx'))
   const listed = components.map(({ name }: { name: string }) => name)
   t.same(
-    ['fastify', 'ajv', 'jose', '@peculiar/x509', '@fastify/swagger-ui'].filter((name) => !listed.includes(name)),
+    ['fastify', 'ajv', 'jose', '@peculiar/x509', '@fastify/swagger'].filter((name) => !listed.includes(name)),
     [],
     'the SBOM lists the packages that face the network',
   )
+})
+
+t.test('a node serves /docs to a browser and runs Lua, without the packages that their files come from', async (t) => {
+  const project = npmProject
+  t.notMatch(project.run('npm', 'ls', '--all'), /swagger-ui|wasmoon/)
+  const [port, redisPort] = [await freePort(), await freePort()]
+  const words = ['dev', '--port', String(port), '--redis', String(redisPort), '--data', temporaryDirectory(t)]
+  const node = spawnForTest(join(project.directory, 'node_modules/.bin/holdfast'), words, { stdio: 'pipe' })
+  t.teardown(() => node.kill('SIGKILL'))
+  let output = ''
+  node.stdout.on('data', (text: Buffer) => (output += text.toString()))
+  await until('the node is ready', async () => output.includes('Control-C'))
+
+  const browser = await launch()
+  t.teardown(() => browser.close())
+  const page = await open(t, browser, `http://127.0.0.1:${port}/docs`)
+  t.match(await page.locator('#operations-locks-acquireLock').textContent(), /\/acquire/)
+
+  const redis = new Redis(redisPort, '127.0.0.1')
+  t.teardown(() => redis.disconnect())
+  t.equal(await redis.eval('return 6 * 7', 0), 42)
 })
 
 t.test('TypeScript 5.0 compiles programs with each module format and resolution', async (t) => {

@@ -8,7 +8,7 @@ for (const major of [22, 24, 26])
   t.test(`Node.js ${major} installs it, serves three nodes, and loads one client`, async (t) => {
     const project = createProject(t).using(join(root, 'node_modules/.cache/holdfast-node', String(major), 'bin'))
     t.match(project.run('node', '--version'), `v${major}.`)
-    // Two packages are optional in the manifest, but must be there anyway (see CONTRIBUTING.md).
+    // One package is optional in the manifest, but must be there anyway (see CONTRIBUTING.md).
     project.run('npm', 'install', '--no-audit', '--engine-strict', '--omit=optional', fullTarball)
     for (const program of ['cluster.mjs', 'commonjs.cjs']) project.add(program)
     t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')

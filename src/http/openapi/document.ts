@@ -1,9 +1,10 @@
-// Serves the OpenAPI document at /openapi.json, and as a web page at /docs. For code generators, every object schema gets a
-// name in `components` so that it becomes one type, and every integer is declared as 64 bits, because tokens exceed 32.
+// Serves the OpenAPI document. For code generators, every object schema gets a name in `components` so that it becomes
+// one type, and every integer is declared as 64 bits, because tokens exceed 32.
 import { isDeepStrictEqual } from 'node:util'
 import type { SwaggerTransformObject } from '@fastify/swagger'
+import { fastify } from 'fastify'
 import type { FastifyInstance } from 'fastify'
-import { problemId } from '../../api/problem.ts'
+import { Problem, problemId } from '../../api/problem.ts'
 import { Type } from '../../api/schema.ts'
 import { assert } from '../../base/assert.ts'
 import { ok, RawBody } from '../../service/core/responder.ts'
@@ -13,28 +14,18 @@ import type { Route } from '../routes.ts'
 import { bodyExamples, parameterExamples } from './examples.ts'
 import { describeRoute } from './routes.ts'
 
-const pagePath = '/docs'
-/** The page shares its origin with the console, and so could read the stored key. It may run only its own scripts. */
-const pagePolicy = [
-  "default-src 'none'",
-  ...["script-src 'self'", "style-src 'self' 'unsafe-inline'", "img-src 'self' data:", "connect-src 'self'"],
-  ...["base-uri 'none'", "form-action 'none'", "frame-ancestors 'none'"],
-].join('; ')
-
 /**
- * Adds the web page, and returns the route of the document. The first request for either loads the Swagger plugins,
- * which would add a tenth to the startup time. A running application accepts no plugins, so they get their own.
+ * Adds the document's paths below /docs, and returns the route of /openapi.json. The first request loads the Swagger
+ * plugin, which would slow down the start. A running application accepts no plugins, so it gets its own.
  */
-export function addOpenApi(app: FastifyInstance, createApp: () => FastifyInstance): Route {
+export function addOpenApi(app: FastifyInstance): Route {
   let docs: Promise<FastifyInstance> | null = null
-  const loadDocs = (): Promise<FastifyInstance> => (docs ??= buildDocs(createApp()))
-  for (const path of [pagePath, `${pagePath}/*`]) {
-    app.get(path, async (request, reply) => {
-      const loaded = await loadDocs()
-      reply.hijack()
-      loaded.routing(request.raw, reply.raw)
-    })
-  }
+  const loadDocs = (): Promise<FastifyInstance> => (docs ??= buildDocs())
+  app.get('/docs/json', async () => (await loadDocs()).swagger())
+  app.get('/docs/yaml', async (_request, reply) => {
+    const text = (await loadDocs()).swagger({ yaml: true })
+    return reply.type('application/x-yaml').send(text)
+  })
   const readDocument = operation({
     name: 'openApi',
     summary: 'The OpenAPI document',
@@ -48,7 +39,9 @@ export function addOpenApi(app: FastifyInstance, createApp: () => FastifyInstanc
   return { method: 'GET', path: '/openapi.json', operation: readDocument }
 }
 
-async function buildDocs(app: FastifyInstance): Promise<FastifyInstance> {
+async function buildDocs(): Promise<FastifyInstance> {
+  const app = fastify()
+  app.addSchema(Problem)
   await app.register(import('@fastify/swagger'), {
     transform: ({ url, route }) => ({ schema: describeRoute(route.config?.route), url }),
     transformObject: forGenerators,
@@ -71,7 +64,6 @@ async function buildDocs(app: FastifyInstance): Promise<FastifyInstance> {
       buildLocalReference: ({ $id }, _base, _fragment, i) => (typeof $id === 'string' ? $id : `schema-${i}`),
     },
   })
-  await app.register(import('@fastify/swagger-ui'), { routePrefix: pagePath, staticCSP: pagePolicy })
   // These routes exist only to be described. No request reaches them.
   for (const route of routes) app.route({ method: route.method, url: route.path, config: { route }, handler: () => {} })
   await app.ready()

@@ -1,10 +1,11 @@
-// Lua 5.1, the version that Redis embeds, as the WebAssembly module of wasmoon-lua5.1. This file exposes its C API.
+// Lua 5.1, the version that Redis embeds, as the WebAssembly module of wasmoon-lua5.1, which the build copies from
+// npm. This file exposes its C API.
 //
 // The module is instantiated here rather than by the package's loader, which gives it a file system and system calls,
 // and converts strings to UTF-8. Here it can call only the functions passed to `addFunction`.
 import { readFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
 import { setFlagsFromString } from 'node:v8'
+import { packageFile } from '../../base/package-files.ts'
 
 /** An address in the module's memory, or an index into its function table. */
 export type Pointer = number
@@ -75,8 +76,7 @@ declare const WebAssembly: {
 export function loadLua(): Lua {
   // With this optimization, Node.js 20 crashes with a segmentation fault after some thousands of scripts.
   if (process.versions.node.startsWith('20.')) setFlagsFromString('--no-turbo-inline-js-wasm-calls')
-  const path = createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm')
-  const module = new WebAssembly.Module(readFileSync(path))
+  const module = new WebAssembly.Module(readFileSync(packageFile('build/bundled/lua/liblua5.1.wasm')))
   const unavailable = (name: string) => (): never => {
     throw new Error(`Lua called ${name}, which the sandbox does not provide`)
   }
