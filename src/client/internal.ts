@@ -4,8 +4,8 @@
 export type { NamedGrant } from './calls/acquisition.ts'
 export { ExchangeError, isTlsFailure } from './calls/exchange.ts'
 export { ByteStream } from './calls/byte-stream.ts'
-export type { Platform } from './calls/platform.ts'
 export { Operations } from './calls/operations.ts'
+export type { ReadOptions } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
 export { isClusterView, isPause, parseRejection } from './calls/responses.ts'
 export type {

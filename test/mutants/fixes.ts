@@ -74,7 +74,7 @@ const cli = [
   revert('acquire keeps a lock whose token it cannot print', {
     commit: 'bc8f652b',
     file: 'src/cli/commands/leases.ts',
-    edit: ['store.operations.release({ outcome, ...grant })', 'null'],
+    edit: ['cluster.operations.release({ outcome, ...grant })', 'null'],
     test: 'cli/run',
   }),
   revert('an interrupted CLI exits with a code instead of the signal', {
@@ -87,7 +87,7 @@ const cli = [
     commit: '12484a39',
     isSafety: true,
     file: 'src/cli/common/nodes.ts',
-    edit: ['checkOneCluster(await compareEndpoints(flags))', ''],
+    edit: ['checkOneCluster(await compareEndpoints(cluster))', ''],
     test: 'cluster/members',
   }),
 ]

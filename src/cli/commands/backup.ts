@@ -8,9 +8,10 @@ import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { ByteStream } from '../../client/internal.ts'
 import { verifiedChecksum } from '../../storage/backup-checksum.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
-import { withConnection, withExamples } from '../common/flags.ts'
+import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
 import { codeOf, failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
@@ -36,9 +37,9 @@ export function addBackup(program: Command): void {
     .argument('<file>', 'destination file or directory')
     .option('--stale', 'back up one node without requiring quorum; recent changes may be missing', false)
     .option('--data <dir>', 'back up the data directory of a stopped node instead; recent changes may be missing')
-  withConnection(command).action(async (target: string, flags: BackupFlags) => {
-    const saved = await save(target, flags).catch(rethrowAsFileFailure)
-    new Output(flags).result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
+  withCluster(command, async (cluster, target: string, flags: BackupFlags) => {
+    const saved = await save(cluster, target, flags).catch(rethrowAsFileFailure)
+    cluster.output.result(saved, () => [`${printable(saved.file)}: ${bytesText(saved.bytes)}`])
   })
 }
 
@@ -53,14 +54,18 @@ export function addVerifyBackup(program: Command): void {
     )
 }
 
-async function save(target: string, flags: BackupFlags): Promise<{ file: string; bytes: number; sha256: string }> {
+async function save(
+  cluster: Cluster,
+  target: string,
+  flags: BackupFlags,
+): Promise<{ file: string; bytes: number; sha256: string }> {
   const file = await fileFor(target)
   const unfinished = `${file}.${process.pid}.unfinished`
   // Only the owner may read a backup, because it contains the metadata and tokens of all locks.
   await using handle = await open(unfinished, 'wx+', 0o600)
   removeOnSignal(unfinished)
   try {
-    await (flags.data === undefined ? download(handle, flags) : readDataDirectory(handle, flags.data))
+    await (flags.data === undefined ? download(cluster, handle, flags) : readDataDirectory(handle, flags.data))
     const { size: bytes } = await handle.stat()
     const sha256 = await verifiedChecksum(handle)
     if (sha256 === null)
@@ -76,10 +81,9 @@ async function save(target: string, flags: BackupFlags): Promise<{ file: string;
   }
 }
 
-async function download(file: FileHandle, flags: BackupFlags): Promise<void> {
-  await requireOneCluster(flags)
-  await using store = openConnection(flags)
-  const stream = await store.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
+async function download(cluster: Cluster, file: FileHandle, flags: BackupFlags): Promise<void> {
+  await requireOneCluster(cluster)
+  const stream = await cluster.operations.backup({ isStale: flags.stale }).catch(suggestStaleFlag)
   await copy(stream, file, flags.timeout)
 }
 

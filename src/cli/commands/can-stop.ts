@@ -5,13 +5,13 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isCount, descriptionOf, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
 import type { Checked, Operations } from '../../client/internal.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
-import { durationOrForever, withConnection, withExamples } from '../common/flags.ts'
+import { durationOrForever, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { checkOneCluster, compareEndpoints } from '../common/nodes.ts'
 import type { NodeStatus } from '../output/node-status.ts'
-import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
 const pollMs = 250
@@ -40,15 +40,14 @@ export function addCanStop(program: Command): void {
         .default(0, '0s')
         .argParser(durationOrForever),
     )
-  withConnection(command).action(async (id: string, flags: CanStopFlags) => {
-    await using store = openConnection(flags)
-    const output = new Output(flags)
+  withCluster(command, async (cluster, id: string, flags: CanStopFlags) => {
+    const { output } = cluster
     const until = performance.now() + flags.wait
-    let result = await check(store.operations, id, flags)
+    let result = await check(cluster, id)
     if (result instanceof Failure && flags.wait > 0) output.remark(`waiting: ${result.message}`)
     while (result instanceof Failure && performance.now() < until) {
       await sleep(pollMs)
-      result = await check(store.operations, id, flags)
+      result = await check(cluster, id)
     }
     if (result instanceof Failure) throw result
     const { remaining, voters } = result
@@ -57,10 +56,10 @@ export function addCanStop(program: Command): void {
 }
 
 /** Returns a `Failure` if waiting may help, and throws one otherwise. */
-async function check(operations: Operations, id: string, flags: ConnectionFlags): Promise<SafeStop | Failure> {
-  const nodes = await compareEndpoints(flags)
+async function check(cluster: Cluster, id: string): Promise<SafeStop | Failure> {
+  const nodes = await compareEndpoints(cluster)
   checkOneCluster(nodes)
-  const result = await askCluster(operations, id)
+  const result = await askCluster(cluster, id)
   return result instanceof Failure ? result : checkCertificates(result, nodes)
 }
 
@@ -82,16 +81,14 @@ function checkCertificates(result: SafeStop, nodes: readonly NodeStatus[]): Safe
   return unsafe(`without ${result.member}, clients could not connect to a quorum of the voters: ${reasons}`)
 }
 
-async function askCluster(operations: Operations, id: string): Promise<SafeStop | Failure> {
+async function askCluster(cluster: Cluster, id: string): Promise<SafeStop | Failure> {
   try {
-    const response = await operations
-      .get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`)
+    return await cluster
+      .get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`, { check: isSafeStop, otherwise: 'refused' })
       .catch((error: unknown) => {
-        if (isHoldfastError(error) && error.code === 'not_found') return checkConnections(operations, id)
+        if (isHoldfastError(error) && error.code === 'not_found') return checkConnections(cluster.operations, id)
         throw error
       })
-    if (response instanceof Failure || isSafeStop(response)) return response
-    throw new Failure('refused', 'the response did not come from a Holdfast node. Check --endpoints')
   } catch (error) {
     if (isHoldfastError(error) && error.code === 'majority_at_risk') return unsafe(descriptionOf(error), error)
     const failure = failureOf(error)

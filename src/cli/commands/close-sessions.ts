@@ -4,12 +4,12 @@ import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { Operations } from '../../client/internal.ts'
-import { openConnection, readPages } from '../common/connection.ts'
+import { readPages, withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
-import { withConnection, withExamples } from '../common/flags.ts'
+import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
-import { Output } from '../output/output.ts'
 import { tableLines } from '../output/table.ts'
 import type { SessionSummary } from '../output/lock-tables.ts'
 
@@ -58,7 +58,7 @@ export function addCloseSessions(program: Command): void {
     .option('--holding <prefix>', 'select sessions that hold or wait for a lock with this prefix', notEmpty)
     .option('--reason <text>', 'reason to record in the audit log and, with --revoke, to send to the holders')
     .option('--dry-run', 'list the matching sessions without closing them', false)
-  withConnection(command).action(closeSessions)
+  withCluster(command, closeSessions)
 }
 
 /** Rejects an empty filter, so that an unset shell variable does not select every session. */
@@ -67,7 +67,7 @@ function notEmpty(text: string): string {
   return text
 }
 
-async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise<void> {
+async function closeSessions(cluster: Cluster, ids: readonly string[], flags: CloseFlags): Promise<void> {
   if (ids.length === 0 && (flags.identity ?? flags.name ?? flags.owner ?? flags.prefix ?? flags.holding) === undefined)
     throw new Failure(
       'usage',
@@ -79,15 +79,13 @@ async function closeSessions(ids: readonly string[], flags: CloseFlags): Promise
       'usage',
       `${JSON.stringify(wrong)} is not a session ID. To select sessions by name, use --name. Nothing was done`,
     )
-  await requireOneCluster(flags)
-  await using store = openConnection(flags)
-  const { operations } = store
+  await requireOneCluster(cluster)
+  const { operations, output } = cluster
   const matching = await selectSessions(operations, new Set(ids), flags)
   // A client can name its session after another identity.
   const sessions = matching.filter(
     ({ identity }) => flags.owner === undefined || (identity ?? flags.owner) === flags.owner,
   )
-  const output = new Output(flags)
   if (sessions.length < matching.length)
     output.remark(
       `skipped ${matching.length - sessions.length} with this name but another identity. To select sessions by name, use --name`,

@@ -1,11 +1,9 @@
 // `holdfast deadlocks`: lists the cycles of owners that wait for each other.
 import type { Command } from 'commander'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
 import { readDeadlocks } from '../common/diagnostics.ts'
-import { withConnection, withExamples } from '../common/flags.ts'
-import type { ConnectionFlags } from '../common/flags.ts'
+import { withExamples } from '../common/flags.ts'
 import { deadlockLines } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
 import { cellMax } from '../output/table.ts'
 
 export function addDeadlocks(program: Command): void {
@@ -14,11 +12,10 @@ export function addDeadlocks(program: Command): void {
     .description(
       'List the cycles of owners that have each waited at least 5 seconds for a lock that the next one holds or is queued ahead for. Queues that move are ignored, and so is an owner that waits for more permits of its own semaphore. A cycle is only a suspicion, because an owner is a name that unrelated tasks can share. To end a deadlock, revoke one of its locks.',
     )
-  withConnection(command).action(async (flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    const found = await readDeadlocks(store)
+  withCluster(command, async (cluster) => {
+    const found = await readDeadlocks(cluster)
     const { deadlocks, isPartial } = found
-    const output = new Output(flags)
+    const { output } = cluster
     output.result(found, () =>
       deadlocks.length === 0
         ? ['no deadlock is suspected']

@@ -7,7 +7,8 @@
 // `holdfast proclaim` changes the value, for example when a leader learns its address only after it has started.
 import { categoryOf, Proclaimer, runCampaign, Scope, systemClock, systemTimers } from '../../client/internal.ts'
 import type { Campaign, ClientLock, Trouble } from '../../client/internal.ts'
-import { closeClient, openClient, openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import {
   count,
   graceOption,
@@ -16,14 +17,12 @@ import {
   plainText,
   pollOption,
   ttlOption,
-  withConnection,
   withExamples,
 } from '../common/flags.ts'
 import type { Command } from 'commander'
 import { Option } from 'commander'
 import { Failure, failureOf } from '../common/failures.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { Output } from '../output/output.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
@@ -62,14 +61,12 @@ export function addElect(program: Command): void {
     .addOption(ownerOption())
     .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
     .addOption(pollOption())
-  withConnection(command)
-    .addHelpText('after', details)
-    .action(async (name: string, words: readonly string[], flags: ElectFlags) => {
-      const isWatching = words.length === 0 && !process.argv.includes('--')
-      process.exitCode = isWatching
-        ? await watchLeader(name, flags)
-        : await elect(name, commandAfterDashes(words), flags)
-    })
+  command.addHelpText('after', details)
+  withCluster(command, async (cluster, name: string, words: readonly string[], flags: ElectFlags) => {
+    const isWatching = words.length === 0 && !process.argv.includes('--')
+    if (isWatching) return watchHolder(cluster, name, flags, { held: 'leader', free: 'no leader' })
+    return elect(cluster, name, commandAfterDashes(words), flags)
+  })
 }
 
 const about =
@@ -87,9 +84,9 @@ again. If the command exits, this process resigns and exits with the same code.`
  */
 const waitMs = 240_000
 
-async function elect(name: string, command: readonly string[], flags: ElectFlags): Promise<number> {
-  const output = new Output(flags)
-  using signals = new SignalHandler({ ignoresHangup: isUnderNohup })
+async function elect(cluster: Cluster, name: string, command: readonly string[], flags: ElectFlags): Promise<number> {
+  const { output } = cluster
+  const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup }))
   const prepareTerm = (): Promise<PreparedCommand> =>
     prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace, lingerMs: flags.linger, output })
   let prepared: PreparedCommand | null = null
@@ -97,7 +94,7 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
   const onTrouble = ({ kind, message }: Trouble): void => {
     if (kind === 'unreachable' && prepared !== null) output.remark(`${printable(message)} (still campaigning)`)
   }
-  const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner, onTrouble })
+  const client = cluster.openClient({ ttlMs: flags.ttl, owner: flags.owner, onTrouble })
   const environment = { ...systemTimers, clock: systemClock, random: Math.random }
   const campaign: Campaign<Term> = {
     signal: signals.ended,
@@ -127,16 +124,8 @@ async function elect(name: string, command: readonly string[], flags: ElectFlags
       output.remark(`${failureOf(error).message} (still campaigning)`)
     },
   }
-  try {
-    await runCampaign({ environment, scope: new Scope() }, campaign)
-    return code ?? signals.code ?? 0
-  } finally {
-    await closeClient(client, output)
-  }
-}
-
-function watchLeader(name: string, flags: ElectFlags): Promise<number> {
-  return watchHolder(name, flags, { held: 'leader', free: 'no leader' })
+  await runCampaign({ environment, scope: new Scope() }, campaign)
+  return code ?? signals.code ?? 0
 }
 
 export function addProclaim(program: Command): void {
@@ -149,11 +138,10 @@ export function addProclaim(program: Command): void {
     .argument('<name>', 'election or lock name')
     .argument('<token>', 'fencing token of the holder', count({ min: 1 }))
     .argument('<value>', 'new value, such as an address', plainText)
-  withConnection(command).action(async (lock: string, token: number, value: string, flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    await new Proclaimer(store.operations.proclaiming, (proclamation) =>
-      store.operations.proclaim(lock, token, proclamation),
+  withCluster(command, async (cluster, lock: string, token: number, value: string) => {
+    await new Proclaimer(cluster.operations.proclaiming, (proclamation) =>
+      cluster.operations.proclaim(lock, token, proclamation),
     ).proclaim({ value }, {})
-    new Output(flags).result({ lock, token, value }, () => [])
+    cluster.output.result({ lock, token, value }, () => [])
   })
 }

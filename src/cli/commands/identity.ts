@@ -9,7 +9,8 @@ import type { Grants } from '../../access/edits.ts'
 import { descriptionOf, isCount, isHoldfastError, isRecord, isString } from '../../client/internal.ts'
 import { listOf, orAbsent, orNull, shapeOf } from '../../client/internal.ts'
 import type { Checked } from '../../client/internal.ts'
-import { openConnection } from '../common/connection.ts'
+import { clusterAction } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { readText } from '../common/files.ts'
 import { count, duration, withConnection, withExamples } from '../common/flags.ts'
@@ -17,7 +18,6 @@ import type { ConnectionFlags } from '../common/flags.ts'
 import { validate, warnOfReadableKey, withGrantFlags, withKeyFlags } from '../common/identities.ts'
 import type { KeyFlags } from '../common/identities.ts'
 import { endedLines, identityLines } from '../output/identity-tables.ts'
-import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
 type Subcommand = (usage: string, about: string, ...examples: string[]) => Command
@@ -49,7 +49,7 @@ export function addIdentity(program: Command): void {
       withExamples(identity.command(usage), ...examples.map((each) => `holdfast identity ${each}`)).description(about),
     )
   subcommand('ls', 'list identities with their keys and permissions, and when each key was last used', 'ls').action(
-    list,
+    clusterAction(list),
   )
   addChanges(subcommand)
   addPolicyCommands(subcommand)
@@ -61,10 +61,12 @@ function addChanges(subcommand: Subcommand): void {
     'create a key and print it once; permissions are added to those that the identity already has',
     "add billing --hold billing/ --expires 90d --note 'invoice workers' > billing.key",
   )
-  withKeyFlags(withGrantFlags(add)).action((name: string, flags: ConnectionFlags & KeyFlags & Grants) => {
-    const { read, hold, operate, administer, limit, expires, note } = flags
-    return createKey(flags, `${pathOf(name)}/keys`, { read, hold, operate, administer, limit, expires, note })
-  })
+  withKeyFlags(withGrantFlags(add)).action(
+    clusterAction((cluster, name: string, flags: ConnectionFlags & KeyFlags & Grants) => {
+      const { read, hold, operate, administer, limit, expires, note } = flags
+      return createKey(cluster, `${pathOf(name)}/keys`, { read, hold, operate, administer, limit, expires, note })
+    }),
+  )
   const set = subcommand(
     'set <identity>',
     'replace the permissions that the flags name, and keep the others',
@@ -76,7 +78,7 @@ function addChanges(subcommand: Subcommand): void {
     set.option(`--no-${permission}`, 'remove the permission')
   set
     .option('--subject <issuer=subject>', "a JWT subject, after its issuer's alias; repeatable", addSubject)
-    .action(setFields)
+    .action(clusterAction(setFields))
   const rotate = subcommand(
     'rotate <identity>',
     'create the next key and print it once; by default, it has the lifetime of the newest key',
@@ -84,25 +86,31 @@ function addChanges(subcommand: Subcommand): void {
   )
   withKeyFlags(rotate)
     .option('--grace <duration>', 'let the other keys expire after this time (default: they stay valid)', duration({}))
-    .action((name: string, flags: ConnectionFlags & KeyFlags & { readonly grace?: number }) =>
-      createKey(flags, `${pathOf(name)}/rotate`, { expires: flags.expires, note: flags.note, graceMs: flags.grace }),
+    .action(
+      clusterAction((cluster, name: string, flags: ConnectionFlags & KeyFlags & { readonly grace?: number }) =>
+        createKey(cluster, `${pathOf(name)}/rotate`, {
+          expires: flags.expires,
+          note: flags.note,
+          graceMs: flags.grace,
+        }),
+      ),
     )
   subcommand(
     'revoke <key-id|subject|identity>',
     'revoke a key, a JWT subject, or all of those of an identity; a revoked key can only release locks',
     'revoke 3f9c1a7be042',
-  ).action((target: string, flags: ConnectionFlags) => endCredentials(target, flags, 'revoke'))
+  ).action(clusterAction((cluster, target: string) => endCredentials(cluster, target, 'revoke')))
   subcommand(
     'remove <key-id|subject|identity>',
     'delete a key, a JWT subject, or an identity with all of those',
     'remove 3f9c1a7be042',
-  ).action((target: string, flags: ConnectionFlags) => endCredentials(target, flags, 'remove'))
+  ).action(clusterAction((cluster, target: string) => endCredentials(cluster, target, 'remove')))
 }
 
 function addPolicyCommands(subcommand: Subcommand): void {
   subcommand('export', 'print the identities and issuers as JSON, without keys', 'export > policy.json')
     .option('--keys', 'include the hashes of the keys, as an access file does')
-    .action(exportPolicy)
+    .action(clusterAction(exportPolicy))
   subcommand(
     'apply <file>',
     'replace all identities and issuers with those in a file, or - for stdin; identities keep their keys unless the file lists keys',
@@ -111,17 +119,21 @@ function addPolicyCommands(subcommand: Subcommand): void {
     .option('--prune', 'delete the identities that the file lacks, with their keys')
     .option('--revision <number>', 'apply only if this is still the revision; required with keys', count({ min: 1 }))
     .option('--dry-run', 'only show what would change')
-    .action(applyPolicy)
+    .action(clusterAction(applyPolicy))
   subcommand(
     'replicate',
     'copy the identities of the access file into the cluster; from then on, nodes ignore those in their files',
     'replicate',
-  ).action(async (flags: ConnectionFlags) => {
-    const response = await post(flags, '/v1/access/replicate', {}, isChange)
-    const { revision, changed } = response
-    const what = changed.identities.length === 0 ? 'were replicated already' : 'are now replicated'
-    report(flags, response, [`the identities ${what}, at revision ${revision}. Change them with \`holdfast identity\``])
-  })
+  ).action(
+    clusterAction(async (cluster) => {
+      const response = await post(cluster, '/v1/access/replicate', {}, isChange)
+      const { revision, changed } = response
+      const what = changed.identities.length === 0 ? 'were replicated already' : 'are now replicated'
+      report(cluster, response, [
+        `the identities ${what}, at revision ${revision}. Change them with \`holdfast identity\``,
+      ])
+    }),
+  )
 }
 
 function addSubject(text: string, before: Subjects = {}): Subjects {
@@ -132,56 +144,56 @@ function addSubject(text: string, before: Subjects = {}): Subjects {
   return Object.fromEntries(subjects.set(issuer, [...(subjects.get(issuer) ?? []), subject]))
 }
 
-async function list(flags: ConnectionFlags): Promise<void> {
-  const { view, file } = await readIdentities(flags)
-  const output = new Output(flags)
+async function list(cluster: Cluster): Promise<void> {
+  const { view, file } = await readIdentities(cluster)
+  const { output } = cluster
   output.result(view, () => identityLines(file, view.lastUsed))
   if (view.revision === 0)
     output.remark('these identities come from the access file of one node, and are not replicated')
 }
 
-async function exportPolicy(flags: ConnectionFlags & { readonly keys?: true }): Promise<void> {
-  const { view, file } = await readIdentities(flags)
+async function exportPolicy(cluster: Cluster, flags: ConnectionFlags & { readonly keys?: true }): Promise<void> {
+  const { view, file } = await readIdentities(cluster)
   const policy = flags.keys ? file : withoutKeys(file)
-  const output = new Output(flags)
+  const { output } = cluster
   output.result(policy, () => [JSON.stringify(policy, null, 2)])
   output.remark(`exported revision ${view.revision}`)
 }
 
-async function applyPolicy(path: string, flags: ApplyFlags): Promise<void> {
+async function applyPolicy(cluster: Cluster, path: string, flags: ApplyFlags): Promise<void> {
   const text = path === '-' ? await readStream(process.stdin) : readText(path)
   if (text === null) throw new Failure('usage', `${path} does not exist`)
   const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(text))
   const { revision, prune, dryRun } = flags
-  const response = await post(flags, '/v1/identities', { identities, issuers, revision, prune, dryRun }, isChange)
-  report(flags, response, changeLines(response, dryRun ? 'would change' : 'changed'))
+  const response = await post(cluster, '/v1/identities', { identities, issuers, revision, prune, dryRun }, isChange)
+  report(cluster, response, changeLines(response, dryRun ? 'would change' : 'changed'))
 }
 
-async function setFields(name: string, flags: SetFlags): Promise<void> {
+async function setFields(cluster: Cluster, name: string, flags: SetFlags): Promise<void> {
   const { administer, limit, subject: subjects } = flags
   const scopes = scopedPermissions.map((each) => [each, flags[each] === false ? [] : flags[each]])
   const body = { ...Object.fromEntries(scopes), administer, limit, subjects }
   if (Object.values(body).every((value) => value === undefined))
     throw new Failure('usage', 'there is nothing to set. Add a flag such as --hold, --no-hold or --limit')
-  const response = await post(flags, pathOf(name), body, isChange)
-  report(flags, response, changeLines(response, 'changed'))
+  const response = await post(cluster, pathOf(name), body, isChange)
+  report(cluster, response, changeLines(response, 'changed'))
 }
 
-async function createKey(flags: ConnectionFlags, path: string, body: object): Promise<void> {
-  const response = await post(flags, path, body, isNewKey)
+async function createKey(cluster: Cluster, path: string, body: object): Promise<void> {
+  const response = await post(cluster, path, body, isNewKey)
   const { identity, id, key, expires } = response
-  report(flags, response, [key])
-  const output = new Output(flags)
+  report(cluster, response, [key])
+  const { output } = cluster
   const until = expires === null ? '' : `, valid until ${expires}`
   output.remark(printable(`created key ${id} for ${identity}${until}; it will not be shown again`))
   warnOfReadableKey(output)
 }
 
-async function endCredentials(given: string, flags: ConnectionFlags, how: 'revoke' | 'remove'): Promise<void> {
+async function endCredentials(cluster: Cluster, given: string, how: 'revoke' | 'remove'): Promise<void> {
   const target = credentialName(given)
-  const response = await post(flags, `/v1/access/${how}`, { target }, isCredentialsChange)
+  const response = await post(cluster, `/v1/access/${how}`, { target }, isCredentialsChange)
   const isDeleted = how === 'remove' && response.changed.identities.includes(target)
-  report(flags, response, [...endedLines(response, how), ...(isDeleted ? [`removed the identity ${target}`] : [])])
+  report(cluster, response, [...endedLines(response, how), ...(isDeleted ? [`removed the identity ${target}`] : [])])
 }
 
 function changeLines({ revision, changed }: Checked<typeof isChange>, verb: string): readonly string[] {
@@ -192,8 +204,7 @@ function changeLines({ revision, changed }: Checked<typeof isChange>, verb: stri
   return [...lines, `${lines.length === 0 ? 'nothing differs; ' : ''}the revision is ${revision}`]
 }
 
-function report(flags: ConnectionFlags, response: Checked<typeof isChange>, lines: readonly string[]): void {
-  const output = new Output(flags)
+function report({ output }: Cluster, response: Checked<typeof isChange>, lines: readonly string[]): void {
   output.result(response, () => lines.map(printable))
   for (const warning of response.warnings) output.remark(printable(`warning: ${warning}`))
 }
@@ -203,21 +214,14 @@ function pathOf(name: string): string {
   throw new Failure('usage', 'the name of an identity is a letter or digit, then up to 63 of A-Z a-z 0-9 . _ @ : -')
 }
 
-async function readIdentities(flags: ConnectionFlags) {
-  await using store = openConnection(flags)
-  const view = checked(await store.operations.get('/v1/identities').catch(explain), isView)
+async function readIdentities(cluster: Cluster) {
+  const view = await cluster.get('/v1/identities', { check: isView }).catch(explain)
   const { identities, issuers } = view
   return { view, file: validate('the node sent invalid identities', () => checkAccessFile({ identities, issuers })) }
 }
 
-async function post<T>(flags: ConnectionFlags, path: string, body: object, is: (value: unknown) => value is T) {
-  await using store = openConnection(flags)
-  return checked(await store.operations.post(path, body).catch(explain), is)
-}
-
-function checked<T>(response: unknown, is: (value: unknown) => value is T): T {
-  if (is(response)) return response
-  throw new Failure('unreachable', 'the response did not come from a Holdfast node. Check --endpoints')
+function post<T>(cluster: Cluster, path: string, body: object, check: (value: unknown) => value is T): Promise<T> {
+  return cluster.post(path, body, { check }).catch(explain)
 }
 
 /** Replaces the default advice, which is about locks. */

@@ -2,13 +2,13 @@
 import { Option } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
-import { openConnection, readPages } from '../common/connection.ts'
+import { readPages, withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
 import { Failure, failureOf, withLockName } from '../common/failures.ts'
-import { count, limitOption, withConnection, withExamples } from '../common/flags.ts'
+import { count, limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
-import { Output } from '../output/output.ts'
 import { cellMax, tableLines } from '../output/table.ts'
 import {
   byName,
@@ -54,9 +54,7 @@ export function addLs(program: Command): void {
     )
     .addOption(limitOption())
     .addOption(staleOption())
-  withConnection(command).action(async (prefix: string, flags: LsFlags) => {
-    process.exitCode = await ls(prefix, flags)
-  })
+  withCluster(command, ls)
 }
 
 export function addShow(program: Command): void {
@@ -67,7 +65,7 @@ export function addShow(program: Command): void {
     )
     .argument('<name>', 'lock name')
     .addOption(staleOption())
-  withConnection(command).action(show)
+  withCluster(command, show)
 }
 
 function staleOption(): Option {
@@ -91,18 +89,17 @@ async function readOrSuggestStale<Result>(
   })
 }
 
-async function show(name: string, flags: StaleFlags): Promise<void> {
-  await using store = openConnection(flags)
-  const lock = await readOrSuggestStale(flags, (consistency) => store.operations.lock(name, {}, { consistency }))
-  const output = new Output(flags)
+async function show(cluster: Cluster, name: string, flags: StaleFlags): Promise<void> {
+  const lock = await readOrSuggestStale(flags, (consistency) => cluster.operations.lock(name, {}, { consistency }))
+  const { output } = cluster
   output.result(lock, () => lockLines(lock))
   // The hints need a quorum.
   if (output.isJson || flags.stale) return
   if (waiterCount(lock) > 0) {
-    const { deadlocks = [] } = (await ifAvailable(readDeadlocks(store, hint))) ?? {}
+    const { deadlocks = [] } = (await ifAvailable(readDeadlocks(cluster, hint))) ?? {}
     for (const deadlock of deadlocks.filter(({ waits }) => waits.some((wait) => wait.lock === name)))
       output.result(deadlock, () => ['', ...deadlockLines(deadlock, { cellMax })])
-  } else if (lock.holders.length === 0 && ((await ifAvailable(readGroup(store, name, hint)))?.workerCount ?? 0) > 0)
+  } else if (lock.holders.length === 0 && ((await ifAvailable(readGroup(cluster, name, hint)))?.workerCount ?? 0) > 0)
     output.remark(
       `this is the name of a partition group. ${withLockName('Run `holdfast partitions NAME` to show it', name)}`,
     )
@@ -118,9 +115,8 @@ export function addHistory(program: Command): void {
     .addOption(
       new Option('--limit <count>', 'maximum number of events').default(100).argParser(count({ min: 1, max: 1000 })),
     )
-  withConnection(command).action(async (name: string, flags: ListFlags) => {
-    await using store = openConnection(flags)
-    const { events } = await readHistory(store, name, flags.limit)
+  withCluster(command, async (cluster, name: string, flags: ListFlags) => {
+    const { events } = await readHistory(cluster, name, flags.limit)
     const rows = events.map(({ agoMs, type, holder, waiter = holder, endedBy = type, reason }) => [
       `${durationText(agoMs)} ago`,
       type,
@@ -128,7 +124,7 @@ export function addHistory(program: Command): void {
       holder?.token ?? null,
       reason ?? (endedBy === type ? null : endedBy.replaceAll('_', ' ')),
     ])
-    new Output(flags).result({ lock: name, events }, () =>
+    cluster.output.result({ lock: name, events }, () =>
       tableLines(['WHEN', 'EVENT', 'OWNER', 'TOKEN', 'REASON'], rows, { cellMax }),
     )
   })
@@ -140,19 +136,18 @@ export function addSessions(program: Command): void {
     .description('List the open sessions, or show the locks that one session holds and waits for.')
     .argument('[session]', 'session ID')
     .addOption(limitOption())
-  withConnection(command).action(async (id: string | undefined, flags: ListFlags) => {
-    process.exitCode = id === undefined ? await sessions(flags) : await session(id, flags)
-  })
+  withCluster(command, (cluster, id: string | undefined, flags: ListFlags) =>
+    id === undefined ? sessions(cluster, flags) : session(cluster, id),
+  )
 }
 
-async function ls(prefix: string, flags: LsFlags): Promise<number> {
-  await using store = openConnection(flags)
+async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<void> {
   const { owner, limit } = flags
   // With a filter, a small limit must not make the pages small, because most of their locks may not match.
   const filter = { ...(prefix !== '' && { prefix }), ...(owner !== undefined && { limit: 1000 }) }
   const found = await readPages(limit, async (page) => {
     const { locks, cursor } = await readOrSuggestStale(flags, (consistency) =>
-      store.operations.locks({ consistency, ...page, ...filter }),
+      cluster.operations.locks({ consistency, ...page, ...filter }),
     )
     const items = locks.filter(
       ({ holders }) => owner === undefined || holders.some((one) => ownerText(one, '').includes(owner)),
@@ -160,12 +155,11 @@ async function ls(prefix: string, flags: LsFlags): Promise<number> {
     return { items, cursor }
   })
   const [items, isCut] = [found.items.slice(0, limit), found.isCut || found.items.length > limit]
-  const output = new Output(flags)
+  const { output } = cluster
   output.result({ locks: items, isCut }, () => tableLines(lockHeader, byName(items).map(lockRow), { cellMax }))
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   for (const names of lookalikes(items.map(({ lock }) => lock)))
     output.remark(`these names look alike, but are different locks: ${names.map(escapeName).join(', ')}`)
-  return 0
 }
 
 /**
@@ -187,21 +181,17 @@ function escapeName(name: string): string {
   return JSON.stringify(name).replaceAll(/[^ -~]/gu, (character) => `\\u{${character.codePointAt(0)?.toString(16)}}`)
 }
 
-async function sessions(flags: ListFlags): Promise<number> {
-  await using store = openConnection(flags)
+async function sessions(cluster: Cluster, flags: ListFlags): Promise<void> {
   const { items, isCut } = await readPages(flags.limit, async (page) => {
-    const { sessions, cursor } = await store.operations.sessions(page)
+    const { sessions, cursor } = await cluster.operations.sessions(page)
     return { items: sessions, cursor }
   })
-  const output = new Output(flags)
+  const { output } = cluster
   output.result({ sessions: items, isCut }, () => tableLines(sessionHeader, items.map(sessionRow), { cellMax }))
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
-  return 0
 }
 
-async function session(id: string, flags: ConnectionFlags): Promise<number> {
-  await using store = openConnection(flags)
-  const found = await store.operations.session(id)
-  new Output(flags).result(found, () => sessionLines(found))
-  return 0
+async function session(cluster: Cluster, id: string): Promise<void> {
+  const found = await cluster.operations.session(id)
+  cluster.output.result(found, () => sessionLines(found))
 }

@@ -1,14 +1,15 @@
 // `jobs`, `runs`, `retry-run`, `run-now` and `forget-run`: inspect and steer jobs, which are locks acquired with `--once`.
 import type { Command } from 'commander'
 import { describePause } from '../../base/pause-text.ts'
-import type { JobPage, JobStatus, Operations, RequestedRun, RunFailure, RunInfo } from '../../client/internal.ts'
-import { openConnection, readPages } from '../common/connection.ts'
+import type { JobPage, JobStatus, RequestedRun, RunFailure, RunInfo } from '../../client/internal.ts'
+import { readPages, withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
-import { limitOption, withConnection, withExamples } from '../common/flags.ts'
+import { limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { ownerText } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { cellMax, printable, tableLines } from '../output/table.ts'
 import type { Cell } from '../output/table.ts'
 
@@ -40,23 +41,22 @@ export function addJobs(program: Command): void {
     )
     .option('--owner <text>', 'list only jobs whose latest run has an owner or identity that contains this text')
     .addOption(limitOption())
-  withConnection(command).action(listJobs)
+  withCluster(command, listJobs)
 }
 
-async function listJobs(prefix: string, flags: JobsFlags): Promise<void> {
-  await using store = openConnection(flags)
+async function listJobs(cluster: Cluster, prefix: string, flags: JobsFlags): Promise<void> {
   const { failed, owner, limit } = flags
   const isListed = (job: Job): boolean =>
     (!failed || needsAttention(job)) &&
     (owner === undefined || (job.last !== null && ownerText(job.last, '').includes(owner)))
   // A filter searches all jobs, of which a cluster has at most 10,000.
   const all = await readPages(failed || owner !== undefined ? Infinity : limit, async (page) => {
-    const { jobs, cursor } = await store.operations.jobs({ ...page, prefix })
+    const { jobs, cursor } = await cluster.operations.jobs({ ...page, prefix })
     return { items: jobs.filter(isListed), cursor }
   })
   const [jobs, isCut] = [all.items.slice(0, limit), all.isCut || all.items.length > limit]
   const rows = jobs.map((each) => [each.job, ...runRow(each.last, jobState(each)), each.waiting, nextRunText(each)])
-  const output = new Output(flags)
+  const { output } = cluster
   output.result({ jobs, isCut }, () => tableLines(['JOB', ...runHeader, 'WAITERS', 'NEXT RUN'], rows, { cellMax }))
   if (isCut) output.remark(`showing only the first ${limit}; increase --limit to see more`)
 }
@@ -86,19 +86,18 @@ export function addRuns(program: Command): void {
     .option('--failures', 'list every failed or interrupted attempt with its cause', false)
     .option('--must-exist', 'fail if the job has no runs, waiters or schedule', false)
     .addOption(limitOption().default(100))
-  withConnection(command).action(listRuns)
+  withCluster(command, listRuns)
 }
 
-async function listRuns(job: string, flags: RunsFlags): Promise<void> {
-  await using store = openConnection(flags)
+async function listRuns(cluster: Cluster, job: string, flags: RunsFlags): Promise<void> {
   let first: Omit<JobStatus, 'cursor'> | undefined
   const { items: runs, isCut } = await readPages(flags.limit, async (request) => {
-    const { cursor = null, ...page } = await store.operations.job(job, request)
+    const { cursor = null, ...page } = await cluster.operations.job(job, request)
     first ??= page
     return { items: page.runs, cursor }
   })
   const { waiting = 0, reopened = [], schedule = null } = first ?? {}
-  const output = new Output(flags)
+  const { output } = cluster
   if (runs.length + waiting + reopened.length === 0 && schedule === null) {
     const message = `there is no job named ${printable(job)}. Run \`holdfast jobs\` to list the jobs`
     if (flags.mustExist) throw new Failure('refused', message)
@@ -141,9 +140,8 @@ export function addRetryRun(program: Command): void {
     )
     .argument('<name>', 'job (lock) name')
     .argument('[run]', 'run name (default: the latest run)')
-  withConnection(command).action(async (job: string, run: string | undefined, flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    await printRequest(store.operations, await store.operations.retryRun({ job, run }), flags)
+  withCluster(command, async (cluster, job: string, run: string | undefined) => {
+    await printRequest(cluster, await cluster.operations.retryRun({ job, run }))
   })
 }
 
@@ -154,15 +152,12 @@ export function addRunNow(program: Command): void {
       'Ask the schedulers of a job for an extra run, which is named after the current time. One of them starts it within 10 seconds, or after the run in progress. The schedule does not change.',
     )
     .argument('<name>', 'job (lock) name')
-  withConnection(command).action(async (job: string, flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    await printRequest(store.operations, await store.operations.runNow(job), flags)
+  withCluster(command, async (cluster, job: string) => {
+    await printRequest(cluster, await cluster.operations.runNow(job))
   })
 }
 
-async function printRequest(operations: Operations, request: RequestedRun, flags: ConnectionFlags): Promise<void> {
-  const { job, run, scheduled } = request
-  const output = new Output(flags)
+async function printRequest({ operations, output }: Cluster, { job, run, scheduled }: RequestedRun): Promise<void> {
   const which = `run ${printable(run)} of job ${printable(job)}`
   // The request has taken effect, so this read must not make the command fail.
   const status: Partial<JobStatus> = await operations.job(job, { limit: 1 }).catch(() => ({}))
@@ -196,22 +191,21 @@ export function addForgetRun(program: Command): void {
     .argument('<name>', 'job (lock) name')
     .argument('[run]', 'run name')
     .option('--all', 'delete the records of all runs and the schedule, which removes the job', false)
-  withConnection(command).action(forget)
+  withCluster(command, forget)
 }
 
-async function forget(job: string, run: string | undefined, flags: ConnectionFlags & { all: boolean }): Promise<void> {
+async function forget(cluster: Cluster, job: string, run: string | undefined, flags: { all: boolean }): Promise<void> {
   // Require an explicit `--all`, so that an unset shell variable does not forget every run.
   if (flags.all === (run !== undefined))
     throw new Failure('usage', 'specify either a run name or --all. Nothing was sent')
-  await using store = openConnection(flags)
-  const { schedule = null } = flags.all ? await store.operations.job(job, { limit: 1 }) : {}
-  const forgotten = await store.operations.forgetRuns({ job, run })
+  const { schedule = null } = flags.all ? await cluster.operations.job(job, { limit: 1 }) : {}
+  const forgotten = await cluster.operations.forgetRuns({ job, run })
   if (forgotten === 0 && schedule === null)
     throw new Failure(
       'refused',
       `job ${printable(job)} has no matching finished run. ${withLockName('Run `holdfast runs NAME` to list its runs', job)}`,
     )
-  new Output(flags).result({ job, forgotten }, () => [])
+  cluster.output.result({ job, forgotten }, () => [])
 }
 
 const runHeader = ['RUN', 'STATE', 'ATTEMPT', 'OWNER', 'STARTED', 'DURATION', 'CAUSE']

@@ -5,10 +5,11 @@ import { Option } from 'commander'
 import type { Command } from 'commander'
 import { checkLockNames, checkRun, checkShare, elapsedMs, systemClock } from '../../client/internal.ts'
 import type { Instant, NamedGrant, RunOptions } from '../../client/internal.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, failureOf } from '../common/failures.ts'
-import { count, duration, ownerOption, ttlOption, withConnection, withExamples } from '../common/flags.ts'
+import { count, duration, ownerOption, ttlOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import {
   alsoOption,
@@ -20,7 +21,6 @@ import {
   modeOptions,
 } from '../common/lock-flags.ts'
 import type { HoldLimitFlags, MultiLockFlags, ModeFlags } from '../common/lock-flags.ts'
-import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 
@@ -64,9 +64,7 @@ export function addAcquire(program: Command): void {
     .addOption(ownerOption())
   for (const option of [...holdLimitOptions(), alsoOption(), ...modeOptions(), ...onceOptions()])
     command.addOption(option)
-  withConnection(command).action(async (name: string, flags: AcquireFlags) => {
-    process.exitCode = await acquire(name, flags)
-  })
+  withCluster(command, acquire)
 }
 
 export function addRenew(program: Command): void {
@@ -76,9 +74,7 @@ export function addRenew(program: Command): void {
     .argument('<name>', 'lock name')
     .argument('<token>', 'fencing token printed by `holdfast acquire`', count({ min: 1 }))
     .addOption(new Option('--ttl <duration>', 'new TTL (default: unchanged)').argParser(duration({ minMs: 1000 })))
-  withConnection(command).action(async (name: string, token: number, flags: RenewFlags) => {
-    process.exitCode = await renew(name, token, flags)
-  })
+  withCluster(command, renew)
 }
 
 export function addRelease(program: Command): void {
@@ -96,18 +92,17 @@ export function addRelease(program: Command): void {
       false,
     )
     .option('--cause <text>', 'with --failed: why the attempt failed, for the history of the job')
-  withConnection(command).action(async (name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
+  withCluster(command, (cluster, name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
     const others = parseGrants(more)
-    process.exitCode = await (others.length === 0
-      ? release(name, token, flags)
-      : releaseAll([{ lock: name, token }, ...others], flags))
+    return others.length === 0
+      ? release(cluster, name, token, flags)
+      : releaseAll(cluster, [{ lock: name, token }, ...others], flags)
   })
 }
 
-async function acquire(lock: string, flags: AcquireFlags): Promise<number> {
-  const output = new Output(flags)
-  using signals = new SignalHandler()
-  await using store = openConnection(flags, flags.owner ?? defaultOwner)
+async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Promise<number> {
+  const { output } = cluster
+  const signals = cluster.keepUntilClosed(new SignalHandler())
   try {
     const share = modeOf(flags)
     checkShare(share)
@@ -115,12 +110,13 @@ async function acquire(lock: string, flags: AcquireFlags): Promise<number> {
     checkRun(run)
     if (flags.also !== undefined) checkLockNames([lock, ...flags.also])
     const request = { lock, ttlMs: flags.ttl, waitMs: flags.wait, signal: signals.ended, timeoutMs: flags.timeout }
-    const granted = await store.operations.acquire({
+    const granted = await cluster.operations.acquire({
       ...request,
       ...share,
       ...run,
       ...holdLimitsOf(flags),
       others: flags.also,
+      owner: flags.owner ?? defaultOwner,
     })
     const { token, mode, fence, sequence, ttlMs, validForMs, sentAt } = granted
     const attempt = granted.run === null ? {} : { run: granted.run.name, attempt: granted.run.attempt }
@@ -134,7 +130,7 @@ async function acquire(lock: string, flags: AcquireFlags): Promise<number> {
     } catch (error) {
       // The caller has no token with which to release the lock. A plain release would mark a run as done.
       const outcome = granted.run === null ? undefined : 'failed'
-      const releases = await Promise.allSettled(locks.map((grant) => store.operations.release({ outcome, ...grant })))
+      const releases = await Promise.allSettled(locks.map((grant) => cluster.operations.release({ outcome, ...grant })))
       const fate = releases.every(({ status }) => status === 'fulfilled') ? 'was released' : 'expires after its TTL'
       throw new Failure('bad_file', `${failureOf(error).message}. The lock ${fate}`, { cause: error })
     }
@@ -145,31 +141,25 @@ async function acquire(lock: string, flags: AcquireFlags): Promise<number> {
   }
 }
 
-async function renew(lock: string, token: number, flags: RenewFlags): Promise<number> {
-  await using store = openConnection(flags)
+async function renew(cluster: Cluster, lock: string, token: number, flags: RenewFlags): Promise<void> {
   const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl }
-  const renewed = validity(await store.operations.renewLock({ lock, token, ...ttl }))
-  new Output(flags).result({ lock, token, ...renewed }, () => [durationText(renewed.remainingMs)])
-  return 0
+  const renewed = validity(await cluster.operations.renewLock({ lock, token, ...ttl }))
+  cluster.output.result({ lock, token, ...renewed }, () => [durationText(renewed.remainingMs)])
 }
 
-async function release(lock: string, token: number, flags: ReleaseFlags): Promise<number> {
+async function release(cluster: Cluster, lock: string, token: number, flags: ReleaseFlags): Promise<void> {
   const { failed, cause } = flags
   if (cause !== undefined && !failed) throw new Failure('usage', '--cause requires --failed. Nothing was sent')
-  await using store = openConnection(flags)
-  await store.operations.release({ lock, token, outcome: failed ? 'failed' : undefined, cause })
-  new Output(flags).result({ lock, token, released: true }, () => [])
-  return 0
+  await cluster.operations.release({ lock, token, outcome: failed ? 'failed' : undefined, cause })
+  cluster.output.result({ lock, token, released: true }, () => [])
 }
 
 /** Releases multiple locks in one request. Fails if a token is stale, but still releases the other locks. */
-async function releaseAll(locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<number> {
+async function releaseAll(cluster: Cluster, locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<void> {
   if (flags.failed) throw new Failure('usage', '--failed cannot be used with multiple locks. Nothing was sent')
-  await using store = openConnection(flags)
-  const confirm = await store.operations.releaseAll({ locks })
+  const confirm = await cluster.operations.releaseAll({ locks })
   for (const grant of locks) confirm(grant)
-  new Output(flags).result({ locks, released: true }, () => [])
-  return 0
+  cluster.output.result({ locks, released: true }, () => [])
 }
 
 /** `deadlineMs` uses the same clock as HOLDFAST_DEADLINE_MS, which scripts can read from /proc/uptime. */

@@ -1,14 +1,14 @@
 // `holdfast members`: lists the cluster members, and adds, removes or moves one while the cluster keeps serving.
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { processEnvironment } from '../../client/internal.ts'
 import type { ClusterStatus } from '../../client/internal.ts'
 import { sendAdminRequest } from './cluster.ts'
+import { clusterAction } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { durationOrForever, withConnection, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
-import { Output } from '../output/output.ts'
+import { checkAdmitted, checkOneCluster, surveyNodes } from '../common/nodes.ts'
 import { bytesText, printable, tableLines } from '../output/table.ts'
 
 interface ChangeFlags extends ConnectionFlags {
@@ -35,12 +35,12 @@ export function addMembers(program: Command): void {
   subcommand('ls', 'ls --json')
     .description('list the members, as reported by the leader')
     .allowExcessArguments()
-    .action(list)
+    .action(clusterAction(list))
   subcommand('add <id> <address>', 'add n4 10.0.0.4:7200')
     .description('add a node that was started with --join, by its peer address, and wait until it is a voter')
     .option('--force', 'add the node even if a member is unreachable', false)
     .option('--wait <duration>', 'how long to wait for the node to catch up (default: 10m)', durationOrForever)
-    .action(add)
+    .action(clusterAction(add))
   subcommand('remove <id>', 'remove n2')
     .description('remove a member, whether or not it is running')
     .option(
@@ -48,25 +48,27 @@ export function addMembers(program: Command): void {
       'remove the member even if the cluster loses quorum; no lock is granted until quorum returns',
       false,
     )
-    .action(remove)
+    .action(clusterAction(remove))
   subcommand('move <id> <address>', 'move n3 10.0.1.3:7200')
     .description('change the peer address of a member that was restarted elsewhere with its data')
     .option('--force', 'change the address even if the member is not reachable there yet', false)
-    .action(async (id: string, address: string, flags: ChangeFlags) => {
-      const { response, unreachable } = await change(flags, `/${encodeURIComponent(id)}/move`, {
-        address: withoutScheme(address),
-      })
-      // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
-      const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
-      report(flags, { response, unreachable: still }, `moved ${id} to ${withoutScheme(address)}`)
-    })
+    .action(
+      clusterAction(async (cluster, id: string, address: string, flags: ChangeFlags) => {
+        const { response, unreachable } = await change(cluster, flags, `/${encodeURIComponent(id)}/move`, {
+          address: withoutScheme(address),
+        })
+        // Without `--force`, the move succeeds only if the member responded at its new address, so it is reachable.
+        const still = flags.force ? unreachable : unreachable.filter((other) => other !== id)
+        report(cluster, { response, unreachable: still }, `moved ${id} to ${withoutScheme(address)}`)
+      }),
+    )
 }
 
 /** Lists the members. As the default subcommand it also receives unknown subcommands, and rejects them. */
-async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
+async function list(cluster: Cluster, _flags: ConnectionFlags, { args: [verb] }: Command): Promise<void> {
   if (verb !== undefined)
     throw new Failure('usage', `unknown members command ${JSON.stringify(verb)}. Use ls, add, remove or move`)
-  const view = await bestView(flags)
+  const view = await bestView(cluster)
   if (view === null) throw new Failure('unreachable', 'no member responded. Check --endpoints (or HOLDFAST_ENDPOINTS)')
   const { clusterId, leader, members, commitIndex, self } = view
   const rows = members.map(({ id, learner, reachable, matchIndex, peerUrl, httpUrl, program, memoryBytes = null }) => [
@@ -79,27 +81,32 @@ async function list(flags: ConnectionFlags, { args: [verb] }: Command): Promise<
     program ?? null,
     memoryBytes === null ? null : bytesText(memoryBytes),
   ])
-  const output = new Output(flags)
+  const { output } = cluster
   const header = ['MEMBER', 'ROLE', 'REACHABLE', 'LAG', 'PEER ADDRESS', 'CLIENT ADDRESS', 'VERSION', 'MEMORY']
   output.result({ clusterId, leader, members }, () => tableLines(header, rows))
   if (self !== leader) output.remark(`no leader responded; showing the view of ${self}, which may be stale`)
 }
 
-async function add(id: string, address: string, flags: ChangeFlags & { readonly wait?: number }): Promise<void> {
+async function add(
+  cluster: Cluster,
+  id: string,
+  address: string,
+  flags: ChangeFlags & { readonly wait?: number },
+): Promise<void> {
   const { wait = 600_000 } = flags
-  const changed = await change(flags, '', { id, address: withoutScheme(address) })
+  const changed = await change(cluster, flags, '', { id, address: withoutScheme(address) })
   const { response } = changed
-  if (response.voters.includes(id)) return report(flags, changed, `${id} is already a member`)
-  if (wait === 0) return report(flags, changed, `${id} is a learner, and becomes a voter when it has caught up`)
-  new Output(flags).remark(`${id} is a learner; waiting for it to catch up`)
+  if (response.voters.includes(id)) return report(cluster, changed, `${id} is already a member`)
+  if (wait === 0) return report(cluster, changed, `${id} is a learner, and becomes a voter when it has caught up`)
+  cluster.output.remark(`${id} is a learner; waiting for it to catch up`)
   for (const until = performance.now() + wait; performance.now() < until; await sleep(pollMs)) {
-    const view = await bestView(flags)
+    const view = await bestView(cluster)
     if (view === null) continue
     const voters = view.members.filter(({ learner }) => learner !== true).map((member) => member.id)
     if (voters.includes(id)) {
-      remarkIfSmallest(id, view, flags)
+      remarkIfSmallest(cluster, id, view)
       return report(
-        flags,
+        cluster,
         { response: { ...response, voters }, unreachable: unreachableIn(view) },
         `${id} is now a voter`,
       )
@@ -113,20 +120,20 @@ async function add(id: string, address: string, flags: ChangeFlags & { readonly 
   )
 }
 
-async function remove(id: string, flags: ChangeFlags): Promise<void> {
-  const changed = await change(flags, `/${encodeURIComponent(id)}/remove`, {}).catch((cause: unknown) => {
+async function remove(cluster: Cluster, id: string, flags: ChangeFlags): Promise<void> {
+  const changed = await change(cluster, flags, `/${encodeURIComponent(id)}/remove`, {}).catch((cause: unknown) => {
     if (!flags.force || !(cause instanceof Failure) || cause.ending !== 'outcome_unknown') throw cause
     const consequence = 'If the remaining voters have no quorum, no lock is granted or renewed until quorum returns'
     throw new Failure(cause.ending, `${cause.message}. ${consequence}`, { cause: cause.cause })
   })
-  report(flags, changed, `removed ${id}`)
-  new Output(flags).remark(`update the endpoints of clients that list ${id}: a client needs a current member to start`)
+  report(cluster, changed, `removed ${id}`)
+  cluster.output.remark(`update the endpoints of clients that list ${id}: a client needs a current member to start`)
 }
 
-function remarkIfSmallest(id: string, { members }: ClusterStatus, flags: ConnectionFlags): void {
+function remarkIfSmallest(cluster: Cluster, id: string, { members }: ClusterStatus): void {
   const bytes = members.find((member) => member.id === id)?.memoryBytes ?? Infinity
   if (members.every((other) => other.id === id || (other.memoryBytes ?? Infinity) > bytes))
-    new Output(flags).remark(
+    cluster.output.remark(
       `${id} has only ${bytesText(bytes)} for locks and sessions, which is now the memory limit of the cluster`,
     )
 }
@@ -137,12 +144,12 @@ interface MemberChange {
   readonly unreachable: readonly string[]
 }
 
-async function change(flags: ChangeFlags, path: string, body: object): Promise<MemberChange> {
+async function change(cluster: Cluster, flags: ChangeFlags, path: string, body: object): Promise<MemberChange> {
   // This also rejects endpoints that span two clusters; otherwise the change could go to either one.
-  const view = await bestView(flags)
-  const response = await sendAdminRequest(flags, `/v1/cluster/members${path}`, { force: flags.force, ...body })
-  if (hasVoters(response)) return { response, unreachable: unreachableIn(view) }
-  throw new Failure('outcome_unknown', 'the response did not come from a Holdfast node. Check --endpoints')
+  const view = await bestView(cluster)
+  const request = { force: flags.force, ...body }
+  const response = await sendAdminRequest(cluster, `/v1/cluster/members${path}`, request, hasVoters)
+  return { response, unreachable: unreachableIn(view) }
 }
 
 function hasVoters(response: unknown): response is MemberChange['response'] {
@@ -155,10 +162,10 @@ function unreachableIn(view: ClusterStatus | null): readonly string[] {
   return view.members.filter(({ reachable }) => !reachable).map(({ id }) => id)
 }
 
-function report(flags: ConnectionFlags, { response, unreachable }: MemberChange, what: string): void {
+function report(cluster: Cluster, { response, unreachable }: MemberChange, what: string): void {
   const { voters } = response
   const down = voters.filter((id) => unreachable.includes(id))
-  new Output(flags).result(response, () => [
+  cluster.output.result(response, () => [
     `${what}. Voters: ${voters.join(', ')}; ${faultToleranceText(voters.length, down)}`,
   ])
 }
@@ -175,10 +182,8 @@ function faultToleranceText(voters: number, down: readonly string[]): string {
  * Returns the leader's view of the cluster, or else that of the most up-to-date node, or null if no member responds.
  * Fails if the nodes belong to different clusters.
  */
-async function bestView({ endpoints, timeout }: ConnectionFlags): Promise<ClusterStatus | null> {
-  const environment = processEnvironment({ endpoints })
-  const nodes = await queryNodes(environment, { endpoints, timeoutMs: Math.min(responseMaxMs, timeout) })
-  environment.close()
+async function bestView(cluster: Cluster): Promise<ClusterStatus | null> {
+  const nodes = await surveyNodes(cluster, responseMaxMs)
   checkAdmitted(nodes)
   const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.clusterId !== null ? [node.view] : []))
   const [obstacle] = nodes.flatMap((node) => (node.kind === 'silent' ? (node.detail ?? []) : []))

@@ -1,15 +1,15 @@
 // `partitions` and `retire-group`: list partition groups, show the workers and partitions of one, and retire one.
 import type { Command } from 'commander'
 import { describePause } from '../../base/pause-text.ts'
-import { openConnection, readPages } from '../common/connection.ts'
+import { readPages, withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { readGroup, readGroups } from '../common/diagnostics.ts'
 import type { GroupStatus } from '../common/diagnostics.ts'
 import { Failure, withLockName } from '../common/failures.ts'
-import { limitOption, withConnection, withExamples } from '../common/flags.ts'
+import { limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
 import { ownerText } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
 import { cellMax, compareNames, printable, tableLines } from '../output/table.ts'
 
 interface PartitionFlags extends ConnectionFlags {
@@ -24,16 +24,15 @@ export function addPartitions(program: Command): void {
     )
     .argument('[group]', 'group name')
     .addOption(limitOption())
-  withConnection(command).action((group: string | undefined, flags: PartitionFlags) =>
-    group === undefined ? listGroups(flags) : showGroup(group, flags),
+  withCluster(command, (cluster, group: string | undefined, flags: PartitionFlags) =>
+    group === undefined ? listGroups(cluster, flags) : showGroup(cluster, group, flags),
   )
 }
 
-async function listGroups(flags: PartitionFlags): Promise<void> {
-  await using store = openConnection(flags)
+async function listGroups(cluster: Cluster, flags: PartitionFlags): Promise<void> {
   let isPartial = false
   const { items: groups, isCut } = await readPages(flags.limit, async (request) => {
-    const page = await readGroups(store, request)
+    const page = await readGroups(cluster, request)
     isPartial ||= page.isPartial
     return { items: page.groups, cursor: page.cursor }
   })
@@ -45,7 +44,7 @@ async function listGroups(flags: PartitionFlags): Promise<void> {
     notRunning,
     ...(hasPauses ? [paused] : []),
   ])
-  const output = new Output(flags)
+  const { output } = cluster
   output.result({ groups, isCut, isPartial }, () =>
     tableLines(['GROUP', 'WORKERS', 'PARTITIONS', 'NOT RUNNING', ...(hasPauses ? ['PAUSED'] : [])], rows, { cellMax }),
   )
@@ -55,11 +54,10 @@ async function listGroups(flags: PartitionFlags): Promise<void> {
   if (isPartial) output.remark('the cluster has too many sessions to find every group; name a group to show it')
 }
 
-async function showGroup(name: string, flags: PartitionFlags): Promise<void> {
-  await using store = openConnection(flags)
-  const group = await readGroup(store, name)
+async function showGroup(cluster: Cluster, name: string, flags: PartitionFlags): Promise<void> {
+  const group = await readGroup(cluster, name)
   if (group.workerCount + group.partitions.length + (group.paused ?? 0) === 0) throw noWorkers(group)
-  const output = new Output(flags)
+  const { output } = cluster
   output.result(group, () => groupLines(group, flags.limit))
   if (!output.isJson && group.partitions.length > flags.limit)
     output.remark(`showing only ${flags.limit} partitions; increase --limit to see more`)
@@ -80,9 +78,8 @@ export function addRetireGroup(program: Command): void {
       'Retire a partition group that is no longer needed, so that it is not listed or reported as having no workers. A worker that joins later registers the group again.',
     )
     .argument('<group>', 'group name')
-  withConnection(command).action(async (name: string, flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    const group = await readGroup(store, name)
+  withCluster(command, async (cluster, name: string) => {
+    const group = await readGroup(cluster, name)
     if (group.workerCount > 0)
       throw new Failure('refused', `group ${printable(name)} still has workers. Stop them before you retire it`)
     if (group.partitionCount === 0)
@@ -90,8 +87,8 @@ export function addRetireGroup(program: Command): void {
         'refused',
         `there is no group named ${printable(name)}. Run \`holdfast partitions\` to list the groups`,
       )
-    await store.operations.retireGroup(name)
-    new Output(flags).result({ group: name }, () => [`retired group ${printable(name)}`])
+    await cluster.operations.retireGroup(name)
+    cluster.output.result({ group: name }, () => [`retired group ${printable(name)}`])
   })
 }
 

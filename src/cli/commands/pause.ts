@@ -6,15 +6,14 @@ import { describePause } from '../../base/pause-text.ts'
 import { checkLockName, descriptionOf, isHoldfastError, pauseScope } from '../../client/internal.ts'
 import type { Pause, ResumeResult } from '../../client/internal.ts'
 import { labelMax, pauseMaxMs } from '../../client/shared/options.ts'
-import { openConnection } from '../common/connection.ts'
-import type { Connection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { ifAvailable } from '../common/diagnostics.ts'
 import { Failure, withLockName } from '../common/failures.ts'
-import { duration, plainText, withConnection, withExamples } from '../common/flags.ts'
+import { duration, plainText, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
 import { ownerText } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
 import { printable, tableLines } from '../output/table.ts'
 
 interface PauseFlags extends ConnectionFlags {
@@ -54,8 +53,8 @@ export function addPause(program: Command): void {
       'like --wait, but fail after this time; the pause stays',
       duration({ minMs: 1 }),
     )
-  withConnection(command).action((scope: string | undefined, flags: PauseFlags) =>
-    scope === undefined ? list(flags) : pause(scope, flags),
+  withCluster(command, (cluster, scope: string | undefined, flags: PauseFlags) =>
+    scope === undefined ? list(cluster, flags) : pause(cluster, scope, flags),
   )
 }
 
@@ -66,25 +65,24 @@ export function addResume(program: Command): void {
       'End the pause that has exactly this scope, and grant its locks to their waiters in order. Other pauses and a quarantine stay in effect. Exits with 117 if only pauses with other scopes cover these locks.',
     )
     .argument('<scope>', scopeHelp)
-  withConnection(command).action(resume)
+  withCluster(command, resume)
 }
 
-async function pause(scope: string, flags: PauseFlags): Promise<void> {
+async function pause(cluster: Cluster, scope: string, flags: PauseFlags): Promise<void> {
   checkLockName(scope)
-  await using store = openConnection(flags)
-  const output = new Output(flags)
+  const { output } = cluster
   const { reason, revoke, owner = defaultOwner(), waitTimeout: waitMs = flags.wait ? Infinity : 0 } = flags
   const onPaused = (): void => {
     if (waitMs > 0) output.remark(`${printable(scope)} is paused; waiting until no holder is left`)
   }
   const options = { reason, owner, durationMs: flags.for, revoke, waitMs, onPaused }
-  const result = await pauseScope(store, scope, options).catch(explainWait)
+  const result = await pauseScope(cluster, scope, options).catch(explainWait)
   output.result(result, () => [
     printable(`${result.scope} is ${describePause(result)}`),
     ...(revoke ? [`revoked ${result.revoked} ${result.revoked === 1 ? 'holder' : 'holders'}`] : []),
     ...(waitMs > 0 ? ['no holder is left'] : []),
   ])
-  await warnOfMissingSlash(store, scope, output)
+  await warnOfMissingSlash(cluster, scope)
 }
 
 function defaultOwner(): string {
@@ -100,7 +98,7 @@ function explainWait(cause: unknown): never {
 }
 
 /** An operator who pauses `orders` may have meant the partitions or locks under `orders/`. */
-async function warnOfMissingSlash({ operations }: Connection, scope: string, output: Output): Promise<void> {
+async function warnOfMissingSlash({ operations, output }: Cluster, scope: string): Promise<void> {
   if (/[/*]$/.test(scope)) return
   const page = await ifAvailable(operations.locks({ prefix: `${scope}/`, limit: 1 }, { timeoutMs: 2000 }))
   const [below] = page?.locks ?? []
@@ -108,15 +106,14 @@ async function warnOfMissingSlash({ operations }: Connection, scope: string, out
     output.remark(printable(`locks such as ${below.lock} are not paused. To pause those, use the prefix ${scope}/`))
 }
 
-async function list(flags: PauseFlags): Promise<void> {
+async function list(cluster: Cluster, flags: PauseFlags): Promise<void> {
   // With an unset variable as the scope, a script must not continue as if it had paused something.
   if (flags.revoke || flags.wait || (flags.reason ?? flags.for ?? flags.owner ?? flags.waitTimeout) !== undefined)
     throw new Failure(
       'usage',
       'the scope is missing. Name the lock or prefix to pause, or omit the flags to list the pauses',
     )
-  await using store = openConnection(flags)
-  const pauses = await store.operations.pauses()
+  const pauses = await cluster.operations.pauses()
   const rows = pauses.map(({ scope, owner, identity, pausedAt, endsInMs, reason }) => [
     scope,
     ownerText(identity === null ? { owner } : { owner, identity }),
@@ -124,16 +121,15 @@ async function list(flags: PauseFlags): Promise<void> {
     endsInMs === null ? 'when resumed' : `in ${durationText(endsInMs)}`,
     reason,
   ])
-  new Output(flags).result({ pauses }, () =>
+  cluster.output.result({ pauses }, () =>
     rows.length === 0 ? ['nothing is paused'] : tableLines(['SCOPE', 'PAUSED BY', 'SINCE', 'ENDS', 'REASON'], rows),
   )
 }
 
-async function resume(scope: string, flags: ConnectionFlags): Promise<void> {
+async function resume(cluster: Cluster, scope: string): Promise<void> {
   checkLockName(scope)
-  await using store = openConnection(flags)
-  const output = new Output(flags)
-  const result = await store.operations.resume(scope, {})
+  const { output } = cluster
+  const result = await cluster.operations.resume(scope, {})
   const [other] = result.remaining
   if (result.resumed === null && other !== undefined) {
     const message = `no pause has exactly the scope ${scope}, so nothing was done. ${stillPaused(other)}`

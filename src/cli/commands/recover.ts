@@ -3,18 +3,20 @@
 import { existsSync } from 'node:fs'
 import { Option } from 'commander'
 import type { Command } from 'commander'
+import { isRecord } from '../../client/internal.ts'
 import type { ClusterStatus } from '../../client/internal.ts'
 import type { Recovery, RecoveryPlan } from '../../server/recover.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
-import { duration, withConnection, withExamples } from '../common/flags.ts'
+import { duration, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { requireOneCluster } from '../common/nodes.ts'
+import { requireLeader, requireOneCluster } from '../common/nodes.ts'
 import { failWithoutServer, ifInstalled, rethrowAsFileFailure } from '../common/offline.ts'
 import { durationText } from '../output/durations.ts'
 import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
-import { requireLeader, sendAdminRequest } from './cluster.ts'
+import { sendAdminRequest } from './cluster.ts'
 
 interface RecoverFlags {
   readonly data: string
@@ -136,10 +138,12 @@ export function addQuarantine(program: Command): void {
       'A recovered cluster grants nothing until the leases of the lost cluster have expired. Shorten this quarantine only if their holders have stopped, or will have by then. It cannot be extended.',
     )
     .option('--shorten-to <duration>', 'end the quarantine after at most this time', duration({}))
-  withConnection(command).action(async (flags: QuarantineFlags) => {
-    await requireOneCluster(flags)
-    const quarantine = await (flags.shortenTo === undefined ? readQuarantine(flags) : shorten(flags))
-    new Output(flags).result(quarantine, () => quarantineLines(quarantine).map(printable))
+  withCluster(command, async (cluster, flags: QuarantineFlags) => {
+    await requireOneCluster(cluster)
+    const quarantine = await (flags.shortenTo === undefined
+      ? readQuarantine(cluster)
+      : shorten(cluster, flags.shortenTo))
+    cluster.output.result(quarantine, () => quarantineLines(quarantine).map(printable))
   })
 }
 
@@ -156,13 +160,12 @@ function quarantineLines({ remainingMs, allLocksMs = remainingMs, scopes = [] }:
   ]
 }
 
-async function readQuarantine(flags: ConnectionFlags): Promise<Quarantine> {
-  await requireLeader(flags)
-  await using store = openConnection(flags)
-  return (await store.operations.cluster()).quarantine ?? { remainingMs: 0 }
+async function readQuarantine(cluster: Cluster): Promise<Quarantine> {
+  await requireLeader(cluster)
+  return (await cluster.operations.cluster()).quarantine ?? { remainingMs: 0 }
 }
 
-async function shorten(flags: QuarantineFlags): Promise<Quarantine> {
-  const response = await sendAdminRequest(flags, '/v1/cluster/quarantine/shorten', { remainingMs: flags.shortenTo })
+async function shorten(cluster: Cluster, remainingMs: number): Promise<Quarantine> {
+  const response = await sendAdminRequest(cluster, '/v1/cluster/quarantine/shorten', { remainingMs }, isRecord)
   return { remainingMs: Number(response['remainingMs']) }
 }

@@ -2,13 +2,13 @@
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { BreakResult, RevokeResult } from '../../client/internal.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
-import { count, plainText, withConnection, withExamples } from '../common/flags.ts'
+import { count, plainText, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { ownerText } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
 interface BreakFlags extends ConnectionFlags {
@@ -23,12 +23,13 @@ export function addRevoke(program: Command): void {
     .description(
       'Tell the holders of a lock to stop, and reject their renewals. The next waiter gets the lock when they release it or their leases expire, at most one TTL from now. This command returns without waiting. A session opened by an older client cannot give up a single lock, so it is revoked with all its locks.',
     )
-  withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
-    await using store = openConnection(flags)
+  withCluster(withHolderFlags(command), async (cluster, lock: string, flags: BreakFlags) => {
     const { reason, token } = flags
-    const revoked = await store.operations.revoke(lock, { reason, token }).catch(adviseOperator('revoked', lock, flags))
-    if (revoked.revoked === 0) reportNotHeld(lock, flags)
-    new Output(flags).result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
+    const revoked = await cluster.operations
+      .revoke(lock, { reason, token })
+      .catch(adviseOperator('revoked', lock, flags))
+    if (revoked.revoked === 0) reportNotHeld(cluster, lock, flags)
+    cluster.output.result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
   })
 }
 
@@ -38,17 +39,16 @@ export function addBreak(program: Command): void {
     .description(
       'Force-release a lock and grant it to the next waiter. Prefer `holdfast revoke`: after a break, the old holder keeps working until it notices, for up to its TTL, so the protected resource must check fencing tokens. A lock delay shorter than the TTL does not prevent that overlap. Breaking a lock during its cooldown ends the cooldown.',
     )
-  withHolderFlags(command).action(async (lock: string, flags: BreakFlags) => {
-    await using store = openConnection(flags)
+  withCluster(withHolderFlags(command), async (cluster, lock: string, flags: BreakFlags) => {
     const { reason, token } = flags
-    const broken = await store.operations.break(lock, { reason, token }).catch(adviseOperator('broken', lock, flags))
-    if (broken.ended === 0) reportNotHeld(lock, flags)
-    new Output(flags).result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
+    const broken = await cluster.operations.break(lock, { reason, token }).catch(adviseOperator('broken', lock, flags))
+    if (broken.ended === 0) reportNotHeld(cluster, lock, flags)
+    cluster.output.result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
   })
 }
 
 function withHolderFlags(command: Command): Command {
-  command
+  return command
     .argument('<name>', 'lock name')
     .option('--reason <text>', 'reason to send to the holders and listeners', plainText)
     .option(
@@ -57,14 +57,13 @@ function withHolderFlags(command: Command): Command {
       count({ min: 1 }),
     )
     .option('--must-be-held', 'exit with 117 instead of 0 if the lock is not held', false)
-  return withConnection(command)
 }
 
 /** A free lock is the desired result, and released scripts rely on exit code 0. But the name may have been mistyped. */
-function reportNotHeld(lock: string, flags: BreakFlags): void {
+function reportNotHeld(cluster: Cluster, lock: string, flags: BreakFlags): void {
   const message = `${printable(lock)} is not held, so nothing was done. Run \`holdfast ls\` to check the name`
   if (flags.mustBeHeld) throw new Failure('refused', message)
-  new Output(flags).remark(message)
+  cluster.output.remark(message)
 }
 
 /** Returns an error handler with advice for operators. The default advice for these errors addresses lock holders. */

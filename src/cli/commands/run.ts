@@ -5,7 +5,8 @@ import { Help, Option } from 'commander'
 import type { Command } from 'commander'
 import { howEnded, isHoldfastError, retryDefaultMs, ttlMaxMs } from '../../client/internal.ts'
 import type { LockClient, LockGroup } from '../../client/internal.ts'
-import { closeClient, openClient } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { exitCodes } from '../common/exit-codes.ts'
 import { describePause } from '../../base/pause-text.ts'
@@ -18,7 +19,6 @@ import {
   lingerOption,
   ownerOption,
   ttlOption,
-  withConnection,
   withExamples,
 } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
@@ -33,7 +33,7 @@ import {
   modeOptions,
 } from '../common/lock-flags.ts'
 import type { HoldLimitFlags, MultiLockFlags, ModeFlags, OnceFlags } from '../common/lock-flags.ts'
-import { Output } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { isEnclosingRun } from '../common/enclosing-runs.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
 import { signalCode, SignalHandler } from '../supervise/signals.ts'
@@ -85,16 +85,16 @@ export function addRun(program: Command): void {
     )
   for (const option of [...holdLimitOptions(), alsoOption(), ...modeOptions(), ...onceOptions()])
     command.addOption(option)
-  withConnection(command)
-    .addHelpText('after', details)
-    .action(async (name: string, words: readonly string[], flags: RunFlags) => {
-      const standsBy = flags.once !== undefined && command.getOptionValueSource('wait') === 'default'
-      process.exitCode = await run(
-        name,
-        commandAfterDashes(words),
-        standsBy ? { ...flags, wait: standbyWaitMs, skipsIfPaused: true } : flags,
-      )
-    })
+  command.addHelpText('after', details)
+  withCluster(command, async (cluster, name: string, words: readonly string[], flags: RunFlags) => {
+    const standsBy = flags.once !== undefined && command.getOptionValueSource('wait') === 'default'
+    return run(
+      cluster,
+      name,
+      commandAfterDashes(words),
+      standsBy ? { ...flags, wait: standbyWaitMs, skipsIfPaused: true } : flags,
+    )
+  })
 }
 
 export function waitOption(byDefault: string): Option {
@@ -173,9 +173,9 @@ ${(
   )
   .join('\n')}`
 
-export async function run(name: string, command: readonly string[], flags: RunFlags): Promise<number> {
-  const output = new Output(flags)
-  using signals = new SignalHandler({ ignoresHangup: isUnderNohup })
+async function run(cluster: Cluster, name: string, command: readonly string[], flags: RunFlags): Promise<number> {
+  const { output } = cluster
+  const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup }))
   const { maxHold = Infinity, grace = 0 } = flags
   if (grace > maxHold / 2) throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
   const prepared = await prepare({
@@ -185,7 +185,7 @@ export async function run(name: string, command: readonly string[], flags: RunFl
     lingerMs: flags.linger,
     output,
   })
-  const client = openClient(flags, { ttlMs: flags.ttl, owner: flags.owner })
+  const client = cluster.openClient({ ttlMs: flags.ttl, owner: flags.owner })
   try {
     const end = await runLocked({ client, name, flags, prepared, signals, output })
     // Ctrl-C must stop the calling script even if it came too late for the command.
@@ -213,8 +213,6 @@ export async function run(name: string, command: readonly string[], flags: RunFl
       return flags.conflictCode
     }
     throw error
-  } finally {
-    await closeClient(client, output)
   }
 }
 

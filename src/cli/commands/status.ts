@@ -2,11 +2,12 @@
 // and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
-import { isRecord, isString, processEnvironment } from '../../client/internal.ts'
+import { isRecord, isString } from '../../client/internal.ts'
 import type { Environment } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
+import { withCluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
-import { withConnection, withExamples } from '../common/flags.ts'
+import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import {
   configErrorRemarks,
@@ -18,7 +19,6 @@ import { groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-s
 import type { NodeStatus } from '../output/node-status.ts'
 import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
 import { probe } from '../common/probe.ts'
-import { Output } from '../output/output.ts'
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const responseMaxMs = 2000
@@ -35,16 +35,14 @@ export function addStatus(program: Command): void {
       'Show the status that each node reports. Exits with 0 if all nodes that respond belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration.',
     )
     .option('--strict', 'also fail during a migration, while only some nodes have --access report', false)
-  withConnection(command).action(async (flags: ConnectionFlags & { strict: boolean }) => {
-    const environment = processEnvironment(flags)
+  withCluster(command, async (cluster, flags: ConnectionFlags & { strict: boolean }) => {
+    const { environment, output } = cluster
     const timeoutMs = Math.min(responseMaxMs, flags.timeout)
     const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
     const configs = await readMemberConfigs(environment, nodes, timeoutMs)
     const [configErrors, differences] = [configErrorRemarks(configs), differenceRemarks(configs)]
-    environment.close()
     const leader = leaderOf(nodes)
-    const output = new Output(flags)
     output.result({ leader, nodes }, () => statusLines(nodes))
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)

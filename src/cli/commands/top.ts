@@ -5,14 +5,13 @@ import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isHoldfastError, processEnvironment } from '../../client/internal.ts'
-import { openConnection, readPages } from '../common/connection.ts'
-import type { Connection } from '../common/connection.ts'
+import { isHoldfastError } from '../../client/internal.ts'
+import { readPages, withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { ifAvailable, readDeadlocks } from '../common/diagnostics.ts'
-import { count, intervalOption, withConnection, withExamples } from '../common/flags.ts'
+import { count, intervalOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { queryNodes } from '../common/nodes.ts'
-import { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { screenOf } from '../output/top-screen.ts'
 import type { Line, Size, Snapshot } from '../output/top-screen.ts'
@@ -43,22 +42,19 @@ export function addTop(program: Command): void {
         .argParser(count({ min: 1 })),
     )
     .option('--once', 'print one frame as plain text and exit', false)
-  withConnection(command).action(async (flags: TopFlags) => {
-    process.exitCode = await top(flags)
-  })
+  withCluster(command, top)
 }
 
-async function top(flags: TopFlags): Promise<number> {
-  const output = new Output(flags)
-  using signals = new SignalHandler()
-  await using store = openConnection(flags)
+async function top(cluster: Cluster, flags: TopFlags): Promise<number> {
+  const { output } = cluster
+  const signals = cluster.keepUntilClosed(new SignalHandler())
   const framesMax = flags.once ? 1 : flags.frames
   using screen = isatty(1) && !flags.once && !output.isJson ? new Screen(signals) : null
   let before: Snapshot | null = null
   for (let frame = 0; frame < framesMax && !signals.ended.aborted; frame++) {
     if (frame > 0) await sleep(flags.interval, signals.ended)
     if (signals.ended.aborted) break
-    const now = await takeSnapshot(store, flags, signals.ended)
+    const now = await takeSnapshot(cluster, signals.ended)
     // Discard an interrupted snapshot, which would look like an unresponsive cluster.
     if (signals.ended.aborted) break
     const lines = (size: Size): readonly Line[] => screenOf(now, before, size)
@@ -69,32 +65,30 @@ async function top(flags: TopFlags): Promise<number> {
   return signals.code ?? 0
 }
 
-async function takeSnapshot(store: Connection, { endpoints }: ConnectionFlags, signal: AbortSignal): Promise<Snapshot> {
-  const environment = processEnvironment({ endpoints })
-  const query = (urls: readonly string[]) => queryNodes(environment, { endpoints: urls, timeoutMs: responseMaxMs })
+async function takeSnapshot(cluster: Cluster, signal: AbortSignal): Promise<Snapshot> {
+  const { endpoints } = cluster.flags
+  await using separate = cluster.openSeparately()
+  const query = (urls: readonly string[]) =>
+    queryNodes(separate.environment, { endpoints: urls, timeoutMs: responseMaxMs })
   const [configured, { items, isCut }, found] = await Promise.all([
     query(endpoints),
-    readLocks(store, signal),
-    ifAvailable(readDeadlocks(store, { signal, timeoutMs: responseMaxMs })),
+    readLocks(cluster, signal),
+    ifAvailable(readDeadlocks(cluster, { signal, timeoutMs: responseMaxMs })),
   ])
   // All configured nodes may have been replaced since the command started.
-  const learned = store.operations.endpoints.filter((url) => !endpoints.includes(url))
+  const learned = cluster.operations.endpoints.filter((url) => !endpoints.includes(url))
   const nodes =
     learned.length > 0 && configured.every(({ kind }) => kind === 'silent') ? await query(learned) : configured
-  environment.close()
   return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut, deadlocks: found?.deadlocks }
 }
 
 /**
  * Returns null items if the locks cannot be read, as without a quorum. The screen reports that and keeps refreshing.
  */
-async function readLocks(
-  store: Connection,
-  signal: AbortSignal,
-): Promise<{ items: Snapshot['locks']; isCut: boolean }> {
+async function readLocks(cluster: Cluster, signal: AbortSignal): Promise<{ items: Snapshot['locks']; isCut: boolean }> {
   try {
     return await readPages(locksMax, async (page) => {
-      const { locks, cursor } = await store.operations.locks(page, { signal, timeoutMs: responseMaxMs })
+      const { locks, cursor } = await cluster.operations.locks(page, { signal, timeoutMs: responseMaxMs })
       return { items: locks, cursor }
     })
   } catch (error) {

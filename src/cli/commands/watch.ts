@@ -3,12 +3,13 @@
 import type { Command } from 'commander'
 import { checkLockName, firstHolders, Subscription } from '../../client/internal.ts'
 import type { Holder, WatchTarget, WatchEvent } from '../../client/internal.ts'
-import { openConnection } from '../common/connection.ts'
+import { withCluster } from '../common/connection.ts'
+import type { Cluster } from '../common/connection.ts'
 import { failureOf } from '../common/failures.ts'
-import { pollOption, withConnection, withExamples } from '../common/flags.ts'
+import { pollOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { ownerText } from '../output/lock-tables.ts'
-import { Output } from '../output/output.ts'
+import type { Output } from '../output/output.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 
@@ -32,20 +33,21 @@ export function addWatch(program: Command): void {
     .option('--prefix', 'print the events of all locks whose names start with <name>')
     .option('--no-state', 'print only new events, without the initial state')
     .addOption(pollOption())
-  withConnection(command).action(async (name: string, flags: WatchFlags) => {
-    if (flags.prefix === true) process.exitCode = await watchEvents({ prefix: name }, flags)
-    else if (flags.events === true || flags.state === false) process.exitCode = await watchEvents(name, flags)
-    else process.exitCode = await watchHolder(name, flags, { held: 'held by', free: 'free' })
+  withCluster(command, (cluster, name: string, flags: WatchFlags) => {
+    if (flags.prefix === true) return watchEvents(cluster, { prefix: name }, flags)
+    if (flags.events === true || flags.state === false) return watchEvents(cluster, name, flags)
+    return watchHolder(cluster, name, flags, { held: 'held by', free: 'free' })
   })
 }
 
 /** Prints each change of the lock's holder until a signal arrives, then resolves to the exit code. */
 export function watchHolder(
+  cluster: Cluster,
   lock: string,
   flags: WatchFlags,
   words: { readonly held: string; readonly free: string },
 ): Promise<number> {
-  return subscribe(lock, flags, async (subscription, output) => {
+  return subscribe(cluster, lock, flags, async (subscription, output) => {
     for await (const { holder, queueLength } of firstHolders(subscription)) {
       const at = new Date().toISOString()
       const text =
@@ -55,8 +57,8 @@ export function watchHolder(
   })
 }
 
-function watchEvents(watched: WatchTarget, flags: WatchFlags): Promise<number> {
-  return subscribe(watched, flags, async (subscription, output) => {
+function watchEvents(cluster: Cluster, watched: WatchTarget, flags: WatchFlags): Promise<number> {
+  return subscribe(cluster, watched, flags, async (subscription, output) => {
     for await (const batch of subscription) {
       const at = new Date().toISOString()
       for (const event of batch) output.result({ at, ...event }, () => [`${at}  ${eventText(event)}`])
@@ -65,14 +67,14 @@ function watchEvents(watched: WatchTarget, flags: WatchFlags): Promise<number> {
 }
 
 async function subscribe(
+  cluster: Cluster,
   watched: WatchTarget,
   flags: WatchFlags,
   print: (subscription: Subscription, output: Output) => Promise<void>,
 ): Promise<number> {
   if (typeof watched === 'string') checkLockName(watched)
-  const output = new Output(flags)
-  using signals = new SignalHandler()
-  await using store = openConnection(flags)
+  const { output } = cluster
+  const signals = cluster.keepUntilClosed(new SignalHandler())
   const onOutage = (error: unknown): void => output.remark(`${failureOf(error).message} (still watching)`)
   const onKeyRejected = (error: unknown): void => (error === null ? undefined : onOutage(error))
   const options = {
@@ -83,7 +85,7 @@ async function subscribe(
     onOutage,
     onKeyRejected,
   }
-  await print(new Subscription(store, options), output)
+  await print(new Subscription(cluster, options), output)
   return signals.code ?? 0
 }
 

@@ -5,11 +5,8 @@ import { permissionNames } from '../../access/permissions.ts'
 import { acceptingApiType, isCount, isString, listOf, orAbsent, orNull, shapeOf } from '../../client/internal.ts'
 import type { Checked } from '../../client/internal.ts'
 import type { CallerView } from '../../api/index.ts'
-import { openConnection } from '../common/connection.ts'
-import { Failure } from '../common/failures.ts'
-import { withConnection, withExamples } from '../common/flags.ts'
-import type { ConnectionFlags } from '../common/flags.ts'
-import { Output } from '../output/output.ts'
+import { withCluster } from '../common/connection.ts'
+import { withExamples } from '../common/flags.ts'
 import { bytesText, printable } from '../output/table.ts'
 
 const scopes = listOf(isString)
@@ -30,12 +27,9 @@ export function addWhoami(program: Command): void {
     .description(
       'Show the identity of the access key in HOLDFAST_KEY or HOLDFAST_KEY_FILE, with its permissions, usage and quotas.',
     )
-  withConnection(command).action(async (flags: ConnectionFlags) => {
-    await using store = openConnection(flags)
-    const caller = await store.operations.get('/v1/access')
-    if (!isCallerView(caller))
-      throw new Failure('unreachable', 'the response did not come from a Holdfast node. Check --endpoints')
-    new Output(flags).result(caller, () => linesOf(caller).map(printable))
+  withCluster(command, async (cluster) => {
+    const caller = await cluster.get('/v1/access', { check: isCallerView })
+    cluster.output.result(caller, () => linesOf(caller).map(printable))
   })
 }
 

@@ -1,57 +1,121 @@
-// Connects a command to the cluster, either with a `LockClient`, which renews its locks, or with the low-level API
-// operations. Also reads paginated lists.
+// A command's handle for the cluster. `withCluster` opens it, passes it to the command, and closes it however the command
+// ends. This file also reads paginated lists.
+import type { Command } from 'commander'
 import { LockClient, Operations, processEnvironment, resolveOptions } from '../../client/internal.ts'
-import type { ClientOptions, Platform, Trouble } from '../../client/internal.ts'
+import type { ClientOptions, Environment, ReadOptions, Trouble } from '../../client/internal.ts'
+import type { ExitReason } from './exit-codes.ts'
+import { Failure } from './failures.ts'
+import { withConnection } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 
-/** Of the client's warnings, only a pause is printed. The commands report other problems in their own messages. */
-function reportPause(flags: ConnectionFlags, { kind, message }: Trouble): void {
-  if (kind === 'paused') new Output(flags).remark(printable(message))
+/** Receives the handle, followed by commander's arguments. It may resolve to an exit code. */
+type Action<Args extends unknown[]> = (cluster: Cluster, ...args: Args) => Promise<number | void>
+
+/** Adds the flags of `withConnection` to a command, and sets its action. */
+export function withCluster<Args extends unknown[]>(command: Command, action: Action<Args>): void {
+  withConnection(command).action(clusterAction(action))
 }
 
-/** The caller must close the returned client with `closeClient`. */
-export function openClient(
-  flags: ConnectionFlags,
-  options: Pick<ClientOptions, 'ttlMs' | 'owner' | 'onTrouble'>,
-): LockClient {
-  const onTrouble = (trouble: Trouble): void => {
-    reportPause(flags, trouble)
-    options.onTrouble?.(trouble)
+/** Makes the action for a command that already has the flags of `withConnection`. */
+export function clusterAction<Args extends unknown[]>(
+  action: Action<Args>,
+): (this: Command, ...args: Args) => Promise<void> {
+  return async function (...args) {
+    await using cluster = new Cluster(this.opts<ConnectionFlags>())
+    process.exitCode = (await action(cluster, ...args)) ?? 0
   }
-  return new LockClient({ endpoints: flags.endpoints, timeoutMs: flags.timeout, ...options, onTrouble })
 }
 
 /** How long to wait for the cluster to confirm the final releases. It is short because it delays the process exit. */
 const closeMaxMs = 3000
 
-export async function closeClient(client: LockClient, output: Output): Promise<void> {
-  const { unconfirmed } = await client.close({ timeoutMs: closeMaxMs })
-  for (const { what, name } of unconfirmed)
-    output.remark(`the cluster did not confirm the release of ${what} ${printable(name)}; it expires after its TTL`)
+export interface Expectation<Result> {
+  readonly check: (response: unknown) => response is Result
+  /** The exit reason if the response fails the check. Default: `unreachable`. */
+  readonly otherwise?: ExitReason
 }
 
-export interface Connection extends AsyncDisposable {
-  readonly operations: Operations
-  readonly environment: Platform
-}
+/** Each part is opened on first use, so a command that sends nothing needs no valid credentials. */
+export class Cluster implements AsyncDisposable {
+  readonly flags: ConnectionFlags
+  readonly output: Output
+  #environment: Environment | null = null
+  #operations: Operations | null = null
+  #client: LockClient | null = null
+  readonly #kept: Disposable[] = []
 
-/** Opens the low-level API. Disposing of the result waits until abandoned acquire requests have been withdrawn. */
-export function openConnection(flags: ConnectionFlags, owner?: string): Connection {
-  const { endpoints, timeout } = flags
-  const environment = processEnvironment({ endpoints })
-  const onTrouble = (trouble: Trouble): void => reportPause(flags, trouble)
-  const clientOptions: ClientOptions = { endpoints, timeoutMs: timeout, owner, onTrouble }
-  const operations = new Operations({ environment, options: resolveOptions(clientOptions) })
-  return {
-    operations,
-    environment,
-    [Symbol.asyncDispose]: async () => {
-      await operations.resources.endAll({ timeoutMs: Math.min(timeout, closeMaxMs) })
-      environment.close()
-    },
+  constructor(flags: ConnectionFlags) {
+    this.flags = flags
+    this.output = new Output(flags)
   }
+
+  /** Sends requests to single nodes, without retries. */
+  get environment(): Environment {
+    return (this.#environment ??= processEnvironment({ endpoints: this.flags.endpoints }))
+  }
+
+  /** The calls of the API, with retries and failover. They renew no lock. */
+  get operations(): Operations {
+    return (this.#operations ??= new Operations({
+      environment: this.environment,
+      options: resolveOptions(this.#clientOptions({})),
+    }))
+  }
+
+  /** Opens the command's one client, which renews its locks. */
+  openClient(options: Pick<ClientOptions, 'ttlMs' | 'owner' | 'onTrouble'>): LockClient {
+    return (this.#client ??= new LockClient(this.#clientOptions(options)))
+  }
+
+  /**
+   * Opens a handle that shares no connections or leader hints with this one. A check of the nodes needs it to see what a
+   * new client would see, and to leave the route of a later change alone: a hint may lead to another cluster.
+   */
+  openSeparately(): Cluster {
+    return new Cluster(this.flags)
+  }
+
+  async get<Result>(path: string, expected: Expectation<Result>, options?: ReadOptions): Promise<Result> {
+    return checkResponse(await this.operations.get(path, options), expected)
+  }
+
+  async post<Result>(path: string, body: object, expected: Expectation<Result>): Promise<Result> {
+    return checkResponse(await this.operations.post(path, body), expected)
+  }
+
+  /** Disposes of a resource after the connections. A signal handler must last that long, or a signal would abort the releases. */
+  keepUntilClosed<Resource extends Disposable>(resource: Resource): Resource {
+    this.#kept.push(resource)
+    return resource
+  }
+
+  /** Waits until the client's locks have been released, and abandoned acquire requests have been withdrawn. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    const { unconfirmed = [] } = (await this.#client?.close({ timeoutMs: closeMaxMs })) ?? {}
+    for (const { what, name } of unconfirmed)
+      this.output.remark(
+        `the cluster did not confirm the release of ${what} ${printable(name)}; it expires after its TTL`,
+      )
+    await this.#operations?.resources.endAll({ timeoutMs: Math.min(this.flags.timeout, closeMaxMs) })
+    this.#environment?.close()
+    for (const resource of this.#kept) resource[Symbol.dispose]()
+  }
+
+  /** Of the client's warnings, only a pause is printed. The commands report other problems in their own messages. */
+  #clientOptions(options: Partial<ClientOptions>): ClientOptions {
+    const onTrouble = (trouble: Trouble): void => {
+      if (trouble.kind === 'paused') this.output.remark(printable(trouble.message))
+      options.onTrouble?.(trouble)
+    }
+    return { endpoints: this.flags.endpoints, timeoutMs: this.flags.timeout, ...options, onTrouble }
+  }
+}
+
+function checkResponse<Result>(response: unknown, { check, otherwise = 'unreachable' }: Expectation<Result>): Result {
+  if (check(response)) return response
+  throw new Failure(otherwise, 'the response did not come from a Holdfast node. Check --endpoints')
 }
 
 const pageMax = 1000

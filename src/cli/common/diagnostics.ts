@@ -13,8 +13,8 @@ import {
   orNull,
   shapeOf,
 } from '../../client/internal.ts'
-import type { Checked, Operations } from '../../client/internal.ts'
-import type { Connection, PageRequest } from './connection.ts'
+import type { Checked, ReadOptions } from '../../client/internal.ts'
+import type { Cluster, PageRequest } from './connection.ts'
 import { Failure } from './failures.ts'
 
 const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
@@ -81,24 +81,23 @@ const isPastEvent = shapeOf({
 const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(shapeOf({ events: listOf(isPastEvent) }))
 
 export type GroupStatus = Checked<typeof isGroupView>
-type ReadOptions = Parameters<Operations['get']>[1]
 
-export function readGroups(store: Connection, { limit, cursor }: PageRequest) {
-  return read(store, `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`, isGroupsView)
+export function readGroups(cluster: Cluster, { limit, cursor }: PageRequest) {
+  return read(cluster, `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`, isGroupsView)
 }
 
-export function readGroup(store: Connection, name: string, options?: ReadOptions) {
+export function readGroup(cluster: Cluster, name: string, options?: ReadOptions) {
   checkLockName(name)
-  return read(store, `/v1/partitions/${encodeURIComponent(name)}`, isGroupView, options)
+  return read(cluster, `/v1/partitions/${encodeURIComponent(name)}`, isGroupView, options)
 }
 
-export function readDeadlocks(store: Connection, options?: ReadOptions) {
-  return read(store, '/v1/deadlocks', isDeadlocksView, options)
+export function readDeadlocks(cluster: Cluster, options?: ReadOptions) {
+  return read(cluster, '/v1/deadlocks', isDeadlocksView, options)
 }
 
-export function readHistory(store: Connection, lock: string, limit: number) {
+export function readHistory(cluster: Cluster, lock: string, limit: number) {
   checkLockName(lock)
-  return read(store, `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`, isHistoryView)
+  return read(cluster, `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`, isHistoryView)
 }
 
 /** For a read that only adds a hint to the output. Resolves to null if it fails, as it does on an older cluster. */
@@ -110,16 +109,13 @@ export function ifAvailable<Result>(reading: Promise<Result>): Promise<Result | 
 }
 
 async function read<Result>(
-  { operations }: Connection,
+  cluster: Cluster,
   path: string,
-  isResult: (value: unknown) => value is Result,
+  check: (value: unknown) => value is Result,
   options?: ReadOptions,
 ): Promise<Result> {
-  const response = await operations.get(path, options).catch((cause: unknown) => {
+  return cluster.get(path, { check }, options).catch((cause: unknown) => {
     if (!isHoldfastError(cause) || cause.code !== 'not_found') throw cause
     throw new Failure('refused', 'the node runs a release that does not support this command. Upgrade it', { cause })
   })
-  if (!isResult(response))
-    throw new Failure('unreachable', 'the response did not come from a Holdfast node. Check --endpoints')
-  return response
 }

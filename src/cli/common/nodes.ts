@@ -1,20 +1,16 @@
 // Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
-import {
-  ExchangeError,
-  isClusterView,
-  isTlsFailure,
-  parseRejection,
-  processEnvironment,
-} from '../../client/internal.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { ExchangeError, isClusterView, isTlsFailure, parseRejection } from '../../client/internal.ts'
 import type { ClusterStatus, Environment } from '../../client/internal.ts'
+import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
-import type { ConnectionFlags } from './flags.ts'
 import { probe } from './probe.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
 
 /** How long an unresponsive endpoint may delay a command that other nodes can serve. */
-export const probeTimeoutMs = 1000
+const probeTimeoutMs = 1000
+const pollMs = 200
 
 /**
  * Queries the endpoints, then the other members that they report. Returns the results in that order, failures included.
@@ -48,6 +44,13 @@ export async function queryNodes(
     ...first.filter((node) => !areMembers || !unidentified.includes(node)),
     ...second.map((node) => asUnreachable(node, views) ?? node),
   ]
+}
+
+/** Like `queryNodes` for the command's endpoints, on new connections. `--timeout` can shorten `timeoutMaxMs`. */
+export async function surveyNodes(cluster: Cluster, timeoutMaxMs: number): Promise<readonly NodeStatus[]> {
+  await using separate = cluster.openSeparately()
+  const { endpoints, timeout } = cluster.flags
+  return await queryNodes(separate.environment, { endpoints, timeoutMs: Math.min(timeoutMaxMs, timeout) })
 }
 
 /**
@@ -126,26 +129,41 @@ export function checkOneCluster(nodes: readonly NodeStatus[]): void {
 }
 
 /** Rejects with a `Failure` if the endpoints belong to more than one cluster, since a command could act on either. */
-export async function requireOneCluster(flags: ConnectionFlags): Promise<void> {
-  checkOneCluster(await compareEndpoints(flags))
+export async function requireOneCluster(cluster: Cluster): Promise<void> {
+  checkOneCluster(await compareEndpoints(cluster))
 }
 
 /** Queries each endpoint briefly. Returns nothing for a single endpoint, which cannot be compared with another. */
-export async function compareEndpoints({ endpoints, timeout }: ConnectionFlags): Promise<readonly NodeStatus[]> {
+export async function compareEndpoints(cluster: Cluster): Promise<readonly NodeStatus[]> {
+  const { endpoints, timeout } = cluster.flags
   if (endpoints.length === 1) return []
-  const environment = processEnvironment({ endpoints })
-  const nodes = await Promise.all(
-    endpoints.map((url) => queryNode(environment, url, Math.min(probeTimeoutMs, timeout))),
+  await using separate = cluster.openSeparately()
+  return await Promise.all(
+    endpoints.map((url) => queryNode(separate.environment, url, Math.min(probeTimeoutMs, timeout))),
   )
-  environment.close()
-  return nodes
 }
 
-export function knowsLeader(nodes: readonly NodeStatus[]): boolean {
+/**
+ * Waits until the cluster has a leader. Otherwise a request would be retried until its timeout, and the last,
+ * interrupted attempt would leave the outcome unknown.
+ */
+export async function requireLeader(cluster: Cluster): Promise<void> {
+  const query = () => surveyNodes(cluster, probeTimeoutMs)
+  const until = performance.now() + cluster.flags.timeout
+  // If no member responds, the request itself reports why. Later silence does not mean that there is a leader.
+  if (!isLeaderless(await query())) return
+  for (; performance.now() < until; await sleep(pollMs)) if (knowsLeader(await query())) return
+  throw new Failure(
+    'unreachable',
+    'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, see `holdfast recover --help`',
+  )
+}
+
+function knowsLeader(nodes: readonly NodeStatus[]): boolean {
   return nodes.some((node) => node.kind === 'answered' && node.view.leader !== null)
 }
 
 /** Whether at least one member responded and none of the responding members knows a leader. */
-export function isLeaderless(nodes: readonly NodeStatus[]): boolean {
+function isLeaderless(nodes: readonly NodeStatus[]): boolean {
   return nodes.some((node) => node.kind === 'answered' && node.view.clusterId !== null) && !knowsLeader(nodes)
 }
