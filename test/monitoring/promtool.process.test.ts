@@ -36,7 +36,7 @@ t.test('Prometheus understands every query of the dashboard, and each selects on
     String(JSON.parse(text)),
   )
   t.ok(queries.length > 15)
-  const unscoped = /\b(?:holdfast|process|nodejs)_\w+\b(?!\{job="\$job", namespace="\$namespace",)/
+  const unscoped = /\b(?:holdfast|process|nodejs)_\w+\b(?!\{job="\$job", namespace="\$namespace"[,}])/
   t.same(
     queries.filter((query) => unscoped.test(query)),
     [],
