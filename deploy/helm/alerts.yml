@@ -173,15 +173,16 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'partitions of {{ or $labels.group "a group" }} are not running'
-      # The delay covers a deployment that stops all workers first. A paused group has no partitions that count as not running.
+      # The delay covers a deployment that stops all workers first. A group whose partitions are all paused needs no workers.
       - alert: HoldfastGroupHasNoWorkers
         expr: >-
           max by (job, namespace, group) (holdfast_group_workers) == 0
-          and min by (job, namespace, group) (holdfast_group_partitions_not_running) > 0
+          and min by (job, namespace, group) (holdfast_group_partitions - holdfast_group_partitions_paused) > 0
+          or min by (job, namespace) (holdfast_groups_without_workers_unlisted) > 0
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.group }} has lost all its workers'
+          summary: '{{ or $labels.group "a group" }} has lost all its workers'
       # A pause with a duration ends by itself, and does not count.
       - alert: HoldfastPauseForgotten
         expr: max by (job, namespace) (holdfast_pause_oldest_age_seconds) > 24 * 3600

@@ -439,30 +439,28 @@ tests:
           - exp_labels: { severity: warning, job: holdfast }
             exp_annotations: { summary: 'the history of job runs is full, and has evicted runs that may execute again' }
 
-  - name: a group without workers raises an alert, but not during a short deployment or a pause
+  - name: a group without workers raises an alert, also if it is unreadable, but not during a short deployment or a pause
     interval: 1m
     input_series:
-      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="idle"}', values: '3 0x5' }
-      - {
-          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="idle"}',
-          values: '0 9x5',
-        }
-      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="new"}', values: '3 3 3 0 0 0 3' }
-      - {
-          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="new"}',
-          values: '0 0 0 9x3',
-        }
-      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="paused"}', values: '0x6' }
-      - {
-          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="paused"}',
-          values: '0x6',
-        }
+      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="idle"}', values: '3 0x11' }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="idle"}', values: '9x12' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="idle"}', values: '0x12' }
+      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="new"}', values: '3 3 3 0 0 0 3x6' }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="new"}', values: '9x12' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="new"}', values: '0x12' }
+      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="paused"}', values: '0x12' }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="paused"}', values: '9x12' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="paused"}', values: '9x12' }
+      - { series: 'holdfast_groups_without_workers_unlisted{job="holdfast", instance="n1"}', values: '0 1x11' }
     alert_rule_test:
       - eval_time: 5m
         alertname: HoldfastGroupHasNoWorkers
         exp_alerts:
           - exp_labels: { severity: warning, job: holdfast, group: idle }
             exp_annotations: { summary: 'idle has lost all its workers' }
+          - exp_labels: { severity: warning, job: holdfast }
+            exp_annotations: { summary: 'a group has lost all its workers' }
+      - { eval_time: 12m, alertname: HoldfastPartitionsNotRunning, exp_alerts: [] }
 
   - name: partitions that stay idle or keep failing raise an alert, also in an unreadable group, and a rebalancing does not
     interval: 1m

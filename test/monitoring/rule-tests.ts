@@ -29,6 +29,7 @@ export const healthySeries = [
     'jobs_failing_unlisted',
     'jobs_overdue_unlisted',
     'groups_unlisted',
+    'groups_without_workers_unlisted',
     'pause_oldest_age_seconds',
     'runs_evicted_prematurely_total',
     'digest_differences_total',
@@ -50,6 +51,8 @@ export const healthySeries = [
   series('holdfast_job_failing', 0, { labels: 'lock="backup"' }),
   series('holdfast_job_overdue', 0, { labels: 'lock="backup"' }),
   series('holdfast_group_workers', 3, { labels: 'group="idle"' }),
+  series('holdfast_group_partitions', 9, { labels: 'group="idle"' }),
+  series('holdfast_group_partitions_paused', 0, { labels: 'group="idle"' }),
   series('holdfast_group_partitions_not_running', 0, { labels: 'group="idle"' }),
   ...['log_write', 'commit'].flatMap((name) =>
     ['0.004', '0.25', '0.5', '+Inf'].map((le) =>

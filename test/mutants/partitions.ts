@@ -57,7 +57,7 @@ export const partitionMutants: readonly Mutant[] = [
     'partitions: the causes of failures exceed the metadata': ['fitting(changed, leftBytes)', 'changed'],
   }),
   ...mutantsOf('src/lockfsm/views/partitions.ts', ofGroups, {
-    'partitions: a group without workers is not listed': ['new Set(state.groups.byName.keys())', 'new Set()'],
+    'partitions: a group without workers is not listed': ['...state.groups.byName.keys(), ', ''],
     'partitions: a paused partition counts as not running': ['partitionCount - paused', 'partitionCount'],
     'partitions: one bad partition makes every worker unhealthy': ['runningCount > 0', 'false'],
     'partitions: failing partitions without a name count as running': [' - record.unnamedFailing', ''],

@@ -84,23 +84,24 @@ interface Member {
 export function groupNames(
   state: LockState,
   { prefix, after }: { prefix: string; after: LockName | null },
-): { readonly names: readonly LockName[]; readonly isPartial: boolean } {
-  const names = new Set<string>(state.groups.byName.keys())
+): { readonly names: readonly LockName[]; readonly withWorkers: ReadonlySet<string>; readonly isPartial: boolean } {
+  const withWorkers = new Set<string>()
   let searched = 0
   for (const session of sortedFrom(state.sessionsBySequence, () => false)) {
     if (++searched > groupSearchMax) break
     const [first] = session.requests.values()
     if (first === undefined) continue
     const group = groupOfMemberLock(first.lock.name, session.id)
-    if (group !== null && liveHolder(state, first.lock) === first) names.add(group)
+    if (group !== null && liveHolder(state, first.lock) === first) withWorkers.add(group)
   }
-  const sorted = [...names]
+  const sorted = [...new Set([...state.groups.byName.keys(), ...withWorkers])]
     .filter((name) => name.startsWith(prefix))
     .map(orderedName)
     .sort((a, b) => (isNameBefore(a, b) ? -1 : 1))
   const isBefore = isBeforePage(prefix, after)
   return {
     names: sorted.filter((name) => !isBefore(name)).map(({ name }) => asLockName(name)),
+    withWorkers,
     isPartial: searched > groupSearchMax,
   }
 }

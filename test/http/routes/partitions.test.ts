@@ -61,7 +61,7 @@ t.test('lists and metrics have pages and limits, and show only the groups that t
     ['b1', 'b10', 'b100'],
   )
   const seriesOf = async (name: 'ann' | 'root') =>
-    (await as(name).get('/metrics')).text.match(/^holdfast_group(?:s|_partitions_not).*/gm)
+    (await as(name).get('/metrics')).text.match(/^holdfast_group(?:s_unlisted|_partitions_not).*/gm)
   t.match(await seriesOf('root'), { length: 201, 200: 'holdfast_groups_unlisted 2' })
 
   await join('healthy', { partitions: 1, status: 'active', names: ['eu'] }, ['eu'])
@@ -74,4 +74,27 @@ t.test('lists and metrics have pages and limits, and show only the groups that t
     { group: 'a', workerCount: 1, partitionCount: 1, notRunning: 1 },
   ])
   isProblem(t, await as('ann').get('/v1/partitions/b1'), 'forbidden')
+})
+
+t.test('groups without workers do not count as not running, and hide no group that does', async (t) => {
+  const { as, root, join } = await clusterFor(t)
+  const finish = async (group: string): Promise<void> => {
+    const metadata = { partitions: 10_000 }
+    const session = await join(group, metadata)
+    await root.lock('proclaim', `${group}/workers/${String(session)}`, {
+      token: JSON.parse((await root.get(`/v1/locks/${group}%2Fworkers%2F${String(session)}`)).text).holders[0].token,
+      metadata,
+    })
+    await root.call('DELETE', `/v1/sessions/${String(session)}`)
+  }
+  // Their partitions are more than one scrape checks.
+  await Promise.all(Array.from({ length: 12 }, (_, index) => finish(`batch${index}`)))
+  await join('stuck', { partitions: 2, status: 'active' })
+  const nonzero = async (name: 'ann' | 'root') =>
+    (await as(name).get('/metrics')).text.match(/^holdfast_group(?:s_|_partitions_not).* [1-9]\d*$/gm)
+  t.same(await nonzero('root'), [
+    'holdfast_group_partitions_not_running{group="stuck"} 2',
+    'holdfast_groups_without_workers_unlisted 2',
+  ])
+  t.same(await nonzero('ann'), ['holdfast_groups_unlisted 1', 'holdfast_groups_without_workers_unlisted 12'])
 })

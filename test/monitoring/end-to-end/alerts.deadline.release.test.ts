@@ -102,8 +102,8 @@ t.test('a host with a hung disk, no memory and too many connections raises alert
   deployment.setFaults(follower, {})
 })
 
-t.test('the loss of all workers raises alerts, which name the group once Prometheus may read it', async (t) => {
-  await expectAlerts(t, prometheus, { HoldfastPartitionsNotRunning: { group: '' } }, () => {
+t.test('the loss of all workers raises an alert, which names the group once Prometheus may read it', async (t) => {
+  await expectAlerts(t, prometheus, { HoldfastGroupHasNoWorkers: { group: '' } }, () => {
     for (const replica of replicas) replica.signal('SIGTERM')
   })
   await expectAlerts(t, prometheus, { HoldfastGroupHasNoWorkers: { group: 'billing/outbox' } }, () =>
