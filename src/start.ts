@@ -175,6 +175,7 @@ async function assemble(): Promise<Process> {
   })
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)
+  service.limits.startLogging()
   const server = await serveHttp(service, config, httpTls)
   const redis = config.redis === null ? null : await serveRedis(config.redis, service, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))

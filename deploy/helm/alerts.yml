@@ -80,6 +80,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.identity }} uses {{ $value | humanizePercentage }} of its quota for {{ $labels.resource }}'
+      # The limits that are left out have their own alerts.
+      - alert: HoldfastNearLimit
+        expr: >-
+          max by (job, namespace, limit) (holdfast_limit_usage{limit!~"memory|connections|identity"} / holdfast_limit_max) >= 0.8
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is in use: run holdfast status'
       - alert: HoldfastMemoryNearLimit
         expr: max by (job, namespace) (holdfast_memory_used_bytes / holdfast_memory_limit_bytes) > 0.8
         for: 1m

@@ -20,7 +20,7 @@ export function replicatedPart({ identities, issuers = {} }: AccessFile): Access
 
 /** Validates the document and returns its text. Throws AccessFileError. */
 export function serializeDocument(document: AccessFile): string {
-  const { identities, issuers = {} } = checkAccessFile(document)
+  const { issuers = {} } = checkAccessFile(document)
   for (const [name, { keys = '' }] of Object.entries(issuers)) {
     // An administrator of the cluster need not have access to its hosts, and must not make nodes read any file.
     if (!keys.includes('://') && (isAbsolute(keys) || normalize(keys).split(sep).includes('..')))
@@ -31,13 +31,21 @@ export function serializeDocument(document: AccessFile): string {
   const text = JSON.stringify(replicatedPart(document))
   if (/hf_[0-9a-f]{12}_[0-9a-f]{64}/.test(text))
     throw new AccessFileError('a note or another field contains a whole access key. Refer to a key by its id')
-  // Each key counts as if it were revoked already, so that a revocation never fails for lack of room.
-  const unmarked = Object.values(identities).flatMap(({ keys = [] }) => keys.filter((key) => !('revoked' in key)))
-  const bytes = Buffer.byteLength(text) + unmarked.length * ',"revoked":true'.length
+  const bytes = documentBytes(text)
   if (bytes <= documentBytesMax) return text
   throw new AccessFileError(
     `the identities would take ${bytes} bytes, and the limit is ${documentBytesMax}. Remove keys that are no longer used`,
   )
+}
+
+/**
+ * The size that counts toward the limit. Each key counts as if it were revoked already, so that a revocation never fails
+ * for lack of room.
+ */
+export function documentBytes(text: string): number {
+  const countOf = (member: RegExp): number => text.match(member)?.length ?? 0
+  const unmarked = countOf(/[{,]"sha256":"/g) - countOf(/[{,]"revoked":(?:true|false)/g)
+  return Buffer.byteLength(text) + unmarked * ',"revoked":true'.length
 }
 
 interface Change {

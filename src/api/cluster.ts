@@ -223,6 +223,21 @@ export const ClusterView = Type.Object({
     usedBytes: count('memory accounted to locks and sessions'),
     limitBytes: orNull(count('the smallest `memoryBytes` of all members; above it, new work is rejected')),
   }),
+  nearLimits: Type.Optional(
+    Type.Array(
+      Type.Object({
+        limit: Type.String({ description: 'the name of the limit, as in `quota_exceeded` and in the metrics' }),
+        scope: oneOf(['cluster', 'node'], { description: 'whether the limit applies to the cluster or to this node' }),
+        used: count('how much is in use'),
+        max: count('the usage at which new work is rejected'),
+        fullest: Type.Optional(
+          Type.String({ description: 'the session, lock, job or identity concerned; only with `read` on `*`' }),
+        ),
+        detail: Type.String({ description: 'the usage, its likely cause and the remedy' }),
+      }),
+      { description: 'the limits of which at least 80% are in use' },
+    ),
+  ),
   log: Type.Object({
     firstIndex: count('oldest log entry that this node still has'),
     lastIndex: count('last log entry of this node'),

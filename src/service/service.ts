@@ -38,6 +38,8 @@ import type {
   TransactionResult,
   WatchResult,
 } from './key-transaction.ts'
+import { LimitMonitor } from './limits/limit-monitor.ts'
+import type { LimitSources } from './limits/limit-table.ts'
 import * as operations from './operations/index.ts'
 import type {
   AdminOperation,
@@ -84,6 +86,7 @@ export class Service implements Backend {
   readonly identityEditor: IdentityEditor
   readonly quotas: Quotas
   readonly connections: Connections
+  readonly limits: LimitMonitor
   readonly reads: Reads
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
@@ -105,6 +108,8 @@ export class Service implements Backend {
     this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
+    this.limits = new LimitMonitor(() => this.#limitSources(), log)
+    this.limits.addMetrics(this.metrics)
     this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.pools.reads.total)
     this.metrics.counter(
       'access_refusals_total',
@@ -198,10 +203,17 @@ export class Service implements Backend {
   close(): void {
     this.#isClosed = true
     this.reauthorizer?.close()
+    this.limits.close()
     this.authorizer.audit.flush()
   }
 
   readonly #unstarted = (): Meter => this.metrics.meter('unread')
+
+  #limitSources(): LimitSources {
+    const { replica } = this.node
+    const table = replica?.hasState === true ? replica.table : null
+    return { table, access: this.authorizer.access, pools: this.quotas.pools, connections: this.connections }
+  }
 
   #followIdentities(options: ServiceOptions): void {
     const { after = afterRealTime, replicatesIdentities = false } = options

@@ -22,7 +22,13 @@ t.test('the alerts of a release cover its own cluster, and no other', async (t) 
   }
   const text = await rulesOf('monitoring.podMonitor=true')
   const selectors = new Set(text.replaceAll('\\"', '"').match(/(?<=\bup)\{.*?\}|(?<=\bholdfast_\w+)\b\W.*?\}/g))
-  t.same([...selectors], ['{job="holdfast", namespace="holdfast"}'])
+  t.same(
+    [...selectors],
+    [
+      '{job="holdfast", namespace="holdfast"}',
+      '{job="holdfast", namespace="holdfast", limit!~"memory|connections|identity"}',
+    ],
+  )
   const rules = join(directory, 'rules.json')
   writeFileSync(rules, text)
   const { status, output } = testRules({

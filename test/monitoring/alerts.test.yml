@@ -220,6 +220,24 @@ tests:
           - exp_labels: { severity: critical, job: holdfast }
             exp_annotations:
               summary: 'Prometheus has no targets for this cluster: all nodes are gone, or the scrape configuration is wrong'
+  - name: jobs reach 80% of their limit, while a burst of calls passes and memory has its own alert
+    interval: 15s
+    input_series:
+      - { series: 'holdfast_limit_usage{job="holdfast", instance="n1", limit="jobs"}', values: '7999x8 8000x12' }
+      - { series: 'holdfast_limit_max{job="holdfast", instance="n1", limit="jobs"}', values: '10000x20' }
+      - { series: 'holdfast_limit_usage{job="holdfast", instance="n2", limit="jobs"}', values: '7999x8 8000x12' }
+      - { series: 'holdfast_limit_max{job="holdfast", instance="n2", limit="jobs"}', values: '10000x20' }
+      - { series: 'holdfast_limit_usage{job="holdfast", instance="n1", limit="calls"}', values: '1x8 10000x2 1x9' }
+      - { series: 'holdfast_limit_max{job="holdfast", instance="n1", limit="calls"}', values: '10000x20' }
+      - { series: 'holdfast_limit_usage{job="holdfast", instance="n1", limit="memory"}', values: '90x20' }
+      - { series: 'holdfast_limit_max{job="holdfast", instance="n1", limit="memory"}', values: '100x20' }
+    alert_rule_test:
+      - { eval_time: 2m, alertname: HoldfastNearLimit, exp_alerts: [] }
+      - eval_time: 210s
+        alertname: HoldfastNearLimit
+        exp_alerts:
+          - exp_labels: { severity: warning, job: holdfast, limit: jobs }
+            exp_annotations: { summary: '80% of the limit jobs is in use: run holdfast status' }
   - name: memory fills up, while a starting node has no limit yet
     interval: 15s
     input_series:

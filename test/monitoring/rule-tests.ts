@@ -40,6 +40,8 @@ export const healthySeries = [
   series('holdfast_peer_behind_entries', 0, { labels: 'peer="n3"' }),
   series('holdfast_identity_usage', 1, { labels: 'identity="ann", resource="jobs"' }),
   series('holdfast_identity_quota', 9000, { labels: 'identity="ann", resource="jobs"' }),
+  series('holdfast_limit_usage', 1, { labels: 'limit="jobs"' }),
+  series('holdfast_limit_max', 10_000, { labels: 'limit="jobs"' }),
   series('holdfast_memory_used_bytes', 1),
   series('holdfast_memory_limit_bytes', 100),
   series('holdfast_connections', 1),

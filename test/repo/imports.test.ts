@@ -78,7 +78,7 @@ const layers: Record<string, string[]> = {
     'health',
     'operators',
   ],
-  'src/service': ['core', 'auth', 'operations'],
+  'src/service': ['core', 'auth', 'limits', 'operations'],
   'src/redis': ['protocol', 'scripts', 'commands'],
   'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],

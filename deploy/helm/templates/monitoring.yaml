@@ -36,5 +36,6 @@ spec:
   {{- $namespace := printf (ternary `namespace="%s"` `namespace=~"%s|"` .Values.monitoring.podMonitor) .Release.Namespace }}
   {{- $selector := printf `${1}{job=%q, %s}` $name $namespace }}
   {{- $rules := regexReplaceAll `\b(up)\{[^}]*\}` (.Files.Get "alerts.yml") $selector }}
-  {{- regexReplaceAll `\b(holdfast_\w+)` $rules $selector | nindent 2 }}
+  {{- /* A metric that has matchers of its own gets two pairs of braces, which are then joined. */}}
+  {{- regexReplaceAll `\b(holdfast_\w+)` $rules $selector | replace `"}{` `", ` | nindent 2 }}
 {{- end }}

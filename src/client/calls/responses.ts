@@ -283,6 +283,7 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
     appliedIndex: isCount,
     log: shapeOf({ bytes: isCount }),
     memory: orAbsent(shapeOf({ usedBytes: isCount, limitBytes: orNull(isCount) })),
+    nearLimits: orAbsent(listOf(shapeOf({ scope: isString, detail: isString }))),
     version: orAbsent(isCount),
     quarantine: orAbsent(
       orNull(

@@ -7,7 +7,7 @@ import type { PoolUsage } from '../../base/quota.ts'
 import { nextBucketExpiry } from '../dedup/tombstones.ts'
 import type { Actor } from '../state/command.ts'
 import { jobsMax } from '../state/jobs.ts'
-import type { Rejection } from '../state/outcome.ts'
+import type { QuotaLimit, Rejection } from '../state/outcome.ts'
 import type { LockState, Usage } from '../state/state.ts'
 import { noUsage, usedBy, usedBytes } from '../state/usage.ts'
 import { since } from '../state/version.ts'
@@ -18,7 +18,7 @@ import { keptBytesMax } from './run-history.ts'
 
 interface Pool {
   /** The name of the limit in a rejection. */
-  readonly limit: string
+  readonly limit: QuotaLimit
   readonly usage: (state: LockState, own: Readonly<Usage>) => PoolUsage
 }
 

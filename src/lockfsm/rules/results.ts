@@ -10,6 +10,7 @@ import type {
   ModeFields,
   PauseField,
   QueuedResult,
+  QuotaLimit,
   Rejection,
   RejectionDetails,
   Result,
@@ -52,7 +53,7 @@ export function rejected(rejection: RejectionDetails): Rejection {
   return { kind: 'rejected', ...rejection, requestId: clientRequestId(rejection.requestId) }
 }
 
-export function quotaExceeded(limit: string, max: number): Rejection {
+export function quotaExceeded(limit: QuotaLimit, max: number): Rejection {
   return rejected({ code: 'quota_exceeded', limit, max })
 }
 

@@ -25,7 +25,7 @@ import { done, quotaExceeded, rejected } from './results.ts'
 import { checkJobQuota, firstHolder, lastBegunRun, latestRuns } from './runs.ts'
 
 /** The most requested runs that a job can have pending. Changing it requires a new cluster version. */
-const requestedRunsMax = 10
+export const requestedRunsMax = 10
 
 export function announceSchedule(state: LockState, { lock, dueAt, by }: AnnounceSchedule & WithActor): Result {
   const schedule = state.jobs.byName.get(lock)?.schedule ?? null

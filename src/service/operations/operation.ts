@@ -17,6 +17,7 @@ import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
 import type { Input, Responder, Result, Status } from '../core/responder.ts'
 import type { InputSchemas } from '../core/validation.ts'
+import type { LimitMonitor } from '../limits/limit-monitor.ts'
 
 /** The parts of the service layer that the handlers of API operations can use. */
 export interface Backend {
@@ -28,6 +29,7 @@ export interface Backend {
   readonly reauthorizer: Reauthorizer | null
   readonly identityEditor: IdentityEditor
   readonly quotas: Quotas
+  readonly limits: LimitMonitor
   readonly reads: Reads
   /** Milliseconds since 1970. It dates the runs of jobs and access keys, and decides nothing about locks. */
   readonly wallClock: () => number

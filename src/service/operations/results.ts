@@ -18,6 +18,7 @@ import type { ServedNode } from '../../node/node-interface.ts'
 import { whyNotReady, whyRejected } from '../core/node-status.ts'
 import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'
+import { amountText, limitTable } from '../limits/limit-table.ts'
 import type { Call } from './operation.ts'
 import { endedByFields, showHolders, showPause, showPauseField, showRun } from './views.ts'
 
@@ -241,54 +242,18 @@ function staleToken(
   return { code, detail, token, ...endedByFields(endedBy, call), ...(reason === undefined ? {} : { reason }) }
 }
 
-const quotaUnits: Readonly<Record<string, string>> = {
-  identity: 'sessions, locks and waiting requests',
-  memory: 'bytes of memory',
-  pauses: 'pauses',
-  keptRuns: 'bytes of job runs with `keep`',
-  remembered: 'requests that are live or ended in the last 70 s',
-  sessionless: 'requests without a session',
-  severalAwaited: 'locks in waiting multi-lock requests',
-}
-
 function overQuota({
   code,
   limit,
   max,
   identity,
 }: Extract<Rejection, { readonly code: 'quota_exceeded' }>): ProblemDetails {
-  if (identity !== undefined) {
-    const detail = `${identity} has reached its limit of ${max} ${quotaUnits[limit] ?? limit}`
-    const advice = limit === 'identity' || limit === 'pauses' ? '' : '. `holdfast whoami` shows its usage'
-    return { code, detail: detail + advice, limit, max, identity }
-  }
-  if (limit === 'keptRuns') {
-    const detail = `job runs with \`keep\` fill their ${max} bytes of the run history: forget runs that are no longer requested, or give the members more memory`
-    return { code, detail, limit, max }
-  }
-  if (limit === 'requestedRuns')
-    return {
-      code,
-      detail: `the job already has ${max} requested runs: wait for its schedulers to finish them`,
-      limit,
-      max,
-    }
-  if (limit === 'pauses')
-    return {
-      code,
-      detail: `the cluster already has ${max} pauses: resume some, or pause their common prefix`,
-      limit,
-      max,
-    }
-  if (limit === 'memory') return { code, detail: memoryIsFull(max), limit, max }
-  return { code, detail: `the limit ${limit} of ${max} is reached`, limit, max }
-}
-
-function memoryIsFull(bytes: number): string {
-  return (
-    `the memory for locks and sessions is full: the smallest member has ${Math.round(bytes / 2 ** 20)} MiB for them ` +
-    '(`holdfast members` shows which). Release locks or close sessions; their memory is freed within 70 s'
-  )
+  const row = limitTable[limit]
+  const reached = `limit of ${amountText(row, max)}`
+  if (identity === undefined) return { code, detail: `the ${reached} is reached. ${row.advice}`, limit, max }
+  // `whoami` does not list pauses.
+  const usage = limit === 'pauses' ? '' : ', as `holdfast whoami` shows'
+  return { code, detail: `${identity} has reached its ${reached}${usage}. ${row.advice}`, limit, max, identity }
 }
 
 function notFree(

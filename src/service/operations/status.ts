@@ -134,6 +134,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
     configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
     totals: totalsView(replica),
     memory: memoryView(replica),
+    nearLimits: backend.limits.near({ showsNames: auth.permissions.onAll('read') }),
     log: logView(replica),
     digest: digestView(replica),
   }

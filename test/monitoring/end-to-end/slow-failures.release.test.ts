@@ -38,6 +38,12 @@ t.test('a leader that keeps changing raises an alert', (t) =>
   ),
 )
 
+t.test('many pauses raise the alert for limits', (t) =>
+  expectAlerts(t, prometheus, { HoldfastNearLimit: { limit: 'pauses' } }, async () => {
+    for (let count = 0; count < 205; count++) await deployment.call(n3, '/v1/pauses', { scope: `unused/${count}` })
+  }),
+)
+
 t.test('a full disk and a full lock table raise alerts', async (t) => {
   await using client = deployment.client()
   const alerts = {
