@@ -36,7 +36,7 @@ export const clientMutants: readonly Mutant[] = [
     'a poll over plain HTTP stays long': ['request.asShortPoll?.()', 'undefined'],
   }),
   ...mutantsOf('src/client/calls/connections.ts', inStalls, {
-    'a retry uses an idle connection to the hung node': ['pool?.freeSockets ?? {}', '{}'],
+    'a retry uses an idle connection to the hung node': ['pool.freeSockets', '{}'],
   }),
   ...mutantsOf(
     'src/base/dns-lookup.ts',

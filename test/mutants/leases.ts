@@ -40,6 +40,12 @@ export const leaseMutants: readonly Mutant[] = [
     tests: ['sim/calls/histories'],
   },
   {
+    name: 'a client that was idle asks for a lease before its renewal thread runs',
+    edits: [{ file: 'src/client/locks/acquire.ts', find: 'restart === null', put: 'true' }],
+    ...inSimulation,
+    tests: ['sim/calls/histories'],
+  },
+  {
     name: 'the renewal thread does not kill a blocked holder',
     edits: [{ file: 'src/client/renewal/renewer.ts', find: 'return this.#deps.kill();', put: 'return;' }],
     ...inSimulation,

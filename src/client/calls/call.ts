@@ -13,6 +13,7 @@ import { aborted, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Platform } from './platform.ts'
+import type { IdleMonitor } from '../shared/idle-monitor.ts'
 import { sleep } from '../shared/stop-signal.ts'
 import type { Check } from './shapes.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -42,6 +43,8 @@ export interface CallDeps {
   readonly endpoints: Endpoints
   readonly health?: OutageReporter
   readonly monitor?: NodeMonitor
+  /** It is absent for calls that do not count as use of the client. */
+  readonly idle?: IdleMonitor | undefined
 }
 
 export interface CallSettings {
@@ -142,6 +145,7 @@ export class RetryingCall {
       this.#denials?.next(endpoints.origins) ??
       endpoints.next(this.#route, sentAt.monotonicMs)
     this.#lastEndpoint = endpoint
+    this.#deps.idle?.recordUse()
     const watch = this.#monitor(endpoint, attempt, signal)
     let isServed = false
     // A request that cannot be retried gets the longer timeout even at the leader. So does a retry after a timeout, or

@@ -52,6 +52,7 @@ export function renewInThisThread(
       })
     },
   })
+  events.started()
   return {
     post: (message) => {
       if (isClosed) return
