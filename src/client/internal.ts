@@ -4,10 +4,12 @@
 export type { NamedGrant } from './calls/acquisition.ts'
 export { ExchangeError, isTlsFailure } from './calls/exchange.ts'
 export { ByteStream } from './calls/byte-stream.ts'
+export { describeLackOf, features, showsLackOf } from './calls/older-clusters.ts'
+export type { FeatureName } from './calls/older-clusters.ts'
 export { Operations } from './calls/operations.ts'
 export type { ReadOptions } from './calls/operations.ts'
 export { Proclaimer } from './calls/proclaimer.ts'
-export { isClusterView, isPause, parseRejection } from './calls/responses.ts'
+export { isAnything, isClusterView, isPause, parseRejection } from './calls/responses.ts'
 export type {
   ClusterStatus,
   JobPage,

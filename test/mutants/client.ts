@@ -79,7 +79,7 @@ export const clientMutants: readonly Mutant[] = [
   ...mutantsOf(
     'src/client/calls/acquisition.ts',
     { breaks: 'S4', tests: ['client/calls/acquisition'] },
-    { 'the fields of a request change between its attempts': ['this.#gatedFieldsOmitted.includes(field)', 'false'] },
+    { 'the fields of a request change between its attempts': ['this.#gatedFieldsOmitted.includes(field) || ', ''] },
   ),
   ...mutantsOf(
     'src/client/renewal/hold-slots.ts',

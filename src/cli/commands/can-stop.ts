@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { isCount, descriptionOf, isHoldfastError, isString, shapeOf } from '../../client/internal.ts'
+import { isCount, descriptionOf, isHoldfastError, isString, shapeOf, showsLackOf } from '../../client/internal.ts'
 import type { Checked, Operations } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
@@ -86,7 +86,7 @@ async function askCluster(cluster: Cluster, id: string): Promise<SafeStop | Fail
     return await cluster
       .get(`/v1/cluster/members/${encodeURIComponent(id)}/can-stop`, { check: isSafeStop, otherwise: 'refused' })
       .catch((error: unknown) => {
-        if (isHoldfastError(error) && error.code === 'not_found') return checkConnections(cluster.operations, id)
+        if (showsLackOf('canStop', error)) return checkConnections(cluster.operations, id)
         throw error
       })
   } catch (error) {

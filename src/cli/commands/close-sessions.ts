@@ -98,7 +98,7 @@ async function closeSessions(cluster: Cluster, ids: readonly string[], flags: Cl
   let count = 0
   await forEachConcurrently(sessions, async ({ session }) => {
     if (flags.revoke) await operations.revokeSession({ session, reason: flags.reason })
-    else await closeByForce(operations, session, flags)
+    else await operations.closeSession({ session, reason: flags.reason, force: true })
     count++
   }).catch((cause: unknown) => {
     const { ending, message } = failureOf(cause)
@@ -107,16 +107,6 @@ async function closeSessions(cluster: Cluster, ids: readonly string[], flags: Cl
   output.result({ closed: 0, [done]: count, sessions }, () => [
     `${done} ${count} ${count === 1 ? 'session' : 'sessions'}`,
   ])
-}
-
-async function closeByForce(operations: Operations, session: string, { reason }: CloseFlags): Promise<void> {
-  try {
-    await operations.closeSession({ session, reason, force: true })
-  } catch (error) {
-    // A 0.1.0 node rejects `force`. Its cluster has no lock delays, so retry without the field.
-    if (!isHoldfastError(error) || error.code !== 'invalid_request' || error.details.field !== 'force') throw error
-    await operations.closeSession({ session, reason })
-  }
 }
 
 async function selectSessions(

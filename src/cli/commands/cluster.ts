@@ -1,7 +1,7 @@
 // Cluster administration: `transfer-leader` moves leadership, `replace-disk` gives a member a new disk, and
 // `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
 import type { Command } from 'commander'
-import { descriptionOf, isHoldfastError, isRecord } from '../../client/internal.ts'
+import { descriptionOf, isAnything, isHoldfastError, isRecord } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -95,11 +95,9 @@ export function addFinalizeUpgrade(program: Command): void {
   withCluster(command, async (cluster, flags: FinalizeFlags) => {
     await requireOneCluster(cluster)
     const body = flags.without === undefined ? {} : { without: flags.without }
-    const response = await cluster.operations.post('/v1/cluster/finalize-upgrade', body).catch((error: unknown) => {
-      if (!isHoldfastError(error) || error.code !== 'not_found') throw error
-      throw new Failure('refused', 'the node that responded still runs Holdfast 0.1.0. Upgrade every node first', {
-        cause: error,
-      })
+    const response = await cluster.post('/v1/cluster/finalize-upgrade', body, {
+      check: isAnything,
+      feature: 'finalizeUpgrade',
     })
     cluster.output.result(response, () => [versionLine(response)])
   })

@@ -2,7 +2,7 @@
 // and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
-import { isRecord, isString } from '../../client/internal.ts'
+import { features, isRecord, isString } from '../../client/internal.ts'
 import type { Environment } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { withCluster } from '../common/connection.ts'
@@ -140,16 +140,14 @@ function upgradeRemark(nodes: readonly NodeStatus[]): string | null {
   return `all nodes support cluster version ${to}. The upgrade will be finalized ${left}; until then, nodes can be rolled back`
 }
 
-/** The first cluster version in which locks and sessions have owners. */
-const ownersSince = 4
-
 function accessRemarks(nodes: readonly NodeStatus[]): readonly string[] {
   const views = nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
   const denials = groupByMessage(
     nodes.flatMap((node) => (node.kind === 'silent' && node.detail ? [[node.url, node.detail]] : [])),
   )
   const lacksOwners = views.some(
-    ({ access, leader, version = 1 }) => access?.mode === 'require' && leader !== null && version < ownersSince,
+    ({ access, leader, version = 1 }) =>
+      access?.mode === 'require' && leader !== null && version < features.owners.needs.version,
   )
   const willClose =
     views.some(({ access }) => access?.mode === 'require') &&

@@ -1,8 +1,15 @@
 // A command's handle for the cluster. `withCluster` opens it, passes it to the command, and closes it however the command
 // ends. This file also reads paginated lists.
 import type { Command } from 'commander'
-import { LockClient, Operations, processEnvironment, resolveOptions } from '../../client/internal.ts'
-import type { ClientOptions, Environment, ReadOptions, Trouble } from '../../client/internal.ts'
+import {
+  describeLackOf,
+  LockClient,
+  Operations,
+  processEnvironment,
+  resolveOptions,
+  showsLackOf,
+} from '../../client/internal.ts'
+import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure } from './failures.ts'
 import { withConnection } from './flags.ts'
@@ -35,6 +42,8 @@ export interface Expectation<Result> {
   readonly check: (response: unknown) => response is Result
   /** The exit reason if the response fails the check. Default: `unreachable`. */
   readonly otherwise?: ExitReason
+  /** Set if older nodes lack the route. */
+  readonly feature?: FeatureName
 }
 
 /** Each part is opened on first use, so a command that sends nothing needs no valid credentials. */
@@ -78,11 +87,11 @@ export class Cluster implements AsyncDisposable {
   }
 
   async get<Result>(path: string, expected: Expectation<Result>, options?: ReadOptions): Promise<Result> {
-    return checkResponse(await this.operations.get(path, options), expected)
+    return checkResponse(this.operations.get(path, options), expected)
   }
 
   async post<Result>(path: string, body: object, expected: Expectation<Result>): Promise<Result> {
-    return checkResponse(await this.operations.post(path, body), expected)
+    return checkResponse(this.operations.post(path, body), expected)
   }
 
   /** Disposes of a resource after the connections. A signal handler must last that long, or a signal would abort the releases. */
@@ -113,7 +122,12 @@ export class Cluster implements AsyncDisposable {
   }
 }
 
-function checkResponse<Result>(response: unknown, { check, otherwise = 'unreachable' }: Expectation<Result>): Result {
+async function checkResponse<Result>(call: Promise<unknown>, expected: Expectation<Result>): Promise<Result> {
+  const { check, otherwise = 'unreachable', feature } = expected
+  const response = await call.catch((cause: unknown) => {
+    if (feature === undefined || !showsLackOf(feature, cause)) throw cause
+    throw new Failure('refused', describeLackOf(feature), { cause })
+  })
   if (check(response)) return response
   throw new Failure(otherwise, 'the response did not come from a Holdfast node. Check --endpoints')
 }

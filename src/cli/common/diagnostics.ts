@@ -83,21 +83,27 @@ const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(shapeOf(
 export type GroupStatus = Checked<typeof isGroupView>
 
 export function readGroups(cluster: Cluster, { limit, cursor }: PageRequest) {
-  return read(cluster, `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`, isGroupsView)
+  const path = `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
+  return cluster.get(path, { check: isGroupsView, feature: 'partitions' })
 }
 
 export function readGroup(cluster: Cluster, name: string, options?: ReadOptions) {
   checkLockName(name)
-  return read(cluster, `/v1/partitions/${encodeURIComponent(name)}`, isGroupView, options)
+  return cluster.get(
+    `/v1/partitions/${encodeURIComponent(name)}`,
+    { check: isGroupView, feature: 'partitions' },
+    options,
+  )
 }
 
 export function readDeadlocks(cluster: Cluster, options?: ReadOptions) {
-  return read(cluster, '/v1/deadlocks', isDeadlocksView, options)
+  return cluster.get('/v1/deadlocks', { check: isDeadlocksView, feature: 'deadlocks' }, options)
 }
 
 export function readHistory(cluster: Cluster, lock: string, limit: number) {
   checkLockName(lock)
-  return read(cluster, `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`, isHistoryView)
+  const path = `/v1/locks/${encodeURIComponent(lock)}/events?limit=${limit}`
+  return cluster.get(path, { check: isHistoryView, feature: 'history' })
 }
 
 /** For a read that only adds a hint to the output. Resolves to null if it fails, as it does on an older cluster. */
@@ -105,17 +111,5 @@ export function ifAvailable<Result>(reading: Promise<Result>): Promise<Result | 
   return reading.catch((error: unknown) => {
     if (!isHoldfastError(error) && !(error instanceof Failure)) throw error
     return null
-  })
-}
-
-async function read<Result>(
-  cluster: Cluster,
-  path: string,
-  check: (value: unknown) => value is Result,
-  options?: ReadOptions,
-): Promise<Result> {
-  return cluster.get(path, { check }, options).catch((cause: unknown) => {
-    if (!isHoldfastError(cause) || cause.code !== 'not_found') throw cause
-    throw new Failure('refused', 'the node runs a release that does not support this command. Upgrade it', { cause })
   })
 }

@@ -16,6 +16,7 @@ import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { backoffMs } from '../shared/backoff.ts'
 import { listenTo, sleep } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
+import { describeLackOf, showsLackOf } from '../calls/older-clusters.ts'
 
 /** The idle timeout of a stream. A node sends a heartbeat every three seconds. */
 const silenceMaxMs = 10_000
@@ -84,10 +85,9 @@ export class Subscription implements AsyncIterable<Batch> {
     try {
       return this.#read(await this.#deps.operations.events(query, { signal }))
     } catch (error) {
-      if (!isHoldfastError(error) || error.code !== 'not_found') throw error
+      if (!isHoldfastError(error) || !showsLackOf('events', error)) throw error
       if (typeof watched === 'string') return this.#poll(watched)
-      const message =
-        'not_found: nodes of release 0.1.0 send no events, so a prefix cannot be watched: upgrade them, or watch a single lock'
+      const message = `not_found: these nodes send no events, and ${describeLackOf('events')}, or watch a single lock`
       throw new HoldfastError('not_found', message, { details: error.details })
     }
   }
@@ -100,7 +100,7 @@ export class Subscription implements AsyncIterable<Batch> {
       return
     }
     // During a rolling upgrade, only some nodes have the event stream.
-    if (this.#hasStarted && error.code === 'not_found') return
+    if (this.#hasStarted && showsLackOf('events', error)) return
     // Keep retrying, because an expired token in the key file may still be replaced.
     if (this.#hasStarted && error.code === 'unauthenticated' && this.#deps.environment.hasKeyFile === true) {
       if (!this.#isKeyRejected) this.#options.onKeyRejected?.(error)
