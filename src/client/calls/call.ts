@@ -23,6 +23,7 @@ import type { ErrorResponse } from './responses.ts'
 
 /**
  * The timeout of an attempt at the leader, which responds without forwarding. Electing a new one takes about as long.
+ * node-monitor.ts compares this failure detector with the other two.
  */
 const leaderMaxMs = 1000
 /**

@@ -1,5 +1,6 @@
 // Checks that a multiplexed connection still leads to a working node while long polls wait on it. Behind a load balancer
 // or a DNS name, a probe on another connection may reach another node, so the pings use the connection itself.
+// node-monitor.ts compares this failure detector with the other two.
 //
 // Silence is counted in ticks rather than elapsed time, so a blocked event loop counts as one tick however long it lasts.
 import type { Timer, Timers } from '../shared/clock.ts'
