@@ -2,11 +2,11 @@
 import { elapsedMs, ExchangeError } from '../../client/internal.ts'
 import type { Environment } from '../../client/internal.ts'
 
-/** A timeout that fires this late shows that this process was paused. */
-const pausedAfterMs = 500
+/** A timeout that fires this late shows that this process was stalled. */
+const stalledAfterMs = 500
 
 /**
- * Rejects with an ExchangeError. A timeout during a pause of this process says nothing about the node, so the request is
+ * Rejects with an ExchangeError. A timeout during a stall of this process says nothing about the node, so the request is
  * then sent once more.
  */
 export async function probe(
@@ -19,7 +19,7 @@ export async function probe(
     return await send()
   } catch (error) {
     const lateMs = elapsedMs({ from, to: environment.clock.now() }) - request.timeoutMs
-    if (error instanceof ExchangeError && error.isTimeout && lateMs >= pausedAfterMs) return await send()
+    if (error instanceof ExchangeError && error.isTimeout && lateMs >= stalledAfterMs) return await send()
     throw error
   }
 }
