@@ -5,6 +5,9 @@ import { createInterface } from 'node:readline'
 /** Starts a program from the example's directory and echoes its output. */
 export function startProgram(folder, file, ...args) {
   const child = spawn(process.execPath, [`${folder}/${file}`, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  // Ctrl-C also stops the temporary cluster, so a program that shuts down gracefully would wait for it in vain.
+  process.once('SIGINT', () => process.exit(130))
+  process.once('exit', () => child.kill('SIGKILL'))
   const said = []
   const waiting = new Set()
   createInterface({ input: child.stdout }).on('line', (line) => {

@@ -14,7 +14,7 @@ const election = client.elect('scheduler', {
   },
 })
 
-process.once('SIGTERM', () => void resign())
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void resign())
 
 async function resign() {
   await election.resign()

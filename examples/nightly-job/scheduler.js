@@ -20,5 +20,5 @@ async function writeReport({ run, token, signal }) {
 const when = { cron: '30 2 * * *', timeZone }
 const schedule = client.schedule(job, when, writeReport, { catchUpMs: 48 * 3_600_000, retryMs: 500 })
 
-process.once('SIGTERM', () => void schedule.stop().then(() => client.close()))
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void schedule.stop().then(() => client.close()))
 say({ next: schedule.next })

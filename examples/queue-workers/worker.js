@@ -13,7 +13,7 @@ client.partitions('queue', Number(count), consume, {
   onError: (error, partition) => say({ error: error.code, partition }),
 })
 // Closing hands over each partition as soon as its work has returned.
-process.once('SIGTERM', () => void client.close())
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void client.close())
 
 async function consume({ partition, token, signal }) {
   const file = { path: `${directory}/partition-${partition}.json`, token }

@@ -107,21 +107,22 @@ t.test('the commands and programs work', async (t) => {
   await client.withLock('the end', () => collected)
 })
 
-t.test('the shutdown recipe exits with 0 after SIGTERM, and releases its lock', async (t) => {
-  const recipe = blocks.find(({ page, text }) => page.endsWith('/error-handling.md') && text.includes('SIGTERM'))
-  if (recipe === undefined) throw new Error('no page has the recipe')
-  const endless = { ...recipe, text: recipe.text.replace(/setTimeout\(\d+/, 'setTimeout(600_000') }
-  await using client = new LockClient({ endpoints: [url] })
-  const working = runBlock(endless)
-  await until('the first works', () => client.leader('import'))
-  const waiting = runBlock(endless)
-  await until('the second waits', async () => (await client.inspect('import')).queueLength === 1)
-  for (const running of [waiting, working]) {
-    running.child.kill('SIGTERM')
-    t.same(await running, { code: 0, output: '' })
-  }
-  t.equal(await client.leader('import'), null)
-})
+for (const signal of ['SIGTERM', 'SIGINT'] as const)
+  t.test(`the shutdown recipe exits with 0 after ${signal}, and releases its lock`, async (t) => {
+    const recipe = blocks.find(({ page, text }) => page.endsWith('/error-handling.md') && text.includes('SIGTERM'))
+    if (recipe === undefined) throw new Error('no page has the recipe')
+    const endless = { ...recipe, text: recipe.text.replace(/setTimeout\(\d+/, 'setTimeout(600_000') }
+    await using client = new LockClient({ endpoints: [url] })
+    const working = runBlock(endless)
+    await until('the first works', () => client.leader('import'))
+    const waiting = runBlock(endless)
+    await until('the second waits', async () => (await client.inspect('import')).queueLength === 1)
+    for (const running of [waiting, working]) {
+      running.child.kill(signal)
+      t.same(await running, { code: 0, output: '' })
+    }
+    t.equal(await client.leader('import'), null)
+  })
 
 t.test('no example renews, changes or releases a lock that another client holds', async (t) => {
   await using client = new LockClient({ endpoints: [url] })
