@@ -1,10 +1,11 @@
 // Tests installing from source with npm: as a git dependency, and as a checkout without dev dependencies.
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import t from 'tap'
 import { root } from '../support/compiled.ts'
-import { createProject, version } from './projects.ts'
+import { createProject, installTools, version } from './projects.ts'
+import type { Project } from './projects.ts'
 
 const builders = [
   'typescript',
@@ -17,8 +18,9 @@ const builders = [
   'wasmoon-lua5.1',
 ]
 
-t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
-  const checkout = createProject(t)
+const checkout = createProject(t)
+
+t.before(() => {
   // Copy the working tree, including uncommitted changes.
   const files = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], { cwd: root, encoding: 'utf8' })
   for (const file of files.split('\n').filter(Boolean)) cpSync(join(root, file), join(checkout.directory, file))
@@ -32,10 +34,32 @@ t.test('npm installs it from git with its code, and a checkout without the compi
   checkout.run('git', 'init', '-q')
   checkout.run('git', 'add', '.')
   checkout.run('git', ...author, 'commit', '-q', '-m', 'test')
+})
 
-  const project = createProject(t)
-  project.run('npm', 'install', '--no-audit', `git+file://${checkout.directory}`)
+/** Follows the installation guide. */
+function installFromGit(project: Project): void {
+  const guide = readFileSync(join(root, 'docs/guides/installing.md'), 'utf8')
+  const commands = /^### Install from a git URL$.*?^```console\n(.*?)^```$/ms.exec(guide)?.[1] ?? 'false'
+  project.run(
+    'sh',
+    '-ec',
+    commands.replaceAll(/^\$ /gm, '').replace(/git\+https:\S+/, `--no-audit git+file://${checkout.directory}`),
+  )
   project.add('cluster.mjs')
+}
+
+t.test('npm 12 installs it from git, also from the lock file', async (t) => {
+  const node = join(root, 'node_modules/.cache/holdfast-node/26/bin')
+  const project = createProject(t).using([installTools(t, 'npm@12'), node].join(delimiter))
+  t.match(project.run('npm', '--version'), /^12\./)
+  installFromGit(project)
+  project.run('npm', 'ci', '--no-audit')
+  t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
+})
+
+t.test('npm installs it from git with its code, and a checkout without the compiler', async (t) => {
+  const project = createProject(t)
+  installFromGit(project)
   t.equal(project.run('node', 'cluster.mjs'), 'three nodes, two locks\n')
 
   checkout.run('npm', 'ci', '--omit=dev', '--no-audit')
