@@ -1,4 +1,4 @@
-// `holdfast status`: prints a table of all nodes, warns about shortages, pending upgrades and access control problems,
+// `holdfast status`: prints a table of all nodes, warns about shortages, limits, pending upgrades and access control problems,
 // and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
@@ -46,6 +46,7 @@ export function addStatus(program: Command): void {
     output.result({ leader, nodes }, () => statusLines(nodes))
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
+    for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
     for (const remark of quarantineRemarks(nodes, leader)) output.remark(remark)
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
@@ -107,6 +108,18 @@ function slownessRemarks(node: NodeStatus): readonly string[] {
   const { self, members } = node.view
   const cause = members.find(({ id }) => id === self)?.slowness
   return cause === undefined ? [] : [printable(`${self} is slower than the other members (cause: ${cause})`)]
+}
+
+/** Every node reports the limits of the cluster, so they are taken from one: the leader, if its release reports limits. */
+function limitRemarks(nodes: readonly NodeStatus[], leader: string | null): readonly string[] {
+  const views = nodes.flatMap((node) => (node.kind === 'answered' && node.view.nearLimits ? [node.view] : []))
+  const reporter = views.find(({ self }) => self === leader) ?? views[0]
+  return views.flatMap((view) =>
+    (view.nearLimits ?? []).flatMap(({ scope, detail }) => {
+      if (scope !== 'cluster') return [printable(`${view.self}: ${detail}`)]
+      return view === reporter ? [printable(detail)] : []
+    }),
+  )
 }
 
 /** Only the leader is sure to know whether a quarantine has ended. Without one, the other nodes report theirs. */
