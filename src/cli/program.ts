@@ -24,6 +24,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
     'retry-run': async () => (await import('./commands/jobs.ts')).addRetryRun,
     'run-now': async () => (await import('./commands/jobs.ts')).addRunNow,
     'forget-run': async () => (await import('./commands/jobs.ts')).addForgetRun,
+    'forget-jobs': async () => (await import('./commands/forget-jobs.ts')).addForgetJobs,
     'retire-group': async () => (await import('./commands/partitions.ts')).addRetireGroup,
   },
   Inspection: {

@@ -4,6 +4,7 @@ import { InvalidArgumentError } from 'commander'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { Operations } from '../../client/internal.ts'
+import { forEachConcurrently } from '../common/concurrency.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -26,9 +27,6 @@ interface CloseFlags extends ConnectionFlags {
 
 /** A session without its metadata, which could add up to gigabytes over all sessions. */
 type SelectedSession = Pick<SessionSummary, 'session' | 'name' | 'identity' | 'requests'>
-
-/** Concurrent requests: enough to fill batched log entries, and few enough not to starve other clients. */
-const concurrencyMax = 64
 
 export function addCloseSessions(program: Command): void {
   const command = withExamples(
@@ -146,21 +144,4 @@ async function hasLock(operations: Operations, session: string, prefix: string):
     if (isHoldfastError(error) && error.code === 'session_ended') return false
     throw error
   }
-}
-
-/** Runs `call` concurrently for the sessions. After a failure it starts no more calls and awaits those in flight. */
-async function forEachConcurrently(
-  sessions: readonly SelectedSession[],
-  call: (selected: SelectedSession) => Promise<void>,
-): Promise<void> {
-  const rest = sessions.values()
-  const failures: unknown[] = []
-  const work = async (): Promise<void> => {
-    for (const selected of rest) {
-      if (failures.length > 0) return
-      await call(selected).catch((error: unknown) => failures.push(error))
-    }
-  }
-  await Promise.all(Array.from({ length: concurrencyMax }, work))
-  if (failures.length > 0) throw failures[0]
 }

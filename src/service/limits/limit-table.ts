@@ -61,7 +61,7 @@ function ofFullestIdentity(usageOf: (table: LockState, identity: string) => numb
 }
 
 const itemInJobName =
-  "If job names contain the ID of an item, move it into the run's name, and delete the finished jobs with " +
+  'If job names contain the ID of an item, deduplicate the items in your database instead. Delete finished jobs with ' +
   '`holdfast forget-jobs PREFIX --older-than AGE`'
 const tooManyCalls = 'Limit the concurrency of the clients, or spread them over the nodes'
 
