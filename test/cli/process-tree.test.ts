@@ -1,5 +1,5 @@
 // Tests which processes count as part of a command, using a temporary directory as a fake /proc.
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -28,12 +28,19 @@ interface FakeProcess {
 }
 
 /** Creates a fake /proc in which the test starts and ends processes. */
-function system(t: Test) {
+function system(t: Test, { mountOptions = 'rw' } = {}) {
   const folder = temporaryDirectory(t)
+  mkdirSync(join(folder, 'self'))
+  writeFileSync(join(folder, 'self/mounts'), `proc /proc proc ${mountOptions} 0 0\n`)
+  /** The group of every process that exists, whether /proc shows it or not. */
+  const groups = new Map<number, number>()
+  const processes = new ProcFs(folder)
+  processes.exists = (target) => groups.has(target) || [...groups.values()].includes(-target)
+  const unlist = (pid: number): void => rmSync(join(folder, String(pid)), { recursive: true, force: true })
   return {
     /** The pids are invented, so no signal may really be sent. */
     sent: t.capture(process, 'kill', () => true),
-    processes: new ProcFs(folder),
+    processes,
     start({
       pid,
       session,
@@ -46,6 +53,7 @@ function system(t: Test) {
       flags = 0,
       environment = 'A=b\0',
     }: FakeProcess): void {
+      groups.set(pid, session)
       const home = join(folder, String(pid))
       mkdirSync(join(home, 'task', String(pid + 1)), { recursive: true })
       const fields = [
@@ -82,7 +90,16 @@ function system(t: Test) {
     },
     /** Makes the process's environment unreadable, like that of another user's process. */
     hide: (pid: number): void => rmSync(join(folder, String(pid), 'environ')),
-    end: (pid: number): void => rmSync(join(folder, String(pid)), { recursive: true }),
+    /** Starts a process that /proc omits, or turns a visible process into one. Only a visible parent may be given. */
+    startHidden({ pid, session, parent }: Pick<FakeProcess, 'pid' | 'session' | 'parent'>): void {
+      groups.set(pid, session)
+      unlist(pid)
+      if (parent !== undefined) appendFileSync(join(folder, `${parent}/task/${parent + 1}/children`), `${pid} `)
+    },
+    end(pid: number): void {
+      groups.delete(pid)
+      unlist(pid)
+    },
   }
 }
 
@@ -414,4 +431,90 @@ t.test('a shell is killed before its children, so that it cannot start its next 
     sent.args().map(([pid]) => pid),
     [leader, 101, 7],
   )
+})
+
+const hidepid = { mountOptions: 'rw,relatime,hidepid=invisible' }
+
+for (const sharedSession of [null, 50])
+  for (const startedAt of [0, 5]) {
+    const where = sharedSession === null ? 'without a terminal' : 'at a terminal'
+    const when = startedAt === 0 ? 'from its start' : 'after its start'
+    t.test(`${where}, a command that /proc hides ${when} is signaled, and is not gone until it exits`, async (t) => {
+      const { processes, startHidden, end, sent } = system(t)
+      startHidden({ pid: leader, session: sharedSession ?? leader })
+      const tree = new ProcessTree(mark, processes)
+      tree.started({ pid: leader, startedAt, sharedSession })
+      const target = sharedSession === null ? -leader : leader
+      tree.signal(tree.scan(), 'SIGTERM')
+      t.same(sent.args(), [[target, 'SIGTERM']])
+      // The watchdog assumes this as soon as `run` is gone.
+      tree.leaderReaped()
+      tree.kill()
+      t.same(sent.args()[0], [target, 'SIGKILL'])
+      t.notOk(tree.isGone)
+      t.equal(tree.mayBeIncomplete, sharedSession !== null)
+      end(leader)
+      t.same(pidsOf(tree), [])
+      t.ok(tree.isGone)
+    })
+  }
+
+t.test('a hidden command keeps its children, and stays a member when it becomes visible', async (t) => {
+  const { processes, start, startHidden } = system(t, hidepid)
+  startHidden({ pid: leader, session: 50 })
+  const tree = new ProcessTree(mark, processes)
+  tree.started({ pid: leader, startedAt: 0, sharedSession: 50 })
+  start({ pid: 101, session: 50, parent: leader })
+  t.same(pidsOf(tree), [leader, 101])
+  start({ pid: leader, session: 50 })
+  t.same(pidsOf(tree), [leader, 101])
+})
+
+t.test('a hidden child is killed after its shell and outlives it as a member, unlike a hidden bystander', async (t) => {
+  const { processes, start, startHidden, end, sent } = system(t, hidepid)
+  start({ pid: 50, session: 50 })
+  start({ pid: leader, session: 50 })
+  startHidden({ pid: 101, session: 50, parent: leader })
+  startHidden({ pid: 102, session: 50, parent: 50 })
+  const tree = new ProcessTree(mark, processes)
+  tree.started({ ...ownSession, sharedSession: 50 })
+  tree.kill()
+  t.same([...new Set(sent.args().map(([pid]) => pid))], [leader, 101])
+  end(leader)
+  tree.leaderReaped()
+  t.same(pidsOf(tree), [101])
+  end(101)
+  t.same(pidsOf(tree), [])
+})
+
+t.test("a hidden orphan that was never seen is found by the command's group", async (t) => {
+  const { processes, start, startHidden, end, sent } = system(t, hidepid)
+  const tree = new ProcessTree(mark, processes)
+  tree.started(ownSession)
+  start({ pid: 101, session: leader })
+  startHidden({ pid: 102, session: leader })
+  tree.leaderReaped()
+  t.same(pidsOf(tree), [101])
+  end(101)
+  tree.kill()
+  t.same(sent.args()[0], [-leader, 'SIGKILL'])
+  t.notOk(tree.isGone)
+  end(102)
+  t.same(pidsOf(tree), [])
+  startHidden({ pid: leader, session: leader })
+  t.same(pidsOf(tree), [], 'a later group with the same id is foreign')
+})
+
+t.test("a zombie in the command's group delays its end only with hidepid, and only until SIGKILL", async (t) => {
+  for (const options of [{}, hidepid])
+    t.test(options === hidepid ? 'with hidepid' : 'without hidepid', async (t) => {
+      const { processes, start } = system(t, options)
+      const tree = new ProcessTree(mark, processes)
+      tree.started(ownSession)
+      start({ pid: 101, session: leader, state: 'Z' })
+      tree.leaderReaped()
+      t.equal(tree.isGone, options !== hidepid)
+      tree.kill()
+      t.ok(tree.isGone)
+    })
 })

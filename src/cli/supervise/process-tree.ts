@@ -10,8 +10,12 @@
 // order, and a child exists before its parent exits, so every listing contains a process of the command while any is
 // alive. The command is therefore gone if every listed process is foreign or was already dead. If a process exits
 // before we have classified it, the listing is inconclusive and we list again.
-import { ProcFs } from './procfs.ts'
-import type { Process } from './procfs.ts'
+//
+// With `hidepid`, /proc omits live processes, so absence from it proves nothing. A process that is known to belong to the
+// command remains a member until the kernel says that its pid is unused, and so does the command's own process group.
+// The main process is known from the start, and other hidden processes are found as the children of visible ones.
+import { hiddenProcess, ProcFs } from './procfs.ts'
+import type { Placement, Process } from './procfs.ts'
 
 /** The environment variable with the marks of all enclosing `holdfast run` invocations, outermost first. */
 export const markVariable = 'HOLDFAST_RUN'
@@ -38,14 +42,17 @@ export const trackEveryMs = 500
 /** The command's main process. */
 export interface Leader {
   readonly pid: number
-  /** As in `Process`, or 0 without /proc. */
+  /** As in `Process`, or 0 if /proc is missing or hides the process. */
   readonly startedAt: number
   /** The session that it shares with `run` and foreign processes, or null if it leads its own session and group. */
   readonly sharedSession: number | null
 }
 
-/** A process of the command. Without /proc, one member stands for its whole process group. */
-export type Member = Pick<Process, 'pid' | 'parent' | 'group' | 'session' | 'startedAt' | 'name' | 'caughtSignals'>
+/**
+ * A process of the command. Without /proc, one member stands for its whole process group. A negative pid stands for the
+ * hidden rest of that group.
+ */
+export type Member = Placement & Pick<Process, 'name' | 'caughtSignals' | 'isHidden'>
 
 export function isMark(text: string): boolean {
   return markPattern.test(text)
@@ -69,6 +76,8 @@ export class ProcessTree {
   /** The other pids of the last scan. */
   #foreign = new Set<number>()
   #emptyScans = 0
+  #isKilled = false
+  #hasSeenHidden = false
 
   /** `mark` is the 32 hex digits that all of the command's processes inherit in `markVariable`. */
   constructor(mark: string, processes: ProcFs | null = ProcFs.ofThisSystem()) {
@@ -82,10 +91,20 @@ export class ProcessTree {
     return this.#emptyScans >= emptyScansMax
   }
 
+  /** Whether descendants may have been missed: those of a hidden process can be found only in the command's own group. */
+  get mayBeIncomplete(): boolean {
+    return this.#hasSeenHidden && this.#leader?.sharedSession !== null
+  }
+
   started(leader: Leader): void {
+    const { pid, startedAt, sharedSession } = leader
     this.#leader = leader
     this.#foreign.clear()
-    if (leader.sharedSession === null) this.#sessions.add(leader.pid)
+    if (sharedSession === null) this.#sessions.add(pid)
+    if (this.#processes === null) return
+    const group = sharedSession === null ? pid : (this.#processes.read(process.pid)?.group ?? 0)
+    const unread = hiddenProcess({ pid, parent: 0, group, session: sharedSession ?? pid, startedAt })
+    this.#known.set(pid, { ...unread, isHidden: startedAt === 0 })
   }
 
   /** Must be called as soon as the command's main process has been reaped, or may have been. */
@@ -162,6 +181,9 @@ export class ProcessTree {
     if (group !== null) sendSignal(-group, 'SIGKILL')
     const tracked = this.#members()
     this.signal(tracked, 'SIGKILL')
+    // A hidden process may have left the group that it is assumed to be in.
+    for (const { pid, isHidden } of tracked) if (isHidden) sendSignal(pid, 'SIGKILL')
+    this.#isKilled = true
     const missed = this.scan().filter((member) => !tracked.some((other) => isSameProcess(member, other)))
     this.signal(missed, 'SIGKILL')
     for (const { pid } of this.#newestMembers()) if (!this.#known.has(pid)) sendSignal(pid, 'SIGKILL')
@@ -192,7 +214,26 @@ export class ProcessTree {
   #reservedGroup(): number | null {
     const leader = this.#leader
     if (leader === null || this.#isLeaderReaped || leader.sharedSession !== null) return null
-    return isSameProcess(this.#processes?.read(leader.pid) ?? leader, leader) ? leader.pid : null
+    const now = this.#processes?.read(leader.pid) ?? leader
+    return leader.startedAt === 0 || isSameProcess(now, leader) ? leader.pid : null
+  }
+
+  /** The id of the command's own session and group, as long as that group may contain hidden processes. */
+  #opaqueGroup(): number | null {
+    const group = this.#leader?.pid
+    if (group === undefined || this.#leader?.sharedSession !== null || !this.#sessions.has(group)) return null
+    return this.#processes?.hasHidepid === true && this.#processes.exists(-group) ? group : null
+  }
+
+  /**
+   * Returns a member for the command's own group if no known process explains why that group still exists. A zombie
+   * explains it only after SIGKILL, which has also reached any hidden process beside it.
+   */
+  #hiddenRestOfGroup(): readonly Member[] {
+    const group = this.#opaqueGroup()
+    if (group === null) return []
+    if ([...this.#known.values()].some((one) => one.group === group && (!one.isDead || this.#isKilled))) return []
+    return [hiddenProcess({ pid: -group, parent: group, group, session: group, startedAt: 0 })]
   }
 
   /**
@@ -200,9 +241,8 @@ export class ProcessTree {
    * nested `run` is spared: it exits by itself once it has killed its own command.
    */
   #members(): readonly Member[] {
-    return [...this.#known.values()]
-      .filter((found) => !found.isDead && !isWatchdog(found))
-      .sort((a, b) => a.startedAt - b.startedAt || a.pid - b.pid)
+    const alive = [...this.#known.values()].filter((found) => !found.isDead && !isWatchdog(found))
+    return [...alive.sort((a, b) => a.startedAt - b.startedAt || a.pid - b.pid), ...this.#hiddenRestOfGroup()]
   }
 
   /** Replaces `#known` and `#foreign`. Returns whether the listings were conclusive. */
@@ -226,6 +266,10 @@ export class ProcessTree {
         if (found !== null && isOurs === true) this.#add(found)
         else if (found !== null) others.set(pid, found)
       }
+      for (const earlier of before.values()) {
+        const unlisted = this.#known.has(earlier.pid) ? null : this.#reread(earlier)
+        if (unlisted !== null) this.#add(unlisted)
+      }
       this.#addRelatives([...others.values()])
       if (this.#members().length > 0) break
     }
@@ -236,7 +280,7 @@ export class ProcessTree {
   #isOurs(found: Process, processes: ProcFs): boolean | null {
     const leader = this.#leader
     if (found.startedAt < (leader?.startedAt ?? 0)) return false
-    if (isSameProcess(found, leader) || this.#sessions.has(found.session)) return true
+    if (this.#sessions.has(found.session)) return true
     if (found.isDead) return null
     if (found.session === leader?.sharedSession && processes.lockLimitOf(found.pid)?.soft === markAsLimit(this.#mark))
       return true
@@ -250,11 +294,30 @@ export class ProcessTree {
       const isChild = (this.#known.get(parent)?.startedAt ?? Infinity) <= startedAt
       return !this.#known.has(pid) && (isChild || this.#sessions.has(session))
     })
+    relatives.push(...this.#newHiddenChildren())
     for (const relative of relatives) this.#add(relative)
     if (relatives.length > 0) this.#addRelatives(candidates)
   }
 
+  #newHiddenChildren(): readonly Process[] {
+    const processes = this.#processes
+    if (processes?.hasHidepid !== true) return []
+    return [...this.#known.values()].flatMap((parent) =>
+      processes
+        .childrenOf(parent.pid)
+        .filter((pid) => !this.#known.has(pid) && processes.read(pid) === null)
+        .flatMap((pid) => this.#inspectHidden({ ...parent, pid, parent: parent.pid }) ?? []),
+    )
+  }
+
+  /** Returns null if the pid is unused. The process is assumed to be where it started, unless it leads a group. */
+  #inspectHidden({ pid, parent, group, session, startedAt }: Placement): Process | null {
+    if (this.#processes?.exists(pid) !== true) return null
+    return hiddenProcess({ pid, parent, group: this.#processes.exists(-pid) ? pid : group, session, startedAt })
+  }
+
   #add(found: Process): void {
+    this.#hasSeenHidden ||= found.isHidden
     this.#known.set(found.pid, found)
     this.#foreign.delete(found.pid)
     if (found.session === found.pid) this.#sessions.add(found.session)
@@ -265,7 +328,7 @@ export class ProcessTree {
    * scan finds a process in it that the previous scan also found.
    */
   #forgetEndedSessions(): void {
-    const alive = new Set([this.#reservedGroup()])
+    const alive = new Set([this.#reservedGroup() ?? this.#opaqueGroup()])
     for (const known of this.#known.values())
       if (!alive.has(known.session) && this.#reread(known)?.session === known.session) alive.add(known.session)
     for (const session of this.#sessions) if (!alive.has(session)) this.#sessions.delete(session)
@@ -273,23 +336,24 @@ export class ProcessTree {
 
   #reread(member: Member): Process | null {
     const now = this.#processes?.read(member.pid) ?? null
-    return isSameProcess(member, now) ? now : null
+    if (now === null) return this.#inspectHidden(member)
+    return isSameProcess(now, member) ? now : null
   }
 
   #scanGroup(pid: number): readonly Member[] {
     const isAlive = this.#sessions.has(pid) && sendSignal(-pid, 0)
     if (!isAlive) this.#sessions.clear()
     this.#emptyScans = isAlive ? 0 : emptyScansMax
-    const group = { pid, parent: 0, group: pid, session: pid, startedAt: 0, name: 'process group', caughtSignals: 0 }
-    return isAlive ? [group] : []
+    const group = { pid, parent: 0, group: pid, session: pid, startedAt: 0 }
+    return isAlive ? [{ ...group, name: 'process group', caughtSignals: 0, isHidden: false }] : []
   }
 }
 
-type Identity = Pick<Process, 'pid' | 'startedAt'>
+type Identity = Pick<Process, 'pid' | 'startedAt'> & Partial<Pick<Process, 'isHidden'>>
 
-/** Compares the start times too, because pids are reused. */
-function isSameProcess(one: Identity, other: Identity | null | undefined): boolean {
-  return one.pid === other?.pid && one.startedAt === other.startedAt
+/** Compares the start times too, because pids are reused. That of a process which was hidden may be unknown. */
+function isSameProcess(one: Identity, earlier: Identity | undefined): boolean {
+  return one.pid === earlier?.pid && (one.startedAt === earlier.startedAt || earlier.isHidden === true)
 }
 
 function isWatchdog({ name }: Process): boolean {

@@ -26,6 +26,25 @@ export interface Process {
   readonly isDead: boolean
   /** The main thread has exited, so /proc shows the process as a zombie although other threads still run. */
   readonly isWithoutMainThread: boolean
+  /** The process exists, but /proc does not show it. Its other fields are then estimates. */
+  readonly isHidden: boolean
+}
+
+export type Placement = Pick<Process, 'pid' | 'parent' | 'group' | 'session' | 'startedAt'>
+
+/** Describes a live process of which nothing can be read. */
+export function hiddenProcess(placement: Placement): Process {
+  return {
+    ...placement,
+    name: 'hidden process',
+    hasTerminal: false,
+    caughtSignals: 0,
+    hasNoEnvironment: true,
+    isExiting: false,
+    isDead: false,
+    isWithoutMainThread: false,
+    isHidden: true,
+  }
 }
 
 export interface Descriptor {
@@ -38,6 +57,7 @@ export interface Descriptor {
 
 export class ProcFs {
   readonly #directory: string
+  #hasHidepid: boolean | undefined
 
   constructor(directory: string) {
     this.#directory = directory
@@ -48,6 +68,29 @@ export class ProcFs {
     return orNull(() => readlinkSync('/proc/self')) === String(process.pid) ? new ProcFs('/proc') : null
   }
 
+  /**
+   * Whether /proc is mounted with `hidepid`. It then hides the processes of other users, and also the user's own if they
+   * are setuid, have file capabilities or forbid core dumps.
+   */
+  get hasHidepid(): boolean {
+    return (this.#hasHidepid ??= /^\S+ \/proc proc \S*\bhidepid=/m.test(this.#text('self/mounts')))
+  }
+
+  /** Whether a pid, or a negated group id, is in use. It asks the kernel directly, which hides nothing. */
+  exists(target: number): boolean {
+    try {
+      return process.kill(target, 0)
+    } catch (error) {
+      return error instanceof Error && 'code' in error && error.code === 'EPERM'
+    }
+  }
+
+  /** Returns the pids of a visible process's children, including the hidden ones. */
+  childrenOf(pid: number): readonly number[] {
+    const threads = orNull(() => readdirSync(`${this.#directory}/${pid}/task`)) ?? []
+    return threads.flatMap((id) => this.#text(`${pid}/task/${id}/children`).match(/\d+/g) ?? []).map(Number)
+  }
+
   /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */
   ids(): readonly number[] {
     const ids = readdirSync(this.#directory).map(Number)
@@ -56,7 +99,7 @@ export class ProcFs {
 
   /** Returns the id that the kernel assigned last, to a process or a thread, or 0 if it is unknown. */
   newestId(): number {
-    return Number(orNull(() => readFileSync(`${this.#directory}/loadavg`, 'latin1').split(' ')[4])) || 0
+    return Number(this.#text('loadavg').split(' ')[4]) || 0
   }
 
   /**
@@ -80,8 +123,7 @@ export class ProcFs {
 
   /** Returns RLIMIT_LOCKS, where each value is a decimal number or `unlimited`. Returns null if it cannot be read. */
   lockLimitOf(pid: number): { readonly soft: string; readonly hard: string } | null {
-    const limits = orNull(() => readFileSync(`${this.#directory}/${pid}/limits`, 'latin1'))
-    const [, soft, hard] = /^Max file locks +(\w+) +(\w+)/m.exec(limits ?? '') ?? []
+    const [, soft, hard] = /^Max file locks +(\w+) +(\w+)/m.exec(this.#text(`${pid}/limits`)) ?? []
     return soft === undefined || hard === undefined ? null : { soft, hard }
   }
 
@@ -94,7 +136,7 @@ export class ProcFs {
     })
   }
 
-  /** Returns null if the process does not exist. */
+  /** Returns null if the process does not exist, or is hidden. */
   read(pid: number): Process | null {
     try {
       const stat = readFileSync(`${this.#directory}/${pid}/stat`, 'latin1')
@@ -119,10 +161,16 @@ export class ProcFs {
         isExiting: (flags & exitingFlag) !== 0 && !isWithoutMainThread,
         isDead: field(3) === 'X' || (isZombie && !isWithoutMainThread),
         isWithoutMainThread,
+        isHidden: false,
       }
     } catch {
       return null
     }
+  }
+
+  /** Returns the content of a file, or an empty string if it cannot be read. */
+  #text(file: string): string {
+    return orNull(() => readFileSync(`${this.#directory}/${file}`, 'latin1')) ?? ''
   }
 }
 

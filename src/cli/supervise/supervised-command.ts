@@ -144,8 +144,13 @@ export class SupervisedCommand {
     this.#options.lock.signal.removeEventListener('abort', this.#check)
     if (!this.#isGone) return { kind: 'lost', hasSurvivors: true }
     this.#options.watchdog.done()
-    if (isLost || (await wasKilled)) return { kind: 'lost' }
-    return { kind: 'ended', code: signal === null ? (exitCode ?? 1) : signalCode(signal) }
+    if (!(isLost || (await wasKilled)))
+      return { kind: 'ended', code: signal === null ? (exitCode ?? 1) : signalCode(signal) }
+    if (this.#tree.mayBeIncomplete)
+      this.#options.warn(
+        '/proc hid a process of the command, whose children may still be running. To stop them too, use `setsid --wait holdfast ...`',
+      )
+    return { kind: 'lost' }
   }
 
   deliver(signal: NodeJS.Signals): void {
@@ -310,7 +315,9 @@ function catches({ caughtSignals }: Member, signal: NodeJS.Signals): boolean {
 }
 
 function namesOf(members: readonly Member[]): string {
-  const names = members.slice(0, namesMax).map(({ name, pid }) => `${printable(name)} (pid ${pid})`)
+  const names = members
+    .slice(0, namesMax)
+    .map(({ name, pid }) => `${printable(name)} (${pid > 0 ? `pid ${pid}` : `in group ${-pid}`})`)
   return `${names.join(', ')}${members.length > namesMax ? ` and ${members.length - namesMax} more` : ''}`
 }
 
