@@ -1,6 +1,6 @@
-// Tests what `holdfast run` concludes when it resumes after a suspension, with a real command and a real watchdog.
+// Tests the supervision of a real command, with a real watchdog and a lock that the test controls.
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
@@ -9,24 +9,30 @@ import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { compiled } from '../support/compiled.ts'
 import { isAlive, pidIn } from '../support/processes/command-line.ts'
+import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 // Only the compiled module finds the watchdog's program.
 const { WatchdogLink } = await import(compiled('src/cli/supervise/watchdog-link.js'))
 
-/** Starts a command that exits with 0 on SIGUSR1. The test decides how long the lock remains valid. */
-async function supervise(t: Test) {
+/** It exits with 0 on SIGUSR1. */
+const idle = `trap 'exit 0' USR1; echo $$ >pid; while :; do sleep 0.05; done`
+
+/** Starts a script that writes a pid to the file `pid`. The test decides how long the lock remains valid. */
+async function supervise(t: Test, script = idle, directory = temporaryDirectory(t)) {
   const mark = randomBytes(16).toString('hex')
-  const warn = (message: string) => t.comment(message)
+  const warnings: string[] = []
+  const warn = (message: string) => void warnings.push(message)
   const watchdog = await WatchdogLink.start(mark, warn)
   const lease = { remainingMs: 60_000 }
   const lock = { name: 'job', token: 1, signal: new AbortController().signal, remainingMs: () => lease.remainingMs }
-  const file = join(temporaryDirectory(t), 'pid')
-  const command = ['sh', '-c', `trap 'exit 0' USR1; echo $$ > ${file}; while :; do sleep 0.05; done`]
+  const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
   const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs: 0 }
   const supervised = await startSupervised({ ...options, lock, warn, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
-  return { ended: supervised.end(), pid: await pidIn(file), lease, passDeadline, watchdog }
+  const ended = supervised.end()
+  t.teardown(async () => void (supervised.deliver('SIGKILL'), await ended))
+  return { supervised, ended, pid: await pidIn(join(directory, 'pid')), lease, passDeadline, watchdog, warnings }
 }
 
 /** Blocks the event loop, as a suspension does. */
@@ -63,4 +69,56 @@ t.test("a command that succeeded before the watchdog's deadline has not lost a l
   passDeadline()
   while (written() === before);
   t.same(await ended, { kind: 'ended', code: 0 })
+})
+
+/** Prints each signal that it handles. Like a runtime, it may catch further signals. */
+const server = `$| = 1;
+  $SIG{$_} = sub { print "$_[0]\\n" } for @ARGV, 'WINCH';
+  open(my $file, '>', 'pid'); print $file "$$\\n"; close $file;
+  sleep 1 while -e 'pid'`
+
+for (const [signal, runtime] of [
+  ['SIGHUP', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
+  ['SIGUSR1', `'${process.execPath}' -e 'console.log(process.pid); setTimeout(() => {}, 1e6)' >runtime`],
+  ['SIGUSR2', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
+] as const) {
+  const name = signal.slice('SIG'.length)
+
+  t.test(`${signal} reaches a server behind a wrapper, and no worker that does not handle it`, async (t) => {
+    const directory = temporaryDirectory(t)
+    writeFileSync(join(directory, 'server'), server)
+    const workers = `sh -c 'echo $$ >plain; exec sleep 1000' & ${runtime} &`
+    const script = `trap : ${name}; ${workers} perl server ${name} >out; true`
+    const { supervised, warnings } = await supervise(t, script, directory)
+    const pids = await Promise.all(['plain', 'runtime'].map((file) => pidIn(join(directory, file))))
+    const sent = t.capture(process, 'kill', process.kill.bind(process))
+    supervised.deliver(signal)
+    t.notOk(
+      sent.args().some(([target, sent]) => sent === signal && (target < 0 || pids.includes(target))),
+      'the workers are spared',
+    )
+    supervised.deliver('SIGWINCH')
+    const output = () => readFileSync(join(directory, 'out'), 'utf8')
+    await until('the server has got SIGWINCH', async () => output().includes('WINCH'))
+    t.equal(output(), `${name}\nWINCH\n`, 'the server reloads once')
+    t.match(warnings, [new RegExp(`might harm: \\w+ \\(pid ${pids[1]}\\)\\. `)])
+  })
+}
+
+t.test('a command gets a reload signal even if its runtime catches all signals', async (t) => {
+  const script = `exec bash -c 'trap : EXIT; trap "exit 7" HUP; echo $$ >pid; while :; do sleep 0.05; done'`
+  const { supervised, ended } = await supervise(t, script)
+  supervised.deliver('SIGHUP')
+  t.same(await ended, { kind: 'ended', code: 7 })
+})
+
+t.test('a SIGHUP that the command does not handle reaches all its processes', async (t) => {
+  const { supervised, ended } = await supervise(t, `sh -c 'echo $$ >pid; exec sleep 1000'; true`)
+  const sent = t.capture(process, 'kill', process.kill.bind(process))
+  supervised.deliver('SIGHUP')
+  t.same(
+    sent.args().map(([target, signal]) => [target < 0, signal]),
+    [[true, 'SIGHUP']],
+  )
+  t.same(await ended, { kind: 'ended', code: 129 })
 })

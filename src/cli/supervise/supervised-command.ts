@@ -4,7 +4,6 @@
 // deadline. The watchdog enforces this if this process cannot. Processes that the command leaves behind get some time to
 // finish, and are then terminated too, so that none runs once the lock is free.
 import { once } from 'node:events'
-import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import type { ChildProcess } from 'node:child_process'
@@ -27,6 +26,7 @@ import {
   trackEveryMs,
 } from './process-tree.ts'
 import type { Leader, Member } from './process-tree.ts'
+import { catches, planReload } from './reload.ts'
 import { signalCode } from './signals.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
 
@@ -57,8 +57,6 @@ const killingMaxMs = 10_000
 const quietMs = 2000
 const slowScanEveryMs = 200
 const namesMax = 10
-/** Servers use these signals to reload or to reopen their logs. They would kill a worker that has no handler. */
-const reloadSignals: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGUSR1', 'SIGUSR2']
 
 /** Starts the command, and resolves before any signal handler can run. Rejects if it cannot be spawned. */
 export async function startSupervised(options: CommandOptions): Promise<SupervisedCommand> {
@@ -183,9 +181,13 @@ export class SupervisedCommand {
     for (const member of all)
       if (signal === 'SIGTERM' || (signal === 'SIGINT' && catches(member, signal))) this.#stopping.add(member.pid)
     const due = all.filter((member) => member.group !== shared || !(hasReachedGroup || this.#tree.isNested(member)))
-    const main = due.find(({ pid }) => pid === this.#leader.pid)
-    if (main !== undefined && reloadSignals.includes(signal) && catches(main, signal)) sendSignal(main.pid, signal)
-    else this.#tree.signal(due, signal)
+    const reload = planReload(signal, due, this.#leader.pid)
+    if (reload === null) return this.#tree.signal(due, signal)
+    for (const { pid } of reload.recipients) sendSignal(pid, signal)
+    if (reload.doubtful.length > 0)
+      this.#options.warn(
+        `forwarded ${signal} to the command, but not to processes that it might harm: ${namesOf(reload.doubtful)}. If they need it, the command must pass it on`,
+      )
   }
 
   readonly #check = (): void => {
@@ -308,10 +310,6 @@ export class SupervisedCommand {
         `sent ${signal} to leftover processes, whose work may be incomplete (see --linger): ${namesOf(members)}`,
       )
   }
-}
-
-function catches({ caughtSignals }: Member, signal: NodeJS.Signals): boolean {
-  return (caughtSignals & (1 << (constants.signals[signal] - 1))) !== 0
 }
 
 function namesOf(members: readonly Member[]): string {
