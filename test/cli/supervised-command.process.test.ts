@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
+import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
 import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { compiled } from '../support/compiled.ts'
@@ -19,7 +20,7 @@ const { WatchdogLink } = await import(compiled('src/cli/supervise/watchdog-link.
 const idle = `trap 'exit 0' USR1; echo $$ >pid; while :; do sleep 0.05; done`
 
 /** Starts a script that writes a pid to the file `pid`. The test decides how long the lock remains valid. */
-async function supervise(t: Test, script = idle, directory = temporaryDirectory(t)) {
+async function supervise(t: Test, script = idle, { directory = temporaryDirectory(t), lingerMs = 0 } = {}) {
   const mark = randomBytes(16).toString('hex')
   const warnings: string[] = []
   const warn = (message: string) => void warnings.push(message)
@@ -27,7 +28,7 @@ async function supervise(t: Test, script = idle, directory = temporaryDirectory(
   const lease = { remainingMs: 60_000 }
   const lock = { name: 'job', token: 1, signal: new AbortController().signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
-  const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs: 0 }
+  const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs }
   const supervised = await startSupervised({ ...options, lock, warn, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()
@@ -89,7 +90,7 @@ for (const [signal, runtime] of [
     writeFileSync(join(directory, 'server'), server)
     const workers = `sh -c 'echo $$ >plain; exec sleep 1000' & ${runtime} &`
     const script = `trap : ${name}; ${workers} perl server ${name} >out; true`
-    const { supervised, warnings } = await supervise(t, script, directory)
+    const { supervised, warnings } = await supervise(t, script, { directory })
     const pids = await Promise.all(['plain', 'runtime'].map((file) => pidIn(join(directory, file))))
     const sent = t.capture(process, 'kill', process.kill.bind(process))
     supervised.deliver(signal)
@@ -122,3 +123,28 @@ t.test('a SIGHUP that the command does not handle reaches all its processes', as
   )
   t.same(await ended, { kind: 'ended', code: 129 })
 })
+
+for (const [lingerMs, limit] of [
+  [60_000, 'for up to 1m00s'],
+  [Infinity, 'until they exit'],
+] as const)
+  t.test(`after one second, run names the leftover processes that keep the lock ${limit}`, async (t) => {
+    const frozen = systemClock.now()
+    let passedMs = 0
+    t.capture(systemClock, 'now', () => ({ monotonicMs: frozen.monotonicMs + passedMs, sinceBootMs: null }))
+    const script = `sh -c 'echo $$ >pid; exec sleep 1000' & until grep -qx sleep /proc/$!/comm; do :; done`
+    const scans = t.capture(ProcessTree.prototype, 'scan', ProcessTree.prototype.scan)
+    const { supervised, ended, pid, warnings } = await supervise(t, script, { lingerMs })
+    await until('the command has exited', async () => supervised.isPastExit)
+    const warningsAt = async (ms: number): Promise<readonly string[]> => {
+      passedMs = ms
+      scans.args()
+      await until('run has looked for processes again', async () => scans.args().length > 0)
+      return warnings
+    }
+    t.same(await warningsAt(990), [])
+    const message = `waiting for leftover processes: sleep (pid ${pid}). They keep the lock ${limit}; --linger 0 stops them at once`
+    t.same(await warningsAt(1010), [message])
+    process.kill(pid, 'SIGKILL')
+    t.same([await ended, warnings], [{ kind: 'ended', code: 0 }, [message]])
+  })

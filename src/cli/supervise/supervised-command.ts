@@ -5,7 +5,6 @@
 // finish, and are then terminated too, so that none runs once the lock is free.
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { isatty } from 'node:tty'
 import type { ChildProcess } from 'node:child_process'
 import { elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
 import type { ClientLock, Lock } from '../../client/internal.ts'
@@ -53,8 +52,9 @@ const sameDeadlineMs = 20
  * this time it is left to the watchdog.
  */
 const killingMaxMs = 10_000
-/** A wait for processes is reported after this time, and then continues with fewer scans. */
-const quietMs = 2000
+/** A wait for lingering or for killed processes is reported after this time, and then continues with fewer scans. */
+const quietLingerMs = 1000
+const quietKillingMs = 2000
 const slowScanEveryMs = 200
 const namesMax = 10
 
@@ -251,11 +251,12 @@ export class SupervisedCommand {
     const daemons = this.#tree.disownDaemons()
     if (daemons.length > 0) warn(`the command left daemons that keep running without the lock: ${namesOf(daemons)}`)
     this.#stopping.clear()
-    await this.#waitWhile(
-      (waitedMs) => waitedMs < lingerMs && !this.isLosingLock && !this.#isInterrupted,
-      (names) =>
-        isatty(2) && warn(`waiting up to ${durationText(lingerMs)} (--linger) for leftover processes: ${names}`),
-    )
+    const limit = lingerMs === Infinity ? 'until they exit' : `for up to ${durationText(lingerMs)}`
+    await this.#waitWhile((waitedMs) => waitedMs < lingerMs && !this.isLosingLock && !this.#isInterrupted, {
+      afterMs: quietLingerMs,
+      report: (names) =>
+        warn(`waiting for leftover processes: ${names}. They keep the lock ${limit}; --linger 0 stops them at once`),
+    })
   }
 
   #terminateLeftovers(): Promise<void> {
@@ -277,17 +278,20 @@ export class SupervisedCommand {
         if (lock.remainingMs() > 0) heldForMs = waitedMs
         return waitedMs < heldForMs + killingMaxMs
       },
-      (names) =>
-        warn(
-          `cannot stop ${names}. The lock is not released early, but it can expire. Stop these processes as their user or as root`,
-        ),
+      {
+        afterMs: quietKillingMs,
+        report: (names) =>
+          warn(
+            `cannot stop ${names}. The lock is not released early, but it can expire. Stop these processes as their user or as root`,
+          ),
+      },
     )
   }
 
-  /** Scans until the command is gone or `step` returns false. Calls `onSlow` once if that takes long. */
+  /** Scans until the command is gone or `step` returns false. A slow wait is reported once. */
   async #waitWhile(
     step: (waitedMs: number, members: readonly Member[]) => boolean,
-    onSlow?: (names: string) => void,
+    slow?: { readonly afterMs: number; readonly report: (names: string) => void },
   ): Promise<void> {
     const from = systemClock.now()
     let isSlow = false
@@ -296,9 +300,9 @@ export class SupervisedCommand {
       const members = this.#tree.scan()
       const waitedMs = elapsedMs({ from, to: systemClock.now() })
       if (this.#isGone || !step(waitedMs, members)) return
-      if (!isSlow && waitedMs >= quietMs && members.length > 0) {
+      if (!isSlow && waitedMs >= (slow?.afterMs ?? quietKillingMs) && members.length > 0) {
         isSlow = true
-        onSlow?.(namesOf(members))
+        slow?.report(namesOf(members))
       }
       await sleep(isSlow && members.length > 0 ? slowScanEveryMs : scanEveryMs)
     }

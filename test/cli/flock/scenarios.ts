@@ -102,7 +102,8 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     title: 'an output filter finishes before the next holder starts',
-    script: `lock a bash -c 'seq 1000 | tee >({ cat; sleep 0.3; } | gzip >dump.gz) >/dev/null' 2>&1
+    script: `lock a bash -c 'seq 1000 | tee >({ cat; sleep 0.3; } | gzip >dump.gz) >/dev/null' 2>err
+      grep -v 'waiting for leftover processes' err
       lock a gzip -dc dump.gz | wc -l`,
     outcome: '1000, exit 0',
     only: inBash,
