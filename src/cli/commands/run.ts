@@ -112,9 +112,7 @@ function minHoldOption(): Option {
     .argParser(duration({ maxMs: ttlMaxMs }))
 }
 
-const about =
-  'Acquire a lock, run the command, release the lock, and exit with the exit code of the command ' +
-  '(128 + n if signal n terminated it).'
+const about = 'Acquire a lock, run the command, release the lock, and exit with the exit code of the command.'
 
 /** Commander does not wrap this help text, so its lines must fit an 80-column terminal. */
 const details = `
@@ -124,6 +122,10 @@ Signals:
   the deadline, by the local clock, the command and all its descendants get
   SIGKILL. If holdfast is killed, a watchdog process sends SIGKILL immediately;
   if holdfast is suspended, the watchdog sends it at the deadline.
+
+  If signal n ends the command, holdfast exits with 128 + n. If holdfast itself
+  got that signal, and it is SIGINT, SIGTERM or SIGHUP, it releases the lock and
+  ends by the signal instead. Shells report 128 + n in both cases.
 
   When the command exits, its remaining descendants have --linger to finish.
   They then get SIGTERM, and SIGKILL after --grace, and the lock is released.
@@ -137,8 +139,9 @@ Run-once jobs:
   retries after --retry-delay. After --max-attempts, the waiters exit with ${exitCodes.refused.code}.
   Without --wait, a run of a paused job is skipped with exit code ${exitCodes.not_acquired.code}.
   A command that was sent SIGTERM, SIGINT, SIGHUP or SIGQUIT has not completed
-  its run, even if it exits with 0; holdfast then exits with 128 + n. Such a
-  stop uses no attempt, up to ten times per run, unless --max-attempts is 1.
+  its run, even if it exits with 0; holdfast then ends by that signal (for
+  SIGQUIT, with exit code 131). Such a stop uses no attempt, up to ten times per
+  run, unless --max-attempts is 1.
   In a crontab, write % as \\%.
 
 Environment of the command:
