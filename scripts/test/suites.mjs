@@ -95,7 +95,7 @@ export const suites = [
     directory: 'released/',
     budget: 0.5,
     needs: [latestRelease],
-    releaseNeeds: [releases, debian('python3')],
+    releaseNeeds: [linux, releases, debian('python3')],
   },
   {
     name: 'package',

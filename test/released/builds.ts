@@ -85,6 +85,15 @@ export function fileOf({ directory }: Build, path: string): string {
   return join(directory, 'build/src', path)
 }
 
+/** Returns the PYTHONPATH of the build's Python client. That of a release is extracted into `scratch`. */
+export function pythonPathOf(build: Build, scratch: string): string {
+  const path = 'clients/python/src'
+  if (build === current) return join(root, path)
+  const commit = history.find(({ version }) => version === build.version)?.commit
+  run('sh', ['-c', `git archive ${commit} ${path} | tar -x -C "$0"`, scratch], root)
+  return join(scratch, path)
+}
+
 /** The build's `holdfast/client`. Older releases lack some of what its type declares. */
 export function importClient(build: Build): Promise<typeof Client> {
   return import(fileOf(build, 'client/index.js'))

@@ -16,14 +16,15 @@ const hasDeadline = (step: string): boolean => /holdfast (status|top) |--timeout
 export function testBehavior(t: Test, tier: 'long' | 'release'): void {
   const isCompared = (line: string): boolean => tier === 'release' || !hasDeadline(line)
   for (const scenario of scenarios) {
-    const texts = releases.map((release) => stepsOf(scenario, release).join('\n'))
+    const steps = releases.map((release) => stepsOf(scenario, release))
+    const texts = steps.map((each) => each.join('\n'))
     for (const text of new Set(texts.filter(Boolean))) {
       const group = releases.filter((_, position) => texts[position] === text)
       const isInCi = group.includes(latestRelease) && scenario === 'locks'
       if (tier === 'long' ? !isInCi : isInCi && !hasDeadline(text)) continue
       t.test(`${scenario}.txt has the results of ${group.map(({ version }) => version).join(' and ')}`, async (t) => {
         const recorded = group.map((release) => [release.version, readRecording(scenario, release)] as const)
-        const results = await play(t, current, text.split('\n').filter(isCompared))
+        const results = await play(t, current, steps[texts.indexOf(text)]?.filter(isCompared) ?? [])
         for (const [version, recording] of recorded) {
           const corrected = corrections.filter((each) => each.scenario === scenario && each.releases.includes(version))
           const expected = corrected.flatMap(({ changes }) => changes)

@@ -44,4 +44,63 @@ export const corrections: readonly Correction[] = [
     reason: 'A cluster was reported as healthy although some of its nodes could accept a revoked key.',
     changes: ['holdfast status # different access files | code: 0 -> 120'],
   },
+  {
+    releases: ['0.4.0'],
+    scenario: 'processes',
+    reason: 'Leftover processes were stopped at once, so a job could succeed with a truncated output file.',
+    changes: [
+      'python # a compressor is left behind | output.isComplete: false -> true',
+      'python # a tunnel is left behind | output.handover: "under 8 s" -> "8 s or more"',
+    ],
+  },
+  {
+    releases: ['0.4.0'],
+    scenario: 'processes',
+    reason: 'An interrupted CLI exited with a code instead of ending by the signal, so bash went on after Ctrl-C.',
+    changes: [
+      'python # SIGINT | output.ending: 130 -> "SIGINT"',
+      'python # SIGTERM | output.ending: 143 -> "SIGTERM"',
+      'python # SIGHUP | output.ending: 129 -> "SIGHUP"',
+      'python # SIGTERM to elect | output.ending: 143 -> "SIGTERM"',
+      'python # SIGTERM to a job that then exits with 0 | output.ending: 143 -> "SIGTERM"',
+    ],
+  },
+  {
+    releases: ['0.4.0'],
+    scenario: 'processes',
+    reason: 'At a terminal, the command had its own session, and so could not prompt for a password.',
+    changes: [
+      'python # a password prompt at a terminal | output.canPrompt: false -> true',
+      'python # kill 0 at a terminal | output.caller: 3 -> "SIGTERM"',
+    ],
+  },
+  {
+    releases: ['0.4.0'],
+    scenario: 'processes',
+    reason: 'A reload signal killed the workers of the server that handled it.',
+    changes: [
+      'python # a server reloads | output.keepsWorker: false -> true',
+      'python # a server behind a wrapper reloads | output.keepsWorker: false -> true',
+    ],
+  },
+  {
+    releases: ['0.5.0'],
+    scenario: 'processes',
+    reason: 'A wrapper script that trapped a reload signal kept it from its server.',
+    changes: ['python # a server behind a wrapper reloads | output.reloads: false -> true'],
+  },
+  {
+    releases: ['0.4.0'],
+    scenario: 'python',
+    reason: '`if client.try_lock(name):` was always true, so its work ran without the lock.',
+    changes: ['python # try_lock is tested before it is entered | output.raised: null -> "TypeError"'],
+  },
+  {
+    releases: ['0.5.0'],
+    scenario: 'python',
+    reason: 'An asyncio lock waited for the threads of unrelated tasks, and expired instead of being released.',
+    changes: [
+      'python # an asyncio leader closes its client while an unrelated task waits in a thread | output.handover: "8 s or more" -> "under 8 s"',
+    ],
+  },
 ]

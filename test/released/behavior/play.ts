@@ -1,9 +1,13 @@
 // Runs a scenario on the nodes and the CLI of one build, and returns the result of each step. The README of the release
 // tests describes the format of a scenario.
-import { rmSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
 import type { Test } from 'tap'
+import { root } from '../../support/compiled.ts'
+import { RunningProcess } from '../../support/processes/command-line.ts'
+import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
-import { fileOf, startScript } from '../builds.ts'
+import { fileOf, pythonPathOf, startScript } from '../builds.ts'
 import type { Build } from '../builds.ts'
 import { isSuccess } from './recordings.ts'
 import type { Recording, Result } from './recordings.ts'
@@ -50,7 +54,8 @@ class Player {
     await Promise.all([...this.#nodes.values()].map((node) => node.kill()))
   }
 
-  async play(line: string): Promise<void> {
+  async play(step: string): Promise<void> {
+    const [line = '', ...program] = step.split('\n')
     const words = this.#wordsOf(line)
     const [verb, subject = '', ...rest] = words
     if (verb === 'start') return this.#start(subject, [...this.#commonFlags, ...rest])
@@ -59,6 +64,7 @@ class Player {
     if (verb === 'wipe') return rmSync(this.#node(subject).directory, { recursive: true })
     if (verb === 'let') return this.#define(subject, rest)
     if (verb === 'until') return this.#poll(words.slice(1))
+    if (verb === 'python') return this.#store(line, await this.#runPython(program))
     if (verb === 'as') return this.#store(line, await this.#execute(rest, subject))
     if (/^[A-Z]+ /.test(line) && this.#variables.has('guest'))
       for (const caller of ['anonymous', 'guest']) await this.play(`as ${caller} ${line}`)
@@ -129,6 +135,24 @@ class Player {
     if (verb === 'interrupt') return this.#runCommand(rest.slice(1), { key, isInterrupted: true })
     const [path = '', ...body] = rest
     return request(new URL(path, this.#node('n1').url), { method: verb, key, body: body.join(' ') })
+  }
+
+  /** The program runs after prelude.py, with the build's CLI and Python client. */
+  async #runPython(lines: readonly string[]): Promise<Result> {
+    const prelude = readFileSync(join(root, 'test/released/behavior/prelude.py'), 'utf8')
+    const source = [prelude, 'def main():', ...lines, 'print(json.dumps(main()))'].join('\n')
+    const cwd = this.#layout.directory
+    const env = {
+      PATH: process.env['PATH'],
+      HOLDFAST_ENDPOINTS: this.#node('n1').url,
+      PYTHONPATH: pythonPathOf(this.#build, cwd),
+    }
+    const cli = [process.execPath, fileOf(this.#build, 'cli/main.js')]
+    const child = spawnForTest('python3', ['-c', source, ...cli], { cwd, env })
+    this.#t.teardown(() => child.kill('SIGKILL'))
+    const { code, out, err } = await new RunningProcess(child).ended
+    if (code !== 0) throw new Error(err)
+    return { code, output: JSON.parse(out) }
   }
 
   async #runCommand(

@@ -19,7 +19,7 @@ export interface Result {
   readonly contentType?: string | undefined
 }
 
-/** The results by the text of their steps. A step that is repeated needs a comment to make its text unique. */
+/** The results by the first line of their steps. A step that is repeated needs a comment to make its text unique. */
 export type Recording = ReadonlyMap<string, Result>
 
 export function isSuccess({ code }: Result): boolean {
@@ -31,7 +31,7 @@ const separator = ' => '
 
 export const scenarios = readdirSync(directory).map((file) => basename(file, '.txt'))
 
-/** The steps of a scenario that a release supports. */
+/** The steps of a scenario that a release supports. The indented lines after a step are part of it. */
 export function stepsOf(scenario: string, release: Build): readonly string[] {
   const steps: string[] = []
   let isSupported = true
@@ -39,6 +39,7 @@ export function stepsOf(scenario: string, release: Build): readonly string[] {
     const [, relation, version] = /^\[(since|before) (.*)\]$/.exec(line) ?? []
     if (version !== undefined) isSupported = isAtLeast(release, version) === (relation === 'since')
     else if (isSupported && /^\w/.test(line)) steps.push(line)
+    else if (isSupported && line.startsWith(' ')) steps.push(`${steps.pop()}\n${line}`)
   }
   return steps
 }
