@@ -1,7 +1,8 @@
-// Inspects the PostgreSQL client that the caller passed in. An object with a `query` method may be a single connection
-// or a pool, and may already be in a transaction. We find out by querying the server, not by recognizing libraries.
+// Inspects a PostgreSQL session through the client that the caller passed in: whether it is in a transaction, whether it
+// has ended, and which error it raised. An object that postgres-libraries.ts does not recognize may also be a pool, so
+// it is probed.
 import { GuardError } from './errors.ts'
-import { checkMethods, hasMethod, describeValue } from './arguments.ts'
+import { hasMethod, describeValue } from './arguments.ts'
 
 /** The subset of a `pg` client or pool that the guard uses. Many libraries built on `pg` also provide it. */
 export interface PostgresQueries {
@@ -17,18 +18,7 @@ export interface PostgresPool<Client extends PostgresQueries> {
   connect(callback: never): void
 }
 
-export function isPool<Client extends PostgresQueries>(
-  database: Client | PostgresPool<Client>,
-): database is PostgresPool<Client> {
-  return hasMethod(database, 'connect') && 'totalCount' in database && 'idleCount' in database
-}
-
 export type PostgresRow = Readonly<Record<string, unknown>>
-
-/** Throws `invalid_option`. */
-export function checkQueries(name: string, queries: unknown): void {
-  checkMethods(name, queries, ['query'])
-}
 
 /** Runs a query and returns its first row, or null. `pg` returns `{ rows }`; many other libraries return an array. */
 export async function queryRow(
@@ -57,13 +47,14 @@ export async function markTransaction(queries: PostgresQueries, mark: string): P
   await queryRow(queries, markOpen, [mark])
 }
 
-/** Like `markTransaction`, but throws `invalid_option` if this is a pool. */
-export async function markConnection(client: PostgresQueries, mark: string): Promise<void> {
+/**
+ * Like `markTransaction`, for an object of unknown type. Throws `invalid_option` if it behaves like a pool. No probe can
+ * tell a pool with only one available connection from a single connection.
+ */
+export async function probeAndMark(client: PostgresQueries, mark: string): Promise<void> {
   // A pool of size one behaves like a single connection until it replaces that connection, so only its properties
   // reveal it.
   if ('totalCount' in client && 'idleCount' in client) throw poolError()
-  // Only a single connection has a backend process id, which the server sends when the connection is established.
-  if ('processID' in client && typeof client.processID === 'number') return markTransaction(client, mark)
   const query = (): Promise<PostgresRow | null> => queryRow(client, markOpen, [mark])
   // A connection runs concurrent queries in sequence on one backend. A pool sends the second query to another backend.
   const [one, other] = await Promise.all([query(), query()])
@@ -116,10 +107,17 @@ export class SessionWatch {
   }
 }
 
+export interface PostgresError {
+  readonly message: string
+  readonly detail?: unknown
+}
+
 /** Finds the PostgreSQL error with this SQLSTATE in `error` or its causes, since some libraries wrap errors. */
-export function errorWithState(state: string, error: unknown): Error | null {
-  for (let [found, depth] = [error, 0]; found instanceof Error && depth < 5; found = found.cause, depth++) {
-    if ('code' in found && found.code === state) return found
+export function errorWithState(state: string, error: unknown): PostgresError | null {
+  for (let [found, depth] = [Object(error), 0]; depth < 8; depth++) {
+    if (found.code === state) return found
+    // Prisma 7 keeps the server's fields in a plain object at `meta.driverAdapterError.cause`.
+    found = Object(found.cause ?? found.meta?.driverAdapterError)
   }
   return null
 }

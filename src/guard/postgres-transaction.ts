@@ -2,10 +2,10 @@
 // in the same transaction as the write, so a former holder's write cannot commit after a newer holder's, wherever a
 // process pauses. The SQL is in postgres-sql.ts.
 //
-// We ask the server, not the client library, whether the client is a single connection, whether a transaction was
-// already open, whether ours is still open after the work, and whether it committed.
+// We ask the server, not the client library, whether a transaction was already open, whether ours is still open after
+// the work, and whether it committed.
 import { randomUUID } from 'node:crypto'
-import { checkFenceOptions, invalidOption } from './arguments.ts'
+import { checkFenceOptions, checkMethods, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence } from './fence.ts'
@@ -13,14 +13,14 @@ import { guardErrorOf } from './postgres.ts'
 import {
   SessionWatch,
   queryRow,
-  checkQueries,
   errorWithState,
   isMarkedOpen,
-  isPool,
-  markConnection,
   markTransaction,
+  probeAndMark,
 } from './postgres-connection.ts'
 import type { PostgresPool, PostgresQueries } from './postgres-connection.ts'
+import { adaptQuery, checkoutOf, isKnownConnection, queriesOf } from './postgres-libraries.ts'
+import type { PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
 
 export interface GuardedTransaction extends Fence {
   /**
@@ -35,34 +35,41 @@ const idleMaxMs = 2_147_483_647
 
 /**
  * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
- * calling `work`. `database` is a single connection, or a `pg.Pool` from which the guard takes one. `work` must send all
- * its queries through the connection that it receives, and must not use BEGIN, COMMIT or ROLLBACK.
+ * calling `work`. `database` is a single connection, or a pool of `pg`, pg-promise or TypeORM from which the guard takes
+ * one. `work` must send all its queries through the connection that it receives, and must not use BEGIN, COMMIT or
+ * ROLLBACK.
  *
  * If `work` rejects, the transaction is rolled back and the error is rethrown. After a serialization failure (40001) or
  * a deadlock (40P01), retry the whole call. If the connection breaks during COMMIT, the outcome is unknown, and the
  * call may be retried with the same token.
  */
 export async function guardedTransaction<Client extends PostgresQueries, Result>(
-  database: PostgresPool<Client> | Client,
+  database: PostgresPool<Client> | TypeOrmDataSource<Client> | Client,
   options: GuardedTransaction,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
-  checkQueries('client', database)
+  if (adaptQuery(database) !== null) {
+    const why =
+      'client: Prisma, Drizzle and postgres.js open their own transactions: call guardOpenTransaction first in one'
+    throw new GuardError('invalid_option', why)
+  }
+  checkMethods('client', database, ['query'])
   const checked = checkedOptions(options)
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
-  if (!isPool(database)) return runTransaction(database, checked, work)
+  const checkOut = checkoutOf(database)
+  if (checkOut === null) return runTransaction(database as Client, checked, work)
   if (work.length === 0) {
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
   }
-  const client = await database.connect()
+  const connection = await checkOut()
   try {
-    const result = await runTransaction(client, checked, work)
-    client.release()
+    const result = await runTransaction(connection.client as Client, checked, work)
+    await connection.release(false)
     return result
   } catch (error) {
     // As `pool.query` does, close the connection after an error. A ROLLBACK that timed out leaves the transaction open.
-    client.release(true)
+    await connection.release(true)
     throw error
   }
 }
@@ -100,15 +107,16 @@ async function runTransaction<Client extends PostgresQueries, Result>(
  * is open. Unless `idleMs` is given, the server's own timeouts apply.
  */
 export async function guardOpenTransaction(
-  queries: PostgresQueries | PostgresQueries['query'],
+  queries: PostgresDatabase | PostgresQueries['query'],
   options: GuardedTransaction,
 ): Promise<void> {
-  const transaction = typeof queries === 'function' && !('query' in queries) ? { query: queries } : queries
-  checkQueries('queries', transaction)
+  // A transaction of postgres.js is a function too.
+  const isQueryFunction = typeof queries === 'function' && !('query' in queries) && adaptQuery(queries) === null
+  const transaction = queriesOf('queries', isQueryFunction ? { query: queries } : queries)
   const { idleMs, ...fence } = checkedOptions(options)
   const mark = randomUUID()
-  await markTransaction(transaction as PostgresQueries, mark)
-  const guarded = await callGuard(transaction as PostgresQueries, { fence, idleMs, mark, onlyIf: isMarkedOpen })
+  await markTransaction(transaction, mark)
+  const guarded = await callGuard(transaction, { fence, idleMs, mark, onlyIf: isMarkedOpen })
   if (guarded !== null) return
   const why = 'no transaction is open on this connection: pass the transaction object of your database library'
   throw new GuardError('invalid_option', why)
@@ -126,7 +134,8 @@ function checkedOptions(options: GuardedTransaction): GuardedTransaction {
 /** Opens a transaction, checks the token in it, and returns the transaction id. */
 async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<string> {
   const mark = randomUUID()
-  await markConnection(client, mark).catch((error: unknown) => {
+  const marking = isKnownConnection(client) ? markTransaction(client, mark) : probeAndMark(client, mark)
+  await marking.catch((error: unknown) => {
     throw errorWithState(failedTransactionState, error) !== null ? alreadyOpen(error) : error
   })
   await client.query('BEGIN')
@@ -171,7 +180,8 @@ async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf
   const wanted = [
     "set_config('holdfast.guarded', 'yes', true)",
     ...(idleMs === undefined ? [] : limits),
-    'holdfast_guard($2, $3)',
+    // Prisma rejects a column of type void.
+    'holdfast_guard($2, $3)::text',
     'pg_current_xact_id()::text AS transaction',
   ]
   const text = `SELECT ${wanted.join(', ')} WHERE ${onlyIf}`

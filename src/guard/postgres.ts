@@ -4,28 +4,30 @@
 import { GuardError, isGuardError, staleToken } from './errors.ts'
 import { checkFence } from './fence.ts'
 import type { Fence, HighestTokens } from './fence.ts'
-import { checkQueries, errorWithState } from './postgres-connection.ts'
-import type { PostgresQueries } from './postgres-connection.ts'
+import { errorWithState } from './postgres-connection.ts'
+import { queriesOf } from './postgres-libraries.ts'
+import type { PostgresDatabase } from './postgres-libraries.ts'
 import { invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
 
 /** Creates the guard's table and functions in the first schema of the search path. It is idempotent. */
-export async function installPostgresGuard(queries: PostgresQueries): Promise<void> {
-  checkQueries('queries', queries)
-  // PostgreSQL runs multiple statements sent in one query as a single transaction.
-  await queries.query(postgresGuardSql())
+export async function installPostgresGuard(queries: PostgresDatabase): Promise<void> {
+  // The block makes one statement of the script, because Prisma cannot run several in one query.
+  const block = `DO $install$ BEGIN EXECUTE $script$${postgresGuardSql()}$script$; END $install$`
+  await queriesOf('queries', queries).query(block)
 }
 
 /**
  * Returns a store that keeps the highest tokens in PostgreSQL, for `fastifyFencing` and `expressFencing`. It is durable
  * and shared by all processes. `queries` may be a pool.
  */
-export function postgresTokens(queries: PostgresQueries): HighestTokens {
-  checkQueries('queries', queries)
+export function postgresTokens(queries: PostgresDatabase): HighestTokens {
+  const database = queriesOf('queries', queries)
   return {
     admit: async (fence) => {
       checkFence(fence)
       try {
-        await queries.query('SELECT holdfast_guard($1, $2)', [fence.resource, fence.token])
+        // Prisma rejects a column of type void.
+        await database.query('SELECT holdfast_guard($1, $2)::text', [fence.resource, fence.token])
         return { kind: 'admitted' }
       } catch (error) {
         const guarded = guardErrorOf(error, fence)
@@ -45,7 +47,7 @@ export function guardErrorOf(error: unknown, fence: Fence): unknown {
   if (invalid !== null) return new GuardError('invalid_token', invalid.message, { details: fence, cause: error })
   const stale = errorWithState(staleTokenState, error)
   if (stale === null) return error
-  return staleToken({ ...fence, highest: highestIn('detail' in stale ? stale.detail : undefined) }, error)
+  return staleToken({ ...fence, highest: highestIn(stale.detail) }, error)
 }
 
 function highestIn(detail: unknown): number | null {

@@ -5,7 +5,7 @@ import t from 'tap'
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely'
 import type pg from 'pg'
 import pgPromise from 'pg-promise'
-import { DataSource } from 'typeorm'
+import { DataSource, EntitySchema } from 'typeorm'
 import {
   guardErrorOf,
   guardOpenTransaction,
@@ -14,7 +14,9 @@ import {
   postgresTokens,
 } from '../../src/guard/index.ts'
 import { keepsHighestTokens } from '../guard/tokens-conformance.ts'
-import type { PostgresQueries } from '../../src/guard/index.ts'
+import type { PostgresDatabase, PostgresQueries } from '../../src/guard/index.ts'
+import { countStatementsBeforeBegin, knownConnections } from './known-connections.ts'
+import type { WithConnection } from './known-connections.ts'
 import { startPostgres } from './postgres-server.ts'
 
 const server = await startPostgres(t)
@@ -22,7 +24,8 @@ const admin = await server.connect()
 await installPostgresGuard(admin)
 await admin.query('CREATE TABLE orders (id int PRIMARY KEY)')
 
-const source = await new DataSource({ type: 'postgres', url: server.url }).initialize()
+const order = new EntitySchema({ name: 'orders', columns: { id: { type: 'int', primary: true } } })
+const source = await new DataSource({ type: 'postgres', url: server.url, entities: [order] }).initialize()
 t.teardown(() => source.destroy())
 const promised = pgPromise()(server.url)
 t.teardown(() => promised.$pool.end())
@@ -57,9 +60,7 @@ const pool = server.pool()
 let sleeps = 0
 const isLate = (text: string) => text.includes('pg_sleep') && sleeps++ === 0
 const pools: Readonly<Record<string, PostgresQueries>> = {
-  'a data source of TypeORM': source,
-  'its entity manager': source.manager,
-  'a database of pg-promise': promised,
+  'a copy of a database of pg-promise': { ...promised },
   'a pool in a wrapper': { query: (text, values) => pool.query(text, values) },
   'a wrapped pool on a busy server, where one of two queries starts late': {
     query: async (text, values) => {
@@ -81,6 +82,73 @@ for (const [name, given] of Object.entries(pools)) {
   })
 }
 
+// No probe can tell these pools from a connection, because each has only one.
+const smallSource = await new DataSource({
+  type: 'postgres',
+  url: server.url,
+  entities: [order],
+  poolSize: 1,
+}).initialize()
+t.teardown(() => smallSource.destroy())
+const smallPromised = pgPromise()({ connectionString: server.url, max: 1 })
+t.teardown(() => smallPromised.$pool.end())
+const smallPools: Readonly<Record<string, PostgresQueries>> = {
+  'a data source of TypeORM': smallSource,
+  'its entity manager': smallSource.manager,
+  'its repository': smallSource.getRepository(order),
+  'a database of pg-promise': smallPromised,
+}
+for (const [name, given] of Object.entries(smallPools)) {
+  t.test(`${name} with one connection gets guarded transactions`, async (t) => {
+    const by = (token: number, id: number): Promise<unknown> =>
+      guardedTransaction(given, { resource: name, token }, (client) => client.query(insert(id)))
+    await by(34, 1)
+    await t.rejects(by(33, 2), { code: 'token_stale' })
+    await by(34, 3)
+    t.same(await stored(), [1, 3])
+  })
+
+  t.test(`a rollback on ${name} spares an unrelated write, and closes the connection`, async (t) => {
+    const backend = () => given.query('SELECT pg_backend_pid()')
+    const before = await backend()
+    let unrelated: Promise<unknown> = Promise.resolve()
+    const failing = guardedTransaction(given, { resource: name, token: 34 }, async (client) => {
+      unrelated = given.query(insert(1))
+      await client.query(insert(2))
+      await client.query(insert(3))
+      throw new Error('the work failed')
+    })
+    await t.rejects(failing, /the work failed/)
+    await unrelated
+    t.same(await stored(), [1])
+    t.notSame(await backend(), before)
+  })
+
+  t.test(`${name} is usable after the server has ended an idle transaction`, async (t) => {
+    const paused = guardedTransaction(given, { resource: name, token: 34, idleMs: 50 }, async (client) => {
+      await postgresTokens(admin).admit({ resource: name, token: 35 })
+      await client.query(insert(1))
+    })
+    await t.rejects(paused)
+    await given.query(insert(2))
+    t.same(await stored(), [2])
+  })
+
+  t.test(`work that ignores the connection from ${name} is rejected`, async (t) => {
+    const ignoring = guardedTransaction(given, { resource: name, token: 34 }, () => given.query(insert(1)))
+    await t.rejects(ignoring, { code: 'invalid_option', message: /must take the connection/ })
+    t.same(await stored(), [])
+  })
+}
+
+t.test('the work gets the methods of the library whose pool it was given', async (t) => {
+  const fence = { resource: 'methods', token: 34 }
+  await guardedTransaction(source, fence, (manager) => manager.insert(order, { id: 1 }))
+  await guardedTransaction(source.getRepository(order), fence, (orders) => orders.insert({ id: 2 }))
+  await guardedTransaction(promised, fence, (connection) => connection.none(insert(3)))
+  t.same(await stored(), [1, 2, 3])
+})
+
 for (const [name, given] of Object.entries({ TypeORM: source, 'pg-promise': promised })) {
   t.test(`${name} can install the guard and remember highest tokens, for which a pool is fine`, async (t) => {
     await installPostgresGuard(given)
@@ -89,14 +157,20 @@ for (const [name, given] of Object.entries({ TypeORM: source, 'pg-promise': prom
   })
 }
 
-type With = (use: (client: PostgresQueries) => Promise<unknown>) => Promise<unknown>
-const connections: Readonly<Record<string, With>> = {
-  'a query runner of TypeORM': async (use) => {
-    const runner = source.createQueryRunner()
-    await use(runner)
-    await runner.release()
+const known = knownConnections({ url: server.url, source, promised })
+for (const [name, connected] of Object.entries(known)) {
+  t.test(`${name} is not probed`, (t) =>
+    connected(async (client) => t.equal(await countStatementsBeforeBegin(client), 1)),
+  )
+}
+
+const connections: Readonly<Record<string, WithConnection>> = {
+  ...known,
+  'a wrapper that also has the entity manager of a pool': async (use) => {
+    const client = await server.connect()
+    const wrapper = { manager: source.manager, query: (text: string, values?: unknown[]) => client.query(text, values) }
+    return use(wrapper)
   },
-  'a task of pg-promise': (use) => promised.task(use),
   'a connection in a wrapper': async (use) => {
     const client = await server.connect()
     return use({ query: async (text, values) => (await client.query(text, values)).rows })
@@ -225,6 +299,45 @@ for (const [name, open] of Object.entries(transactions)) {
     await by(34, 2, 600_000)
     await t.rejects(by(33, 3), { code: 'token_stale', details: { highest: 34 } })
     t.same(await stored(), [1, 2])
+  })
+}
+
+// These stand-ins have the limits of the real packages, which postgres-recipes.release.test.ts uses.
+const voidType = 2278
+const standIns: Readonly<Record<string, (client: pg.Client) => PostgresDatabase>> = {
+  'Prisma 7, which rejects void and hides the SQLSTATE,': (client) => ({
+    $queryRawUnsafe: async (text: string, ...values: unknown[]) => {
+      const { rows, fields } = await client.query(text, values).catch(({ code, message, detail }) => {
+        const driverAdapterError = new Error(message, { cause: { code, message, detail } })
+        throw Object.assign(new Error('Raw query failed'), { code: 'P2010', meta: { driverAdapterError } })
+      })
+      if (fields.some(({ dataTypeID }) => dataTypeID === voidType)) throw new Error('a column has the type void')
+      return rows
+    },
+  }),
+  'Drizzle, which takes no parameters,': (client) => ({
+    selectDistinctOn: () => {},
+    execute: (text) => client.query(text),
+  }),
+  'postgres.js, whose transaction is a function,': (client) =>
+    Object.assign(() => {}, { unsafe: (text: string, values?: unknown[]) => client.query(text, values) }),
+}
+for (const [name, wrap] of Object.entries(standIns)) {
+  t.test(`a client like that of ${name} shares its tokens with other clients`, async (t) => {
+    const client = await server.connect()
+    const database = wrap(client)
+    const resource = `${name} it's é \\ $1 $&`
+    await installPostgresGuard(database)
+    t.same(await postgresTokens(database).admit({ resource, token: 33 }), { kind: 'admitted' })
+    await client.query('BEGIN')
+    await guardOpenTransaction(database, { resource, token: 34, idleMs: 600_000 })
+    await client.query('COMMIT')
+    for (const given of [database, admin])
+      t.same(await postgresTokens(given).admit({ resource, token: 33 }), { kind: 'stale', highest: 34 })
+    await t.rejects(
+      guardedTransaction(database as never, { resource, token: 34 }, async () => {}),
+      { code: 'invalid_option', message: /call guardOpenTransaction/ },
+    )
   })
 }
 
