@@ -99,11 +99,13 @@ export const latestRelease = {
   install: () => run(process.execPath, 'build/test/released/compile.js', '--latest'),
 }
 
-/** @type {Need} The packages of test/applications, in the cache. */
-export const applicationPackages = {
-  obstacle: () => null,
-  async install() {
-    const [manifest, directory] = ['test/applications/packages.json', join(cache, 'holdfast-applications')]
+/**
+ * The npm packages of a manifest, in a directory of the cache. They are too large to install for every contributor.
+ * @returns {Need}
+ */
+export function npmPackages(name, manifest) {
+  const directory = join(cache, name)
+  async function install() {
     const installed = join(directory, 'installed.json')
     if (existsSync(installed) && readFileSync(installed).equals(readFileSync(manifest))) return
     rmSync(directory, { recursive: true, force: true })
@@ -119,7 +121,8 @@ export const applicationPackages = {
       '--no-fund',
     )
     cpSync(manifest, installed)
-  },
+  }
+  return { obstacle: () => null, install }
 }
 
 /** @type {Need} A minimal Debian system in the cache. */

@@ -3,7 +3,6 @@
 import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
-  applicationPackages,
   cleanDebian,
   conda,
   debian,
@@ -11,6 +10,7 @@ import {
   latestRelease,
   linux,
   nodejs,
+  npmPackages,
   optional,
   postgresql,
   releases,
@@ -110,7 +110,7 @@ export const suites = [
     name: 'applications',
     about: 'the tarballs with real tracers, the fake timers of Vitest and Jest, and NestJS',
     directory: 'applications/',
-    releaseNeeds: [applicationPackages],
+    releaseNeeds: [npmPackages('holdfast-applications', 'test/applications/packages.json')],
     before: pack,
     coverage: false,
   },
@@ -120,6 +120,7 @@ export const suites = [
     directory: 'guards-real/',
     budget: 0.15,
     needs: [postgresql, debian('redis-server')],
+    releaseNeeds: [debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
   },
   {
     name: 'python',

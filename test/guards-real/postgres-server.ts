@@ -1,10 +1,10 @@
 // Starts a PostgreSQL server for one test. It runs with fsync off, since no test simulates a power failure.
 import { execFileSync } from 'node:child_process'
-import { chownSync } from 'node:fs'
+import { chownSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
 import type { Test } from 'tap'
-import { postgresProgram, postgresUser } from './programs.ts'
+import { pgBouncerProgram, postgresProgram, postgresUser } from './programs.ts'
 import { ServerProcess } from '../support/processes/server-process.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -59,6 +59,40 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
       return pool
     },
   }
+}
+
+/** Starts PgBouncer in transaction mode, and returns its URL. It uses its server connections in turn. */
+export async function startPgBouncer(t: Test, server: PostgresServer): Promise<string> {
+  const folder = temporaryDirectory(t)
+  const user = postgresUser()
+  if (user !== undefined) chownSync(folder, user.uid, user.gid)
+  const port = await freePort()
+  const settings = [
+    '[databases]',
+    `postgres = host=127.0.0.1 port=${new URL(server.url).port} user=holdfast`,
+    '[pgbouncer]',
+    'listen_addr = 127.0.0.1',
+    `listen_port = ${port}`,
+    'unix_socket_dir =',
+    'auth_type = any',
+    'pool_mode = transaction',
+    'server_round_robin = 1',
+    // Prisma 8 sends this parameter, which PgBouncer 1.18 rejects by default.
+    'ignore_startup_parameters = options',
+  ]
+  writeFileSync(join(folder, 'pgbouncer.ini'), settings.join('\n'))
+  const url = `postgres://holdfast@127.0.0.1:${port}/postgres`
+  const pooler = new ServerProcess(t, {
+    name: 'pgbouncer',
+    program: pgBouncerProgram,
+    args: [join(folder, 'pgbouncer.ini')],
+    folder,
+    stopSignal: 'SIGTERM',
+    ...(user === undefined ? {} : { user }),
+    isReady: () => acceptsConnections({ connectionString: url }),
+  })
+  await pooler.start()
+  return url
 }
 
 /**

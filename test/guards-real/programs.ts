@@ -1,5 +1,5 @@
-// Locates the PostgreSQL and Redis executables of Debian's packages. The `guards` suite ensures that they are
-// installed.
+// Locates the PostgreSQL, PgBouncer and Redis executables of Debian's packages. The `guards` suite ensures that they
+// are installed.
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -19,6 +19,7 @@ export function postgresProgram(name: string): string {
   return found ?? name
 }
 
+export const pgBouncerProgram = existsSync('/usr/sbin/pgbouncer') ? '/usr/sbin/pgbouncer' : 'pgbouncer'
 export const redisProgram = 'redis-server'
 
 /** Returns the `postgres` user if the test runs as root, because PostgreSQL refuses to run as root. */
