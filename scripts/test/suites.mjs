@@ -47,8 +47,10 @@ const oldestPython = conda('holdfast-python/3.10', 'pytest', [
   ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'flit-core', 'pytest', 'gevent'],
   ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
 ])
-const pythonFrameworks = conda('holdfast-python/frameworks', 'python', [
+const pythonFrameworks = conda('holdfast-python/web', 'python', [
   'python=3.13',
+  'asgiref',
+  'uvloop',
   'fastapi-core',
   'uvicorn',
   'gunicorn',

@@ -4,6 +4,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { free, operatorAt, pythons, startPython } from './python.ts'
+import { checkThreadCases, standardCases } from './thread-cases.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3
@@ -204,6 +205,10 @@ with report(): await task`,
       },
     )
 
+  void t.test(`a stopped block waits for its own threads, and for no unrelated one (${version} Python)`, (t) =>
+    checkThreadCases(t, standardCases, { python: interpreter, url }),
+  )
+
   test(
     'an idle pool delays no release, and unrelated work does not delay one after a timeout',
     `
@@ -223,23 +228,6 @@ input()`,
         t.match(await operator.inspect(name), free)
         program.resume()
       }
-    },
-  )
-
-  test(
-    'a pool job that is older than the block does not delay its release',
-    `
-began = threading.Event()
-consumer = asyncio.get_running_loop().run_in_executor(None, lambda: (began.set(), input()))
-began.wait()
-with report():
-    async with client.lock(name, ttl=600):
-        closing = asyncio.create_task(client.close())
-        await asyncio.Future()
-await consumer`,
-    async (t, program, name) => {
-      t.equal(await program.line(), 'ClientClosed closed')
-      t.match(await operator.inspect(name), free)
     },
   )
 }

@@ -6,6 +6,7 @@ import { freePort, ProcessCluster } from '../support/processes/process-cluster.t
 import { FaultProxy } from '../support/proxies/fault-proxy.ts'
 import { frameworksPython, free, operatorAt, startPython } from './python.ts'
 import { startSecureNode } from './secure-node.ts'
+import { checkThreadCases, poolCases, standardCases } from './thread-cases.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3
@@ -40,6 +41,20 @@ uvicorn.run(app, host="127.0.0.1", port=${port}, access_log=False)`,
   await operator.send('acquire', 'fastapi', { waitMs: 50_000 })
   t.match((await operator.send('check', 'fastapi', { token })).body, { actualEndedBy: 'released' })
 })
+
+for (const run of ['asyncio.run', 'uvloop.run'])
+  t.test(`under ${run}, a stopped block waits for its own threads in the pools of frameworks`, (t) =>
+    checkThreadCases(
+      t,
+      [
+        ...standardCases,
+        ...poolCases('AnyIO', (work) => `anyio.to_thread.run_sync(${work})`),
+        ...poolCases('Starlette', (work) => `starlette.concurrency.run_in_threadpool(${work})`),
+        ...poolCases('asgiref', (work) => `asgiref.sync.sync_to_async(${work})()`),
+      ],
+      { python: frameworksPython, url, run, imports: 'import anyio, asgiref.sync, starlette.concurrency, uvloop' },
+    ),
+  )
 
 t.test('a program that exits after a cancel scope of AnyIO still releases its lock', async (t) => {
   await using proxy = await FaultProxy.to({ host: '127.0.0.1', port: place.httpPort })

@@ -16,8 +16,8 @@ export const pythons = {
   newest: join(root, 'node_modules/.cache/holdfast-python/newest/bin/python'),
 }
 
-/** An interpreter with FastAPI, Gunicorn, gevent and Click, which only the release tier installs. */
-export const frameworksPython = join(root, 'node_modules/.cache/holdfast-python/frameworks/bin/python')
+/** An interpreter with FastAPI, asgiref, uvloop, Gunicorn, gevent and Click, which only the release tier installs. */
+export const frameworksPython = join(root, 'node_modules/.cache/holdfast-python/web/bin/python')
 
 /** Makes a Python process import the client from its source. */
 export const pythonEnvironment = {

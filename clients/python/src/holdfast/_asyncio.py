@@ -31,7 +31,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
-from ._threads import ThreadWork, application_threads
+from ._threads import BlockThreads
 from ._transport import Json
 
 if TYPE_CHECKING:
@@ -258,8 +258,7 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 @contextlib.contextmanager
 def _outlasting_threads(request: Request) -> Iterator[None]:
     """Delays the release of a canceled block for the work that it may have left in other threads."""
-    earlier = application_threads()
-    unrelated = ThreadWork(workers=earlier, threads=())
+    threads = request.threads = BlockThreads()
     cancellation: BaseException | None = None
     try:
         yield
@@ -268,13 +267,12 @@ def _outlasting_threads(request: Request) -> Iterator[None]:
         cancellation = next((cause for cause in causes if isinstance(cause, asyncio.CancelledError)), None)
         raise
     finally:
+        threads.end()
         # The client may also have canceled the task because of an inner or an outer lock.
         by_client = request.is_stopped() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
         if (by_client or cancellation is not None) and not request.is_finished():
-            suspects = application_threads() - unrelated.busy_threads() if by_client else set()
-            started = {thread for thread in suspects.difference(earlier) if not thread.daemon}
-            work = ThreadWork(workers=suspects, threads=started | request.users())
-            request.leftover = work if work.is_running() else None
+            request.leftover = threads.leftover(users_only=not by_client)
+        request.threads = None
 
 
 def _cancellations(task: asyncio.Task[object]) -> int:

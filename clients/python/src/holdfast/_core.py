@@ -18,6 +18,7 @@ from ._options import with_value
 from ._request import Request
 from ._routing import Router
 from ._settings import Credentials, FilePath, parse_endpoints
+from ._threads import trace_context
 from ._transport import Call, Json, Transport
 
 T = TypeVar("T")
@@ -87,6 +88,8 @@ class BaseClient:
         self._timeout = seconds("timeout", timeout)
         self._processes: dict[int, Process] = {}
         self._is_closed = False
+        # The client may be created in another thread than the one that imported the package.
+        trace_context()
 
     @property
     def _process(self) -> Process:

@@ -19,13 +19,12 @@ import re
 import secrets
 import threading
 import time
-import weakref
 from collections.abc import Callable, Iterator
 
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
 from ._connections import Forked, ProcessCancellation
 from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
-from ._threads import ThreadWork
+from ._threads import BlockThreads, ThreadWork
 from ._transport import Call, Json, Response, Transport, lock_path
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
@@ -61,8 +60,8 @@ class Request:
         self.is_taken = False
         # The thread or task whose block holds the lock; None for a lock that is released manually.
         self.holder: object = None
-        # The threads that have asked whether the lock is held, and so rely on it.
-        self._users: weakref.WeakSet[threading.Thread] = weakref.WeakSet()
+        # The threads of an asyncio block, while it runs.
+        self.threads: BlockThreads | None = None
         # Work that outlives the block. The release waits for it.
         self.leftover: ThreadWork | None = None
         self._transport = transport
@@ -142,10 +141,8 @@ class Request:
             raise reason
 
     def add_user(self) -> None:
-        self._users.add(threading.current_thread())
-
-    def users(self) -> set[threading.Thread]:
-        return {thread for thread in threading.enumerate() if thread in self._users}
+        if (threads := self.threads) is not None:
+            threads.add_user()
 
     def remaining(self) -> float:
         return 0.0 if self.is_stopped() else max(0.0, self._deadline - self._margin - now())
