@@ -17,6 +17,7 @@ import { buildServer } from './http/server.ts'
 import type { App } from './http/server.ts'
 import { defaultLimits } from './lockfsm/state/state.ts'
 import { newestClusterVersion, since } from './lockfsm/state/version.ts'
+import type { Failure } from './node/host/host.ts'
 import { createProcessHost, createVolume } from './node/host/process-host.ts'
 import { connectionsMaxByMemory, createMemory, tableBytesMax } from './node/host/process-memory.ts'
 import { createTcpWire } from './node/links/tcp.ts'
@@ -29,6 +30,7 @@ import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
 import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
 import type { Config } from './server/config.ts'
+import { explainDiskFailure, handleDeletion } from './server/deleted-data.ts'
 import { exitCodes } from './server/exit-codes.ts'
 import type { ExitReason } from './server/exit-codes.ts'
 import { usage } from './server/flags.ts'
@@ -51,6 +53,7 @@ import { FormatVersionError, LockedError } from './storage/damage.ts'
 import { BootstrapFile } from './storage/bootstrap-store.ts'
 import type { BootstrapRecord } from './codec/bootstrap-record.ts'
 import { readCertifiedHost, storeCertifiedHost } from './storage/certified-host.ts'
+import type { DirectoryObserver } from './storage/directory-watcher.ts'
 import { openLevelLogStore } from './storage/level-log-store.ts'
 import { openLevelStateStore, wipeState } from './storage/level-state-store.ts'
 import { DamagedError } from './storage/log-store.ts'
@@ -134,14 +137,14 @@ async function assemble(): Promise<Process> {
   const peerTls = await openTls('peer', config, log)
   const httpTls = await openTls('http', config, log)
   keepDataPrivate(config.dataDirectory, (message) => log.warn(message))
-  const store = await openLevelLogStore(join(config.dataDirectory, 'log'))
+  const store = await openLevelLogStore(join(config.dataDirectory, 'log'), { observer: observerOf('log', config, log) })
   checkOwner(config, store.stored.meta?.node ?? config.id)
   const restored = record === null ? backup : await resumeRestore(config, record, store.stored.meta)
   checkInitialMembers(config, record)
   if (httpTls !== null) recordCertifiedHost(httpTls, config, log)
   const isUpgrading = bootstrapStore.read() !== null && store.version < since.requireAccess
   const { accessFile, audit } = await openAccess(config, log, isUpgrading)
-  const { state, resetState } = await openResettableState(join(config.dataDirectory, 'state'), log)
+  const { state, resetState } = await openResettableState(config, log)
   const wire = await createTcpWire({
     listen: await peerListenAddress(config, log),
     frameBytesMax,
@@ -152,7 +155,7 @@ async function assemble(): Promise<Process> {
   const host = createProcessHost({
     expectRecords,
     report: (report) => writeReport(log, report),
-    fatal: ({ code, message, advice }) => end(code, `${message}. ${advice}`),
+    fatal: (failure) => exitWithFailure(explainDiskFailure(config, failure)),
   })
   const volume = createVolume(config.dataDirectory)
   const tlsPorts = [httpTls, peerTls].filter((port) => port !== null)
@@ -315,10 +318,28 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
   }
 }
 
-async function openResettableState(directory: string, log: Log): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
-  let state = await openState(directory, log)
+function observerOf(database: 'log' | 'state', config: Config, log: Log): DirectoryObserver {
+  return {
+    otherFiles: database === 'log' ? [join(config.dataDirectory, 'founding')] : [],
+    deleted: (finding) => exitWithFailure(handleDeletion(config, database, finding)),
+    warn: (message) => log.warn(message),
+  }
+}
+
+async function openResettableState(config: Config, log: Log): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
+  const directory = join(config.dataDirectory, 'state')
+  const options = { rules: { hashRecord, expiredKeyRanges }, observer: observerOf('state', config, log) }
+  const reopen = async (): Promise<StateStore> => {
+    await wipeState(directory)
+    return openLevelStateStore(directory, options)
+  }
+  // A damaged state store is wiped. The log is intact, and the node recovers from a snapshot (DESIGN 6).
+  let state = await openLevelStateStore(directory, options).catch((error: unknown) => {
+    if (!(error instanceof DamagedStateError)) throw error
+    log.error(error.message)
+    return reopen()
+  })
   const resetState: NodeDeps['resetState'] = (done) => {
-    const reopen = (): Promise<StateStore> => emptyState(directory)
     state
       .close()
       .then(reopen)
@@ -331,22 +352,6 @@ async function openResettableState(directory: string, log: Log): Promise<Pick<No
       )
   }
   return { state, resetState }
-}
-
-/** A damaged state store is wiped. The log is intact, and the node recovers from a snapshot (DESIGN 6). */
-async function openState(directory: string, log: Log): Promise<StateStore> {
-  try {
-    return await openLevelStateStore(directory, { rules: { hashRecord, expiredKeyRanges } })
-  } catch (error) {
-    if (!(error instanceof DamagedStateError)) throw error
-    log.error(error.message)
-    return emptyState(directory)
-  }
-}
-
-async function emptyState(directory: string): Promise<StateStore> {
-  await wipeState(directory)
-  return openLevelStateStore(directory, { rules: { hashRecord, expiredKeyRanges } })
 }
 
 /** Reads the backup for a new cluster, and logs what the cluster takes over from it. */
@@ -424,6 +429,10 @@ function stopNode({ log, node, server, redis, wire }: Process): void {
       process.exit(0)
     }, exitWithError)
   })
+}
+
+function exitWithFailure({ code, message, advice }: Failure): never {
+  end(code, `${message}. ${advice}`)
 }
 
 /** Exits with the code for an error during startup or shutdown. */

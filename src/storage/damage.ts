@@ -28,7 +28,8 @@ export class FormatVersionError extends Error {
 export function damaged(where: string, found: string, cause?: unknown): DamagedError {
   const advice =
     'This node must not rejoin the cluster with this disk. Do not repair the data directory: move it away and start ' +
-    'the node with an empty one. The node will then log how to replace the member'
+    'the node with an empty one. The node will then log how to replace the member. Without a quorum of other ' +
+    'members, recover from quorum loss instead: a new cluster would issue fencing token 1 again'
   return new DamagedError({ finding: `${where} is damaged: ${found}`, advice }, cause === undefined ? {} : { cause })
 }
 

@@ -3,8 +3,7 @@
 // A database is created under a temporary name and then renamed, so a crash leaves nothing that looks like a damaged
 // database. An existing directory is never opened with `createIfMissing`, because LevelDB would treat a damaged
 // database without a CURRENT file as new and empty.
-import { statSync } from 'node:fs'
-import { type FileHandle, open, rename, rm, stat } from 'node:fs/promises'
+import { rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { Level } from 'level'
 import { classifyDatabaseError, LockedError } from './damage.ts'
@@ -95,6 +94,7 @@ interface CompactableDatabase {
   /** How many bytes the tables use for these keys. */
   approximateSize(from: Buffer, to: Buffer): Promise<number>
   compactRange(from: Buffer, to: Buffer): Promise<void>
+  getProperty(name: string): string
 }
 
 function canCompact(database: Database): database is Database & CompactableDatabase {
@@ -113,36 +113,10 @@ export async function clearRange(database: Database, { gte, lt }: { gte: Buffer;
   await database.compactRange(gte, lt)
 }
 
-/**
- * Syncs the database directory when LevelDB has created a file. LevelDB starts a new log file every `writeBufferBytes`
- * and syncs its content, but not its directory entry. We detect this from the directory's mtime, which costs 2 us.
- */
-export class DirectorySyncer {
-  readonly #directory: string
-  readonly #handle: FileHandle
-  #changedMs: number
-
-  private constructor(directory: string, handle: FileHandle) {
-    this.#directory = directory
-    this.#handle = handle
-    this.#changedMs = statSync(directory).mtimeMs
-  }
-
-  static async watch(directory: string): Promise<DirectorySyncer> {
-    return new DirectorySyncer(directory, await open(directory, 'r'))
-  }
-
-  /** Call this after a synced write, before reporting the write as durable. */
-  async sync(): Promise<void> {
-    const changedMs = statSync(this.#directory).mtimeMs
-    if (changedMs === this.#changedMs) return
-    await this.#handle.sync()
-    this.#changedMs = changedMs
-  }
-
-  close(): Promise<void> {
-    return this.#handle.close()
-  }
+/** The file numbers of the tables that hold the database's current content. */
+export function liveTables(database: Database): ReadonlySet<number> {
+  const description = canCompact(database) ? database.getProperty('leveldb.sstables') : ''
+  return new Set(description.match(/(?<=^ )\d+(?=:)/gm)?.map(Number))
 }
 
 export async function exists(path: string): Promise<boolean> {

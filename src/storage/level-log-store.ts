@@ -9,6 +9,7 @@ import { asError, assert } from '../base/assert.ts'
 import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from './write-assertions.ts'
+import { type DirectoryObserver, DirectoryWatcher } from './directory-watcher.ts'
 import { chainOf, encodeEntry, entryKey } from './log-record.ts'
 import {
   type Batch,
@@ -16,7 +17,6 @@ import {
   clearRange,
   createDatabase,
   type Database,
-  DirectorySyncer,
   openDatabase,
   releaseDirectory,
 } from './level-directory.ts'
@@ -32,6 +32,7 @@ export interface LevelLogOptions {
   readonly writeBufferBytes: number
   /** Where the log of a new database begins. */
   readonly firstIndex: Index
+  readonly observer?: DirectoryObserver
 }
 
 const defaults: LevelLogOptions = { writeBufferBytes: 32 * 1024 * 1024, firstIndex: asIndex(1) }
@@ -54,7 +55,7 @@ export async function openLevelLogStore(directory: string, options: Partial<Leve
       const found = { batches, record: encoded.hardState }
       checkWriteCounter(path, found, seen)
       if (batches > seen.batches) await storeWriteCounter(path, found)
-      return new LevelLogStore(path, await DirectorySyncer.watch(path), database, verified)
+      return new LevelLogStore(path, await DirectoryWatcher.watch(path, database, options.observer), database, verified)
     } catch (error) {
       await database.close()
       throw error
@@ -68,7 +69,7 @@ export async function openLevelLogStore(directory: string, options: Partial<Leve
 class LevelLogStore implements LogStore {
   readonly stored: StoredLog
   readonly #directory: string
-  readonly #directorySyncer: DirectorySyncer
+  readonly #watcher: DirectoryWatcher
   readonly #database: Database
   /** These three fields mirror the disk while no write is in flight. */
   #tip: Tip
@@ -86,10 +87,10 @@ class LevelLogStore implements LogStore {
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
-  constructor(directory: string, directorySyncer: DirectorySyncer, database: Database, verified: VerifiedLog) {
+  constructor(directory: string, watcher: DirectoryWatcher, database: Database, verified: VerifiedLog) {
     this.stored = toStoredLog(verified)
     this.#directory = directory
-    this.#directorySyncer = directorySyncer
+    this.#watcher = watcher
     this.#database = database
     this.#tip = verified.tip
     this.#records = verified.records
@@ -214,8 +215,7 @@ class LevelLogStore implements LogStore {
     const records = nextRecords(this.#records, batch, { start, tip })
     putRecords(chained, this.#records.encoded, records.encoded)
     this.#tip = tip
-    await chained.write({ sync: true })
-    await this.#directorySyncer.sync()
+    await this.#watcher.confirm(chained.write({ sync: true }))
     this.#records = records
   }
 
@@ -298,9 +298,10 @@ class LevelLogStore implements LogStore {
       // unknown.
       const { batches, encoded } = this.#records
       const isAhead = this.#failure === null && batches > this.#countedBatches
-      if (isAhead) await storeWriteCounter(this.#directory, { batches, record: encoded.hardState })
+      if (isAhead)
+        await this.#watcher.confirm(storeWriteCounter(this.#directory, { batches, record: encoded.hardState }))
     } finally {
-      await this.#directorySyncer.close()
+      await this.#watcher.close()
       await this.#database.close()
       releaseDirectory(this.#directory)
     }

@@ -9,6 +9,7 @@ import { rename, rm } from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
 import { asError, assert } from '../base/assert.ts'
 import { damaged, classifyDatabaseError, classifyStateError } from './damage.ts'
+import { type DirectoryObserver, DirectoryWatcher } from './directory-watcher.ts'
 import { syncDirectory } from './durable-file.ts'
 import {
   type Batch,
@@ -17,7 +18,6 @@ import {
   createDatabase,
   type Database,
   exists,
-  DirectorySyncer,
   openDatabase,
   releaseDirectory,
 } from './level-directory.ts'
@@ -50,6 +50,7 @@ import { checkWriteCounter, noWrites, readWriteCounter, storeWriteCounter } from
 export interface LevelStateOptions {
   readonly rules: RecordRules
   readonly writeBufferBytes?: number
+  readonly observer?: DirectoryObserver
 }
 
 const writeBufferBytesDefault = 32 * 1024 * 1024
@@ -74,7 +75,8 @@ export async function openLevelStateStore(directory: string, options: LevelState
       const found = { batches: opened.current.batches, record: opened.encoded }
       checkWriteCounter(path, found, seen)
       if (found.batches > seen.batches) await storeWriteCounter(path, found)
-      return new LevelStateStore({ directory: path, database, rules }, await DirectorySyncer.watch(path), opened)
+      const watcher = await DirectoryWatcher.watch(path, database, options.observer)
+      return new LevelStateStore({ directory: path, database, rules }, watcher, opened)
     } catch (error) {
       await database.close()
       throw error
@@ -132,7 +134,7 @@ async function readInitialState(directory: string, database: Database): Promise<
 
 class LevelStateStore implements StateStore {
   readonly #source: { readonly directory: string; readonly database: Database; readonly rules: RecordRules }
-  readonly #directorySyncer: DirectorySyncer
+  readonly #watcher: DirectoryWatcher
   #current: PointerRecord
   #encoded: Buffer | null
   readonly #countedBatches: number
@@ -149,11 +151,11 @@ class LevelStateStore implements StateStore {
 
   constructor(
     source: { directory: string; database: Database; rules: RecordRules },
-    directorySyncer: DirectorySyncer,
+    watcher: DirectoryWatcher,
     opened: InitialState,
   ) {
     this.#source = source
-    this.#directorySyncer = directorySyncer
+    this.#watcher = watcher
     this.#current = opened.current
     this.#encoded = opened.encoded
     this.#countedBatches = opened.current.batches
@@ -300,8 +302,7 @@ class LevelStateStore implements StateStore {
   }
 
   async #writeSynced(chained: Batch): Promise<void> {
-    await chained.write({ sync: true })
-    await this.#directorySyncer.sync()
+    await this.#watcher.confirm(chained.write({ sync: true }))
   }
 
   /** Reads a generation back and compares its record count and digest with the checkpoint. */
@@ -348,9 +349,10 @@ class LevelStateStore implements StateStore {
       // unknown.
       const { batches } = this.#current
       const isAhead = this.#failure === null && batches > this.#countedBatches
-      if (isAhead) await storeWriteCounter(this.#source.directory, { batches, record: this.#encoded })
+      if (isAhead)
+        await this.#watcher.confirm(storeWriteCounter(this.#source.directory, { batches, record: this.#encoded }))
     } finally {
-      await this.#directorySyncer.close()
+      await this.#watcher.close()
       await this.#source.database.close()
       releaseDirectory(this.#source.directory)
     }

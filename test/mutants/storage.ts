@@ -21,8 +21,8 @@ export const storageMutants: readonly Mutant[] = [
     breaks: 'B123',
     edits: [
       {
-        file: 'src/storage/level-log-store.ts',
-        find: 'await this.#directorySyncer.sync();',
+        file: 'src/storage/directory-watcher.ts',
+        find: 'await this.#handle.sync();',
         put: '',
       },
     ],
@@ -52,8 +52,8 @@ export const storageMutants: readonly Mutant[] = [
     edits: [
       {
         file: 'src/storage/level-log-store.ts',
-        find: 'await chained.write({ sync: true });',
-        put: 'await chained.write();',
+        find: 'chained.write({ sync: true })',
+        put: 'chained.write()',
       },
     ],
     tests: ['storage/level-sync'],

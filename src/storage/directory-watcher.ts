@@ -1,0 +1,170 @@
+// Watches the directory of an open LevelDB database, because a synced write is durable only if its file has a name.
+// LevelDB does not sync the directory entry of a new log file, and it keeps writing to files that were deleted.
+//
+// Creating or deleting a file changes the directory's mtime, which is read after each write and costs 2 us. After a
+// change, the directory is listed and synced. It is also listed once a second, since an idle node does not write and
+// two changes within one tick of the file system's clock have the same mtime.
+import { fstatSync, type Stats } from 'node:fs'
+import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { asError } from '../base/assert.ts'
+import { damaged } from './damage.ts'
+import { type Database, exists, liveTables } from './level-directory.ts'
+import { isMissingFile } from './torn-write.ts'
+
+const pollMs = 1000
+
+export interface DirectoryObserver {
+  /** Files outside the directory that must remain once they exist. */
+  readonly otherFiles?: readonly string[]
+  /** A file that the database needs is gone. This must end the process. */
+  deleted(finding: string): void
+  warn(message: string): void
+}
+
+interface Listing {
+  readonly directory: Stats
+  readonly paths: ReadonlySet<string>
+  /** The write-ahead log that LevelDB appends to. Its `stats` are null if it vanished during the listing. */
+  readonly newestLog: { readonly path: string; readonly stats: Stats | null } | null
+}
+
+export class DirectoryWatcher {
+  readonly #directory: string
+  readonly #database: Database
+  readonly #observer: DirectoryObserver | undefined
+  readonly #handle: FileHandle
+  /** The last listing in which nothing was missing. */
+  #intact: Listing
+  #syncedMs: number
+  #isWarned = false
+  #timer: NodeJS.Timeout | null = null
+  #polling = Promise.resolve()
+
+  private constructor(
+    source: { directory: string; database: Database; observer: DirectoryObserver | undefined },
+    handle: FileHandle,
+    intact: Listing,
+  ) {
+    this.#directory = source.directory
+    this.#database = source.database
+    this.#observer = source.observer
+    this.#handle = handle
+    this.#intact = intact
+    this.#syncedMs = intact.directory.mtimeMs
+    if (source.observer !== undefined) this.#pollLater()
+  }
+
+  /** Without an observer, the directory is checked only after writes. */
+  static async watch(directory: string, database: Database, observer?: DirectoryObserver): Promise<DirectoryWatcher> {
+    const listing = await list(directory, observer?.otherFiles)
+    return new DirectoryWatcher({ directory, database, observer }, await open(directory, 'r'), listing)
+  }
+
+  /** Resolves when a synced write may be reported as durable. Throws DamagedError if files were deleted. */
+  async confirm(write: Promise<void>): Promise<void> {
+    try {
+      await write
+    } catch (error) {
+      await this.#verify()
+      throw error
+    }
+    const { mtimeMs } = fstatSync(this.#handle.fd)
+    if (mtimeMs === this.#syncedMs) return
+    await this.#verify()
+    await this.#handle.sync()
+    this.#syncedMs = mtimeMs
+  }
+
+  /** Call this before closing the database. */
+  async close(): Promise<void> {
+    await this.#polling
+    clearTimeout(this.#timer ?? undefined)
+    await this.#handle.close()
+  }
+
+  #pollLater(): void {
+    const poll = (): void => {
+      // The only error is a loss, which the observer already knows.
+      this.#polling = this.#verify().then(
+        () => this.#pollLater(),
+        () => {},
+      )
+    }
+    this.#timer = setTimeout(poll, pollMs).unref()
+  }
+
+  async #verify(): Promise<void> {
+    // A listing is not atomic, and can miss both the old and the new log file of a rotation. A loss shows in two.
+    const loss = (await this.#findLoss()) === null ? null : await this.#findLoss()
+    if (loss === null) return
+    this.#observer?.deleted(loss)
+    throw damaged(this.#directory, loss)
+  }
+
+  /** Says what is gone, or returns null if nothing is known to be. */
+  async #findLoss(): Promise<string | null> {
+    // Another check may finish meanwhile, and its listing may have files that are newer than this one.
+    const before = this.#intact
+    try {
+      const now = await list(this.#directory, this.#observer?.otherFiles)
+      const loss = this.#compare(before, now)
+      if (loss !== null) return loss
+      this.#intact = now
+      this.#isWarned = false
+    } catch (error) {
+      // An error such as EMFILE says nothing about the files.
+      if (!isMissingFile(error)) return this.#warn(`cannot check ${this.#directory}: ${asError(error).message}`)
+      const { nlink, mtimeMs } = fstatSync(this.#handle.fd)
+      if (nlink === 0 || mtimeMs !== before.directory.mtimeMs) return `${this.#directory} was deleted or moved`
+      this.#warn(`${this.#directory} was moved: move it back, or the node stops when it next opens a file there`)
+    }
+    return null
+  }
+
+  /** LevelDB itself deletes only a log file that has a successor, and a table that is no longer live. */
+  #compare(before: Listing, now: Listing): string | null {
+    if (!isSameFile(before.directory, now.directory)) return `${this.#directory} was replaced`
+    const [oldLog, log] = [before.newestLog, now.newestLog]
+    if (oldLog !== null && numberOf(log?.path) < numberOf(oldLog.path)) return `${oldLog.path} was deleted`
+    if (oldLog?.stats && log?.stats && oldLog.path === log.path && !isSameFile(oldLog.stats, log.stats))
+      return `${log.path} was replaced`
+    const gone = [...before.paths].filter((path) => !now.paths.has(path))
+    const tables = gone.some(isTable) ? liveTables(this.#database) : new Set()
+    const lost = gone.find((path) => !isTable(path) || tables.has(numberOf(path)))
+    return lost === undefined ? null : `${lost} was deleted`
+  }
+
+  #warn(message: string): null {
+    if (!this.#isWarned) this.#observer?.warn(message)
+    this.#isWarned = true
+    return null
+  }
+}
+
+/** The files that hold data or that a start needs, apart from the write-ahead logs. */
+const neededFile = /^(CURRENT|MANIFEST-\d+|witness|\d+\.ldb)$/
+
+async function list(directory: string, otherFiles: readonly string[] = []): Promise<Listing> {
+  const stats = await stat(directory)
+  const names = await readdir(directory)
+  const paths = new Set(names.filter((name) => neededFile.test(name)).map((name) => join(directory, name)))
+  for (const path of otherFiles) if (await exists(path)) paths.add(path)
+  const logs = names.filter((name) => /^\d+\.log$/.test(name))
+  const [newest] = logs.sort((a, b) => numberOf(b) - numberOf(a)).map((name) => join(directory, name))
+  const newestLog = newest === undefined ? null : { path: newest, stats: await stat(newest).catch(() => null) }
+  return { directory: stats, paths, newestLog }
+}
+
+function isTable(path: string): boolean {
+  return path.endsWith('.ldb')
+}
+
+/** LevelDB numbers its logs and tables in the order of their creation. */
+function numberOf(path = '0'): number {
+  return Number.parseInt(basename(path), 10)
+}
+
+function isSameFile(a: Stats, b: Stats): boolean {
+  return a.ino === b.ino && a.dev === b.dev
+}

@@ -1,0 +1,126 @@
+// Deletes, replaces and moves the files of open stores. cluster/deleted-data.process.test.ts tests how a node then exits.
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { asIndex } from '../../src/base/ids.ts'
+import { type LevelLogOptions, openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { write } from './builders.ts'
+import { copyOf, fillLog, newest } from './corrupt-files.ts'
+
+t.jobs = 4
+
+/** Opens a log that has a table, and ten entries. */
+async function openLog(t: Test, options: Partial<LevelLogOptions> = {}) {
+  const directory = join(temporaryDirectory(t), 'log')
+  const first = await openLevelLogStore(directory)
+  await fillLog(first, { from: 1, to: 9 })
+  await first.close()
+  const store = await openLevelLogStore(directory, options)
+  // A change must not fall into the same tick of the file system's clock as the opening.
+  utimesSync(directory, 0, 0)
+  await fillLog(store, { from: 10, to: 10 })
+  return { directory, store }
+}
+
+/** Resolves with the observer's first report. */
+function observe(otherFiles: readonly string[] = []) {
+  let report: (text: string) => void = () => {}
+  const reported = new Promise<string>((resolve) => (report = resolve))
+  // The timer of the watcher does not keep the process alive.
+  const alive = setInterval(() => {}, 1000)
+  const observer = { otherFiles, deleted: report, warn: (message: string) => report(`warning: ${message}`) }
+  return { observer, reported: reported.finally(() => clearInterval(alive)) }
+}
+
+const losses: Record<string, (directory: string) => void> = {
+  'the directory is deleted': (directory) => rmSync(directory, { recursive: true }),
+  'all files are deleted': (directory) => {
+    for (const name of readdirSync(directory)) rmSync(join(directory, name))
+  },
+  'the write-ahead log is deleted': (directory) => rmSync(newest(directory, '.log')),
+  'a table is deleted': (directory) => rmSync(newest(directory, '.ldb')),
+  'CURRENT is deleted': (directory) => rmSync(join(directory, 'CURRENT')),
+  'the write-ahead log is replaced by a copy': (directory) => {
+    const log = newest(directory, '.log')
+    copyFileSync(log, `${log}.copy`)
+    renameSync(`${log}.copy`, log)
+  },
+}
+
+for (const [title, lose] of Object.entries(losses))
+  void t.test(`no write is confirmed after ${title}`, async (t) => {
+    const { directory, store } = await openLog(t)
+    lose(directory)
+    await t.rejects(fillLog(store, { from: 11, to: 11 }), { name: 'DamagedError', message: /was (deleted|replaced)/ })
+    await store.close()
+  })
+
+void t.test('an idle log reports a deleted file, although the mtime of its directory is the same', async (t) => {
+  const { observer, reported } = observe()
+  const { directory, store } = await openLog(t, { observer })
+  rmSync(join(directory, 'witness'))
+  utimesSync(directory, 0, 0)
+  t.match(await reported, /witness was deleted$/)
+  await store.close()
+})
+
+void t.test('an idle log reports a deleted file outside its directory', async (t) => {
+  const file = join(temporaryDirectory(t), 'founding')
+  writeFileSync(file, '')
+  const { observer, reported } = observe([file])
+  const { store } = await openLog(t, { observer })
+  rmSync(file)
+  t.equal(await reported, `${file} was deleted`)
+  await t.rejects(store.close(), { name: 'DamagedError' })
+})
+
+void t.test('an idle log reports that a copy has taken the place of its directory', async (t) => {
+  const { observer, reported } = observe()
+  const { directory, store } = await openLog(t, { observer })
+  const copy = copyOf(directory, 'copy')
+  renameSync(directory, `${directory}-old`)
+  renameSync(copy, directory)
+  t.equal(await reported, `${directory} was replaced`)
+  await store.close()
+})
+
+void t.test('a log whose directory was moved warns, and keeps writing', async (t) => {
+  const { observer, reported } = observe()
+  const { directory, store } = await openLog(t, { observer })
+  renameSync(directory, `${directory}-moved`)
+  t.match(await reported, /^warning: .* was moved/)
+  await fillLog(store, { from: 11, to: 12 })
+  renameSync(`${directory}-moved`, directory)
+  await store.close()
+})
+
+void t.test('rotations, compactions, a symbolic link, a backup and unneeded files are no loss', async (t) => {
+  const { directory, store } = await openLog(t, { writeBufferBytes: 64 * 1024 })
+  const [log, table] = [newest(directory, '.log'), newest(directory, '.ldb')]
+  renameSync(directory, `${directory}-moved`)
+  symlinkSync(`${directory}-moved`, directory)
+  copyOf(`${directory}-moved`, 'backup')
+  mkdirSync(join(directory, 'lost+found'))
+  for (const name of ['LOG', 'LOG.old', 'LOCK']) rmSync(join(directory, name))
+  const isLeft = (path: string) => readdirSync(directory).some((name) => join(directory, name) === path)
+  let last = 10
+  for (; isLeft(log) || isLeft(table); last += 20) {
+    await fillLog(store, { from: last + 1, to: last + 20 })
+    await write(store, { trimTo: asIndex(last) })
+  }
+  await store.close()
+  const reopened = await openLevelLogStore(directory)
+  t.equal(reopened.stored.lastIndex, last)
+  await reopened.close()
+})
