@@ -10,7 +10,7 @@ import { Script } from './shell.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0
-const options = { skip: canMount ? false : 'only root can create a mount namespace', buffered: true }
+const skip = canMount ? false : 'only root can create a mount namespace'
 t.jobs = 4
 
 const withHidepid = `unshare --mount --propagation private sh -c 'mount -t proc -o hidepid=2,gid=65534 proc /proc && exec "$@"' - \\
@@ -39,14 +39,14 @@ for (const hasTerminal of [false, true]) {
     ['the hidden child of a shell', `sh -c 'sh hidden; true'`],
   ] as const) {
     for (const signal of ['SIGTERM', 'SIGKILL'])
-      t.test(`${where}, ${what} ends if run gets ${signal}`, options, async (t) => {
+      t.test(`${where}, ${what} ends if run gets ${signal}`, { skip, buffered: true }, async (t) => {
         const script = startScript(t, hasTerminal, command)
         const pid = await hiddenPidOf(t, script)
         process.kill(await script.pidIn('a.pid'), signal)
         await t.resolves(deathOf([pid]))
       })
 
-    t.test(`${where}, ${what} ends if the lock is broken`, options, async (t) => {
+    t.test(`${where}, ${what} ends if the lock is broken`, { skip, buffered: true }, async (t) => {
       const script = startScript(t, hasTerminal, command)
       const pid = await hiddenPidOf(t, script)
       await callCluster(lockUrl(url, script.lockName('a'), 'break'), { body: {} })
@@ -57,14 +57,14 @@ for (const hasTerminal of [false, true]) {
     })
   }
 
-  t.test(`${where}, an ordinary command is not affected`, options, async (t) => {
+  t.test(`${where}, an ordinary command is not affected`, { skip, buffered: true }, async (t) => {
     const script = startScript(t, hasTerminal, `sh -c 'true 2>&- </dev/tty && echo terminal; exit 3'`)
     script.create('finish')
     t.equal(await script.outcome(), `${hasTerminal ? 'terminal, ' : ''}code 3, exit 0`)
   })
 }
 
-t.test('a hidden orphan ends before the next holder starts', options, async (t) => {
+t.test('a hidden orphan ends before the next holder starts', { skip, buffered: true }, async (t) => {
   const script = startScript(t, false, `sh -c '(sh hidden &); await exit'`, '--linger 0')
   const pid = await hiddenPidOf(t, script)
   script.create('exit')
