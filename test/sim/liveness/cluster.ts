@@ -18,12 +18,15 @@ import { VirtualTime } from '../../../src/testing/virtual-time.ts'
 import { VirtualProcess } from '../calls/simulated-process.ts'
 import { PeerNetwork } from './network.ts'
 import type { Path } from './network.ts'
+import { Processor } from './processor.ts'
+import type { Cycle } from './processor.ts'
 
 /** A fault of one node. Network faults affect its links to `peers`, by default all of them. */
 export type Fault =
   | { readonly kind: 'crash' }
   | { readonly kind: 'disk'; readonly writeMs: number }
   | { readonly kind: 'pauses'; readonly stoppedMs: number; readonly runningMs: number }
+  | { readonly kind: 'work'; readonly workingMs: number; readonly idleMs: number }
   | ({ readonly peers?: readonly NodeId[] } & (
       | { readonly kind: 'latency'; readonly roundTripMs: number }
       | { readonly kind: 'bandwidth'; readonly bytesPerSecond: number }
@@ -38,6 +41,7 @@ export const hungMs = 3_600_000
 interface Machine {
   readonly member: Member
   readonly process: VirtualProcess
+  readonly processor: Processor
   readonly disk: { writeMs: number }
 }
 
@@ -46,6 +50,8 @@ export interface ClusterOptions {
   readonly seed: number
   readonly servers: HttpServers
   readonly maxVersion?: ClusterVersion
+  /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */
+  readonly backgroundShare?: number
 }
 
 export class SlowCluster {
@@ -89,9 +95,18 @@ export class SlowCluster {
     return this.#machine(id).member.node?.replica ?? null
   }
 
+  /** Puts two groups of nodes into different regions. */
+  separate(some: readonly NodeId[], others: readonly NodeId[], roundTripMs: number): void {
+    for (const a of some)
+      for (const b of others)
+        this.#network.path(a, b).distanceMs = this.#network.path(b, a).distanceMs = roundTripMs / 2
+  }
+
   /** Starts a fault. Returns a function that heals it. */
   inject(id: NodeId, fault: Fault): () => void {
-    const { member, process, disk } = this.#machine(id)
+    const { member, processor, disk } = this.#machine(id)
+    const repeat = (cycle: Omit<Cycle, 'firstAfterMs'>): (() => void) =>
+      processor.repeat({ ...cycle, firstAfterMs: this.#chance.random() * (cycle.forMs + cycle.betweenMs) })
     const onPaths = (direction: Direction, change: Partial<Path>, undo: Partial<Path>): (() => void) => {
       const paths = (('peers' in fault ? fault.peers : null) ?? this.ids).flatMap((peer) => [
         ...(direction === 'in' ? [] : [this.#network.path(id, peer)]),
@@ -108,7 +123,9 @@ export class SlowCluster {
         disk.writeMs = fault.writeMs
         return () => void (disk.writeMs = 0)
       case 'pauses':
-        return this.#throttle(process, fault)
+        return repeat({ state: 'stopped', forMs: fault.stoppedMs, betweenMs: fault.runningMs })
+      case 'work':
+        return repeat({ state: 'working', forMs: fault.workingMs, betweenMs: fault.idleMs })
       case 'latency':
         return onPaths('both', { delayMs: fault.roundTripMs / 2 }, { delayMs: 0 })
       case 'bandwidth':
@@ -169,30 +186,22 @@ export class SlowCluster {
     this.time.end()
   }
 
-  async #addMachine(id: NodeId, { servers, maxVersion }: ClusterOptions): Promise<void> {
+  async #addMachine(id: NodeId, { servers, maxVersion, backgroundShare = 0 }: ClusterOptions): Promise<void> {
     const process = new VirtualProcess(id, this.time)
+    const resumed = (): void => this.#clients.forEach((machine) => machine.flush())
+    const processor = new Processor({ time: this.time, process, backgroundShare, resumed })
     const disk = { writeMs: 0 }
     const member = await Member.create({
       ...{ id, servers, maxVersion, members: this.ids, raft: defaultRaftOptions },
-      ...{ time: process, chance: this.#chance, network: this.#network },
+      ...{ time: process, chance: this.#chance },
+      network: {
+        // The testing kit's hosts have no meters, and a member shows each new host only to its network.
+        wireOf: (host) => this.#network.wireOf(Object.assign(host, processor.meters)),
+        processEnded: (host) => this.#network.processEnded(host),
+      },
       delayWrite: (complete) => (disk.writeMs === 0 ? complete() : void this.time.setTimer(disk.writeMs, complete)),
     })
-    this.#machines.set(id, { member, process, disk })
-  }
-
-  #throttle(process: VirtualProcess, { stoppedMs, runningMs }: Extract<Fault, { kind: 'pauses' }>): () => void {
-    let isHealed = false
-    const pause = (): void => {
-      if (isHealed) return
-      process.pause()
-      this.time.setTimer(stoppedMs, () => {
-        process.resume()
-        for (const machine of this.#clients.values()) machine.flush()
-        this.time.setTimer(runningMs, pause)
-      })
-    }
-    this.time.setTimer(this.#chance.random() * (stoppedMs + runningMs), pause)
-    return () => void (isHealed = true)
+    this.#machines.set(id, { member, process, processor, disk })
   }
 
   #exchange(request: Omit<ExchangeRequest, 'timeoutMs'>): Promise<ExchangeResponse> {

@@ -7,7 +7,7 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
 import { hungMs, SlowCluster } from './cluster.ts'
 import type { ClusterOptions, Fault } from './cluster.ts'
-import { writeEntries } from './run.ts'
+import { leaderOf, writeEntries } from './run.ts'
 
 t.setTimeout(600_000)
 
@@ -31,11 +31,6 @@ async function start(t: Test, options: Partial<ClusterOptions> = {}) {
   await cluster.time.advance(6000)
   const http = (id: NodeId, path: string, body?: object) => cluster.finish(cluster.http(id, path, body))
   return { cluster, time: cluster.time, a, b, c, lock, http }
-}
-
-function leaderOf({ leader }: SlowCluster): NodeId {
-  assert(leader !== null, 'there is a leader')
-  return leader
 }
 
 t.test('H89 L3 a holder keeps its lock through an election that needs a voter with 2 s per write', async (t) => {
@@ -183,4 +178,61 @@ t.test('H92 a successor that has led well hands over when it becomes slow itself
   cluster.inject(leaderOf(cluster), faults.cpu)
   await time.advance(10_000)
   t.equal(cluster.term, 3)
+})
+
+t.test('H92 a successor with a fault of another kind than its predecessor hands over at once', async (t) => {
+  const { cluster, time, a } = await start(t)
+  const heal = cluster.inject(a, faults.link)
+  await time.until(() => cluster.term === 2, 'the leader hands over')
+  heal()
+  cluster.inject(leaderOf(cluster), faults.cpu)
+  await time.advance(10_000)
+  t.equal(cluster.term, 3)
+})
+
+t.test('H92 work on other threads does not hide slow links', async (t) => {
+  const { cluster, time, a } = await start(t, { backgroundShare: 0.15 })
+  cluster.inject(a, { kind: 'latency', roundTripMs: 160 })
+  await time.advance(6000)
+  t.not(leaderOf(cluster), a)
+})
+
+for (const [cause, own, shared] of [
+  ['cpu', faults.cpu, { kind: 'latency', roundTripMs: 140 }],
+  ['disk', { kind: 'disk', writeMs: 300 }, { kind: 'latency', roundTripMs: 140 }],
+  ['link', { kind: 'latency', roundTripMs: 300 }, { kind: 'disk', writeMs: 150 }],
+] as const)
+  t.test(`H92 a delay that all nodes share does not hide a leader's delay of another kind: ${cause}`, async (t) => {
+    const { cluster, time, a } = await start(t)
+    for (const id of cluster.ids) cluster.inject(id, shared)
+    cluster.inject(a, own)
+    await time.advance(8000)
+    t.not(leaderOf(cluster), a)
+    t.equal(cluster.replicaOf(a)?.health.slowness?.cause, cause)
+  })
+
+t.test('H93 a leader stays when its only neighbor returns', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  cluster.separate([a, b], [c], 140)
+  const heal = cluster.inject(b, { kind: 'cut', direction: 'both' })
+  await time.advance(8000)
+  heal()
+  await time.advance(8000)
+  t.equal(cluster.term, 1)
+})
+
+t.test('H93 a leader stays if all disks are equally slow and its followers are busy', async (t) => {
+  const { cluster, time, b, c } = await start(t)
+  for (const id of cluster.ids) cluster.inject(id, { kind: 'disk', writeMs: 200 })
+  for (const id of [b, c]) cluster.inject(id, { kind: 'work', workingMs: 150, idleMs: 20 })
+  await time.advance(10_000)
+  t.equal(cluster.term, 1)
+})
+
+t.test('H93 nodes with different faults stay ready if the quorum needs one of them', async (t) => {
+  const { cluster, time, b, c } = await start(t)
+  cluster.inject(b, faults.cpu)
+  cluster.inject(c, { kind: 'disk', writeMs: 1000 })
+  await time.advance(8000)
+  t.same(cluster.ready, cluster.ids)
 })

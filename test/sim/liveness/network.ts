@@ -8,6 +8,9 @@ import type { Time } from '../../../src/testing/time.ts'
 
 /** One direction between two nodes. */
 export class Path {
+  /** The latency without any fault. */
+  distanceMs = 0
+  /** The latency that a fault raises it to. */
   delayMs = 0
   bytesPerSecond = Infinity
   isCut = false
@@ -24,8 +27,9 @@ export class Path {
   carry(bytes: number, arrive: () => void): void {
     const now = this.#time.now()
     this.#freeAt = Math.max(this.#freeAt, now) + (1000 * bytes) / this.bytesPerSecond
-    if (this.#freeAt + this.delayMs === now && this.#lastArrival < now) return arrive()
-    this.#lastArrival = Math.max(this.#lastArrival, Math.ceil(this.#freeAt + this.delayMs), now + 1)
+    const arrival = this.#freeAt + Math.max(this.distanceMs, this.delayMs)
+    if (arrival === now && this.#lastArrival < now) return arrive()
+    this.#lastArrival = Math.max(this.#lastArrival, Math.ceil(arrival), now + 1)
     this.#time.setTimer(this.#lastArrival - now, arrive)
   }
 }

@@ -1,17 +1,24 @@
 // Runs one seed of the liveness simulation, in which faults stay. It checks L1 to L4: if a healthy majority exists,
-// clients get its speed within 15 s, and if the only majority is slow, the cluster is slow but works.
+// clients get its speed within 15 s, and if the only majority is slow, the cluster is slow but works. A slow leader must
+// have handed over by then, and a healthy one must have stayed, also while an earlier fault came and went.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
 import { createRandom } from '../../support/random.ts'
+import type { Random } from '../../support/random.ts'
 import { SlowCluster } from './cluster.ts'
+import type { Fault } from './cluster.ts'
 import { drawScenario } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
+import { drawSetting, isRemote } from './setting.ts'
+import type { Setting } from './setting.ts'
 import { drawWorkloads } from './workloads.ts'
-import type { Bounds, Workload } from './workloads.ts'
+import type { Bounds } from './workloads.ts'
 
 const recoveryMs = 15_000
-const healthyBounds: Bounds = { callMs: 100, noticeMs: 3000, ttlStretch: 1 }
+/** The time between an earlier fault and the next, and between two faults of successive leaders that look like load (H93). */
+const [restMs, probationMs] = [10_000, 30_000]
 const slowBounds: Bounds = { callMs: 10_000, noticeMs: 10_000, ttlStretch: 2 }
 
 type Log = (line: string) => void
@@ -41,30 +48,55 @@ export async function runLivenessSeeds(
 /** Rejects if a guarantee is violated. */
 export async function runLivenessSeed(seed: number, servers: SharedServers, log?: Log): Promise<Scenario> {
   const random = createRandom(`liveness ${seed}`)
-  const cluster = await SlowCluster.start({ nodes: random.pick([3, 3, 3, 5]), seed, servers })
-  const scenario = drawScenario(random, cluster.ids, cluster.leader)
-  const description = `${cluster.leader} led at first, ${JSON.stringify(scenario)}`
-  log?.(description)
+  const [nodes, backgroundShare] = [random.pick([3, 3, 3, 5]), random.pick([0.01, 0.15])]
+  const cluster = await SlowCluster.start({ nodes, backgroundShare, seed, servers })
+  const description: string[] = []
+  const describe = (what: object): void => {
+    description.push(`${cluster.leader} leads, ${JSON.stringify(what)}`)
+    log?.(description.at(-1) ?? '')
+  }
   if (log !== undefined) void logChanges(cluster, log)
   try {
-    await cluster.finish(play(cluster, scenario, drawWorkloads(random)))
+    const first = leaderOf(cluster)
+    const setting = drawSetting(random, [first, ...cluster.ids.filter((id) => id !== first)])
+    describe({ backgroundShare, ...setting })
+    await cluster.finish(prepare(cluster, setting))
+    const scenario = drawScenario(random, cluster.ids, cluster.leader)
+    describe(scenario)
+    await cluster.finish(play(cluster, setting, scenario, random))
     return scenario
   } catch (cause) {
     const failure = `seed ${seed} at ${cluster.time.now() / 1000} s: ${String(cause)}`
-    throw new Error(`${failure}\n  ${description}\n  npm run sim -- --liveness --seed ${seed}`, { cause })
+    throw new Error([failure, ...description, `npm run sim -- --liveness --seed ${seed}`].join('\n  '), { cause })
   } finally {
     await cluster.stop()
   }
 }
 
-async function play(
-  cluster: SlowCluster,
-  { majority, core, passing, passingMs, lasting }: Scenario,
-  workloads: readonly Workload[],
-): Promise<void> {
-  const checks = await Promise.all(workloads.map((start) => start(cluster)))
-  await cluster.sleep(1000)
-  const firstTerm = cluster.term
+async function prepare(cluster: SlowCluster, { regions, roundTripsMs, load, earlier }: Setting): Promise<void> {
+  for (const [at, roundTripMs] of roundTripsMs.entries())
+    cluster.separate(regions[at] ?? [], regions[(at + 1) % regions.length] ?? [], roundTripMs)
+  if (load !== null) for (const id of cluster.ids) cluster.inject(id, load)
+  if (earlier === null) return
+  // While a lock is held, the leader writes twice a second.
+  const lock = await cluster.client().acquire('earlier')
+  const { term, leader } = cluster
+  const heal = cluster.inject(earlier.node, earlier.fault)
+  await cluster.sleep(earlier.forMs)
+  heal()
+  await cluster.sleep(restMs)
+  const isHealthy = earlier.node !== leader || earlier.fault.kind === 'work'
+  assert(!isHealthy || cluster.term === term, 'L4: a healthy leader lost its leadership to the earlier fault')
+  await lock.release()
+}
+
+async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, random: Random): Promise<void> {
+  const { majority, core, passing, passingMs, lasting } = scenario
+  const checks = await Promise.all(drawWorkloads(random).map((start) => start(cluster)))
+  const [firstTerm, first] = [cluster.term, leaderOf(cluster)]
+  const faultsOf = (node: NodeId) => lasting.flatMap(([id, fault]) => (id === node ? [fault] : []))
+  const isRepeated = firstTerm > 1 && lasting.some(([, { kind }]) => kind === setting.earlier?.fault.kind)
+  await cluster.sleep(isRepeated ? probationMs : 1000)
   const heals = passing.map(([id, fault]) => cluster.inject(id, fault))
   await cluster.sleep(passingMs)
   for (const heal of heals) heal()
@@ -74,12 +106,29 @@ async function play(
   if (majority === 'healthy' && needsLoad) void writeEntries(cluster, 600)
   await cluster.sleep(recoveryMs)
 
-  const { term } = cluster
-  assert(term > 0, 'L3: there is no leader')
+  const [term, leader] = [cluster.term, leaderOf(cluster)]
+  const distanceMs = Math.max(0, ...setting.roundTripsMs)
+  const isSlow = majority === 'healthy' && faultsOf(leader).some((fault) => isClearlySlow(fault, distanceMs))
+  assert(!isSlow, () => `L4: ${leader} is slow, and still leads`)
+  // A leader whose links are less than four times as slow as the others' stays.
+  const healthyBounds = { callMs: 100 + 5 * distanceMs, noticeMs: 3000, ttlStretch: 1 }
   await Promise.all(checks.map((check) => check(majority === 'healthy' ? healthyBounds : slowBounds)))
-  assert(cluster.term === (majority === 'uniform' ? firstTerm : term), 'L3: the leader changed')
+  assert(cluster.term === term, 'L3: the leader changed')
+  // A passing fault may not have healed by the time that the lasting ones begin, which can cost any leader its quorum.
+  const isHealthy = faultsOf(first).length + passing.length === 0 && !isRemote(setting, first)
+  assert(!(isHealthy || majority === 'uniform') || term === firstTerm, () => `L4: ${first} lost its leadership`)
   const unready = core.filter((id) => !cluster.ready.includes(id))
   assert(majority === 'healthy' || unready.length === 0, () => `the quorum needs ${unready.join()}, which is unready`)
+}
+
+function isClearlySlow(fault: Fault, distanceMs: number): boolean {
+  if (fault.kind === 'latency') return fault.peers === undefined && fault.roundTripMs >= 5 * distanceMs
+  return fault.kind === 'disk' || fault.kind === 'pauses'
+}
+
+export function leaderOf({ leader }: SlowCluster): NodeId {
+  assert(leader !== null, 'L3: there is no leader')
+  return leader
 }
 
 /** Has the leader append small entries, bypassing HTTP, which would dominate the cost of a run. */

@@ -38,7 +38,7 @@ export function drawScenario(random: Random, ids: readonly NodeId[], leader: Nod
   return { ...calm, lasting, passing: [passing], passingMs: random.whole(200, 3000) }
 }
 
-function drawSlowness(random: Random): Fault {
+export function drawSlowness(random: Random): Fault {
   return random.pick<Fault>([
     { kind: 'disk', writeMs: random.pick([200, 700, 1000, 1500, 2000]) },
     { kind: 'pauses', stoppedMs: random.whole(200, 320), runningMs: random.whole(60, 150) },
@@ -46,7 +46,7 @@ function drawSlowness(random: Random): Fault {
   ])
 }
 
-function drawLoss(random: Random): Fault {
+export function drawLoss(random: Random): Fault {
   return random.pick<Fault>([{ kind: 'crash' }, { kind: 'cut', direction: 'both' }])
 }
 

@@ -15,6 +15,9 @@ export interface Bounds {
   readonly ttlStretch: number
 }
 
+/** How long a request may take to be queued, if it has to cross regions. */
+const enqueueMs = 600
+
 type Check = (bounds: Bounds) => Promise<void>
 export type Workload = (cluster: SlowCluster) => Promise<Check>
 
@@ -63,7 +66,7 @@ const waiters: Workload = async (cluster) => {
   const queue: ReturnType<typeof client.acquire>[] = []
   for (let count = 0; count < 3; count++) {
     queue.push(handled(client.acquire('queue', { waitMs: Infinity })))
-    await cluster.sleep(20)
+    await cluster.sleep(enqueueMs)
   }
   return async ({ noticeMs }) => {
     for (const [position, grant] of queue.entries()) {
@@ -82,7 +85,7 @@ const election: Workload = async (cluster) => {
       cluster.client().lead('primary', ({ signal }) => (led.push(value), once(until ?? signal, 'abort')), { value }),
     )
   const first = lead('first', resignation.signal)
-  await cluster.sleep(20)
+  await cluster.sleep(enqueueMs)
   void lead('second')
   const observe = async (): Promise<void> => {
     for await (const leader of cluster.client().observe('primary')) if (leader?.value === 'second') return
