@@ -184,7 +184,7 @@ async function assemble(): Promise<Process> {
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
   node.start(tuneForServing)
   notifySystemdWhenReady(
-    () => node.replica?.obstacle() === null,
+    () => node.replica?.fitness.canServeClients === true,
     (error) => log.warn({ err: error }, 'failed to notify systemd that this node is ready'),
   )
   const files = [accessFile ?? [], tlsPorts.map(({ setup }) => setup.credentials)].flat()

@@ -4,11 +4,14 @@ import { slownessCauses } from '../base/enums.ts'
 import type { SlownessCause } from '../base/enums.ts'
 import { asClusterVersion } from '../base/ids.ts'
 import { count, flag } from './fields.ts'
-import { enumAsText, orNull } from './layout.ts'
+import { addedLater, enumAsText, layoutOf, orNull, rowOf } from './layout.ts'
 import type { Kinds } from './layout.ts'
 
 /** Reports are sent only to members that support this cluster version. */
 export const healthReportsSince = asClusterVersion(7)
+
+/** The duration of a log write, the longest pause of the process, and the round trip to the fastest quorum. */
+export type Delays = Readonly<Record<SlownessCause, number>>
 
 export interface HealthReport {
   readonly kind: 'healthReport'
@@ -20,13 +23,15 @@ export interface HealthReport {
   readonly lagMs: number
   /** The latest delay of the sender's disk or CPU. */
   readonly localMs: number
-  /** The sender's usual delay, including that of its links; null if too few voters report to it. */
+  /** The usual longest delay of the sender and its fastest quorum; null if too few voters report to it. */
   readonly delayMs: number | null
   /** Why the sender is slow; null if it is not. */
   readonly cause: SlownessCause | null
   readonly canLead: boolean
   /** The delay that the sender got rid of by handing over leadership, or 0. */
   readonly relievedMs: number
+  /** The sender's usual delays. Null if `delayMs` is, and in reports from and to 0.5.0, which cannot decode them. */
+  readonly delays: Delays | null
 }
 
 export const healthFrames: Kinds<HealthReport> = {
@@ -41,6 +46,7 @@ export const healthFrames: Kinds<HealthReport> = {
       cause: orNull(enumAsText(slownessCauses)),
       canLead: flag,
       relievedMs: count,
+      delays: addedLater(orNull(rowOf(layoutOf<Delays>({ disk: count, cpu: count, link: count }))), null),
     },
   ],
 }

@@ -1,10 +1,12 @@
 // The part of a node that the service layer and the metrics use, so that tests can substitute it.
+import type { Fitness } from './health/fitness.ts'
 import type { Peers } from './links/peers.ts'
 import type { HoldfastNode } from './node.ts'
 import type { Operators } from './operators/operators.ts'
 import type { Replica } from './replica.ts'
 
 export type ServedOperators = Pick<Operators, 'transfer' | 'replace' | 'changeMembers' | 'finalize' | 'statuses'>
+type ServedFitness = Pick<Fitness, 'canStartRequests' | 'whyNoRequests' | 'canServeClients' | 'obstacle'>
 
 export type ServedReplica = Pick<
   Replica,
@@ -13,8 +15,6 @@ export type ServedReplica = Pick<
   | 'logBarrier'
   | 'longReads'
   | 'reruns'
-  | 'readiness'
-  | 'obstacle'
   | 'hasState'
   | 'leader'
   | 'leaderChanges'
@@ -30,7 +30,7 @@ export type ServedReplica = Pick<
   | 'leaderDuties'
   | 'backups'
   | 'compaction'
-> & { readonly operators: ServedOperators }
+> & { readonly operators: ServedOperators; readonly fitness: ServedFitness }
 
 export interface ServedNode extends Pick<
   HoldfastNode,

@@ -23,7 +23,7 @@ import {
 } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
 
-/** A node with a write in flight for this long neither campaigns nor accepts a leadership transfer. */
+/** A write that has taken this long makes a node unfit: it neither campaigns nor accepts a leadership transfer. */
 export const slowWriteMs = 1000
 
 /** Starts a pre-vote round if the election timer of a non-leader has expired. */

@@ -97,16 +97,17 @@ export interface EntriesLoaded {
   readonly entries: readonly Entry[]
 }
 
-/** Transfers leadership to `to`, or to the most up-to-date member. Results in `roleChanged` or `rejectTransfer`. */
+/** Transfers leadership to `to`, or to the best successor. Results in `roleChanged` or `rejectTransfer`. */
 export interface TransferLeadership {
   readonly kind: 'transferLeadership'
   readonly to: NodeId | null
 }
 
-/** The shell has measured that `to` would lead clearly faster than we do, or, with null, that no voter would. */
+/** The shell considers `to` the fittest voter to lead after us. If it would lead clearly faster, we offer it leadership. */
 export interface SuccessorChosen {
   readonly kind: 'successorChosen'
   readonly to: NodeId | null
+  readonly isFaster: boolean
 }
 
 /** A durable checkpoint covers the log up to `upTo`, and the shell no longer keeps those entries for slow followers. */

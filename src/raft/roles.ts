@@ -123,6 +123,7 @@ export function becomeLeader(state: RaftState, effects: Effect[]): void {
     transfer: null,
     heartbeatDueAt: state.now,
     successor: null,
+    isSlow: false,
     nextOfferAt: -Infinity,
     uncommittedBytes: 0,
   }

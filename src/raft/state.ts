@@ -137,8 +137,9 @@ export interface Leader {
   readonly reads: LeaderReads
   transfer: Transfer | null
   heartbeatDueAt: number
-  /** The voter that would lead clearly faster, according to the shell. */
+  /** The fittest voter to lead next, and whether it would be clearly faster, according to the shell. */
   successor: NodeId | null
+  isSlow: boolean
   /** When a slow leader may next offer leadership. */
   nextOfferAt: number
   /** Bytes of entries of this term that are not committed. */

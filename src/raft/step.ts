@@ -91,7 +91,7 @@ function dispatch(state: RaftState, input: Input, effects: Effect[]): void {
     case 'transferLeadership':
       return transferLeadership(state, input.to, effects)
     case 'successorChosen':
-      return onSuccessorChosen(state, input.to)
+      return onSuccessorChosen(state, input)
     case 'trimLog':
       return trimLog(state, input.upTo, effects)
     case 'snapshotReceived':

@@ -7,6 +7,7 @@ import { isEligible } from './configuration.ts'
 import { send, oldestWriteAgeMs } from './durability.ts'
 import { campaign, mayCampaign, slowWriteMs } from './election.ts'
 import type { Effect } from './effect.ts'
+import type { SuccessorChosen } from './input.ts'
 import type { TimeoutNow } from './message.ts'
 import { stepDown } from './roles.ts'
 import type { Leader, RaftState } from './state.ts'
@@ -14,14 +15,14 @@ import type { Leader, RaftState } from './state.ts'
 /** A leader offers leadership when its write has been in flight this long, and repeats the offer at this interval. */
 export const offerAfterMs = 3000
 
-/** Begins a transfer to `to`, or to the member with the longest durable log. */
+/** Begins a transfer to `to`, or to the best successor. */
 export function transferLeadership(state: RaftState, to: NodeId | null, effects: Effect[]): void {
   const { role } = state
   if (role.kind !== 'leader') {
     effects.push({ kind: 'rejectTransfer', reason: 'notLeader' })
     return
   }
-  const target = to ?? mostUpToDate(state, role)
+  const target = to ?? bestSuccessor(state, role)
   if (target === null || !state.voters.includes(target)) {
     effects.push({ kind: 'rejectTransfer', reason: 'unknownMember' })
   } else if (role.transfer !== null && role.transfer.isRequested && role.transfer.to !== target) {
@@ -47,15 +48,17 @@ export function sendTimeoutNowIfCaughtUp(state: RaftState, leader: Leader, effec
   send(state, effects, transfer.to, { kind: 'timeoutNow', term: state.currentTerm, lastLogIndex: lastIndex })
 }
 
-export function onSuccessorChosen({ role }: RaftState, to: NodeId | null): void {
-  if (role.kind === 'leader') role.successor = to
+export function onSuccessorChosen({ role }: RaftState, { to, isFaster }: SuccessorChosen): void {
+  if (role.kind !== 'leader') return
+  role.successor = to
+  role.isSlow = isFaster
 }
 
 /** Aborts a transfer that has timed out, and offers leadership while the leader is slow. */
 export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]): void {
   if (!isEligible(state)) return resign(state, leader, effects)
   const { transfer } = leader
-  const isSlow = leader.successor !== null || oldestWriteAgeMs(state) >= offerAfterMs
+  const isSlow = leader.isSlow || oldestWriteAgeMs(state) >= offerAfterMs
   if (transfer !== null && state.now >= transfer.deadline) {
     if (transfer.isRequested) effects.push({ kind: 'rejectTransfer', reason: 'timedOut' })
     leader.transfer = null
@@ -67,7 +70,7 @@ export function tickTransfer(state: RaftState, leader: Leader, effects: Effect[]
 
 /** After our removal is committed, steps down once a successor was sent TimeoutNow, or none could be (B95). */
 function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
-  const to = mostUpToDate(state, leader)
+  const to = bestSuccessor(state, leader)
   if (leader.transfer === null && to !== null) {
     const deadline = state.now + state.options.electionTimeoutMinMs
     leader.transfer = { to, isRequested: false, deadline, isTimeoutNowSent: false }
@@ -78,17 +81,17 @@ function resign(state: RaftState, leader: Leader, effects: Effect[]): void {
 }
 
 /**
- * Offers leadership to the chosen successor. Without one, the most up-to-date follower gets the offer if entries are
+ * Offers leadership to a faster successor. If the shell knows none, the best successor gets the offer if entries are
  * being committed without our disk, which shows that a majority has faster disks. Proposals are paused as in any
  * transfer, because entries that reached only other members would cost the target their votes. The pause is short,
  * because the target may have become slow too.
  */
 function offer(state: RaftState, leader: Leader, effects: Effect[]): void {
   const isOvertaken = state.commitIndex > state.durability.durableIndex
-  const to = leader.successor ?? (isOvertaken ? mostUpToDate(state, leader) : null)
+  const to = leader.isSlow ? leader.successor : isOvertaken ? bestSuccessor(state, leader) : null
   if (to === null || !state.voters.includes(to)) return
   // Our own pauses or links may delay a successor's acknowledgment for as long as check-quorum allows.
-  const catchUpMs = leader.successor === null ? 2 * state.options.heartbeatMs : state.options.electionTimeoutMaxMs
+  const catchUpMs = leader.isSlow ? state.options.electionTimeoutMaxMs : 2 * state.options.heartbeatMs
   leader.nextOfferAt = state.now + Math.max(offerAfterMs, 3 * catchUpMs)
   leader.transfer = {
     to,
@@ -111,11 +114,12 @@ export function onTimeoutNow(state: RaftState, from: NodeId, message: TimeoutNow
   campaign(state, true, effects)
 }
 
-/** The voter with the longest durable log among those in contact within an election timeout. */
-function mostUpToDate(state: RaftState, leader: Leader): NodeId | null {
+/** Among the voters in contact, the shell's choice if it has all committed entries, or else the longest durable log. */
+function bestSuccessor(state: RaftState, leader: Leader): NodeId | null {
   let best: { member: NodeId; voterMatchIndex: Index } | null = null
   for (const [member, { voterMatchIndex, contactAt }] of leader.progress) {
     if (!state.voters.includes(member) || state.now - contactAt > state.options.electionTimeoutMaxMs) continue
+    if (member === leader.successor && voterMatchIndex >= state.commitIndex) return member
     if (best === null || voterMatchIndex > best.voterMatchIndex) best = { member, voterMatchIndex }
   }
   return best?.member ?? null

@@ -25,7 +25,7 @@ export const replicaMetrics: readonly ReplicaMetric[] = [
     help: 'Voting members of the cluster, running or not.',
     read: ({ core }) => core.raft.voters.length,
   },
-  { name: 'ready', help: '1 when the node is ready.', read: (replica) => (replica.obstacle() === null ? 1 : 0) },
+  { name: 'ready', help: '1 when the node is ready.', read: (replica) => (replica.fitness.canServeClients ? 1 : 0) },
   {
     name: 'cluster_version',
     help: 'Cluster version, which determines the available features.',

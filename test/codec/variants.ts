@@ -239,9 +239,10 @@ export const frames: Variants<LinkFrame> = {
   ].map((reason) => ({ id: 1, reason, silent: [member] })),
   raiseRequest: [{ version: asClusterVersion(2), without: [member] }],
   healthReport: [
-    { sentAt: 1, echo: null, lagMs: 2, localMs: 3, delayMs: null, cause: null, canLead: true, relievedMs: 4 },
-    { sentAt: 1, echo: 5, lagMs: 2, localMs: 3, delayMs: 6, cause: 'cpu', canLead: false, relievedMs: 0 },
-  ],
+    { echo: null, delayMs: null, cause: null, canLead: true, relievedMs: 4, delays: null },
+    { echo: 5, delayMs: 6, cause: 'cpu' as const, canLead: false, relievedMs: 0, delays: null },
+    { echo: 5, delayMs: 6, cause: null, canLead: true, relievedMs: 0, delays: { disk: 1, cpu: 2, link: 6 } },
+  ].map((fields) => ({ sentAt: 1, lagMs: 2, localMs: 3, ...fields })),
   statusRequest: [{ id: 1 }],
   statusDetails: [true, false].map((flag) => ({
     ...{ id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [member] },

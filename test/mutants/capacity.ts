@@ -40,8 +40,8 @@ export const capacityMutants: readonly Mutant[] = [
     tests: ['sim/histories/disk-space'],
     edits: [
       {
-        file: 'src/node/commands/capacity-reporter.ts',
-        find: ' && table.epochs.get(member)?.shortage === null',
+        file: 'src/node/health/fitness.ts',
+        find: ' && best.hasSpace',
         put: '',
       },
     ],
@@ -50,6 +50,6 @@ export const capacityMutants: readonly Mutant[] = [
     name: 'a leader low on resources transfers to a member whose disk hangs',
     breaks: 'L3',
     tests: ['sim/histories/disk-space'],
-    edits: [{ file: 'src/node/commands/capacity-reporter.ts', find: ' && voterMatchIndex >= commitIndex', put: '' }],
+    edits: [{ file: 'src/node/health/fitness.ts', find: ' && best.hasCommitted', put: '' }],
   },
 ]

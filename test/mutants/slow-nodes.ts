@@ -90,18 +90,53 @@ export const slowNodeMutants: readonly Mutant[] = [
   }),
   mutant('H92', 'a slow leader ignores its successor', {
     file: 'src/raft/transfer.ts',
-    find: 'role.successor = to',
-    put: 'role.successor = null',
+    find: 'role.isSlow = isFaster',
+    put: 'role.isSlow = false',
   }),
   mutant('H92', 'a leader hands over only if a healthy majority reports to it', {
-    file: 'src/node/health/health.ts',
-    find: 'Math.min(...delaysMs)',
-    put: 'ofMajority(delaysMs)',
+    file: 'src/node/health/delays.ts',
+    find: 'Math.min(...longestMs)',
+    put: 'ofMajority(longestMs)',
   }),
-  mutant('H92', 'a slow leader keeps offering leadership over a slow link', {
-    file: 'src/node/health/handover.ts',
-    find: 'delayMs + linkMs',
-    put: 'delayMs',
+  mutant(
+    'H92',
+    'a slow leader keeps offering leadership over a slow link',
+    {
+      file: 'src/node/health/fitness.ts',
+      find: ' + roundTripMs',
+      put: '',
+    },
+    'node/health/fitness',
+  ),
+  mutant('H92', 'the CPU time of other threads counts as lag', {
+    file: 'src/node/health/loop-meter.ts',
+    find: 'Math.min(gapMs, this.#last.activeMs - last.activeMs)',
+    put: 'gapMs',
+  }),
+  mutant('H92', 'a delay is compared with delays of other kinds', {
+    file: 'src/node/health/delays.ts',
+    find: '({ delays }) => delays[cause]',
+    put: '({ delayMs }) => delayMs',
+  }),
+  mutant('H92', 'a successor stays although its fault is of another kind', {
+    file: 'src/node/health/last-handover.ts',
+    find: 'leaderCause === last.excess.cause',
+    put: 'true',
+  }),
+  mutant('H93', 'a leader hands over for a delay that has ended', {
+    file: 'src/node/health/delays.ts',
+    find: 'latest[cause] > 0',
+    put: 'true',
+  }),
+  mutant('H93', 'a long delay counts as one sample', {
+    file: 'src/node/health/delays.ts',
+    find: '1 + Math.floor(longest / sampleMs)',
+    put: '1',
+  }),
+  mutant('H93', 'a slow node that the quorum needs is unready', {
+    file: 'src/node/health/health.ts',
+    find: ' && isDispensable',
+    put: '',
   }),
   mutant('H93', 'a node is slow regardless of the others', {
     file: 'src/node/health/delays.ts',
@@ -114,9 +149,9 @@ export const slowNodeMutants: readonly Mutant[] = [
     put: 'sustainedSamples = 2',
   }),
   mutant('H93', 'leadership circles under load', {
-    file: 'src/node/health/health.ts',
-    find: 'this.#lastHandover.extend(now)',
-    put: '',
+    file: 'src/node/health/last-handover.ts',
+    find: 'leaderCause !== null',
+    put: 'false',
   }),
   mutant(
     'H93',

@@ -75,6 +75,20 @@ t.test(
   },
 )
 
+t.test("without a named target, the shell's choice is taken if it has all committed entries", async (t) => {
+  for (const [committedBy, chosen] of [
+    [['n2', 'n3'], 'n3'],
+    [['n2'], 'n2'],
+  ] as const) {
+    const core = settledLeader()
+    give(core, { kind: 'successorChosen', to: asNodeId('n3'), isFaster: false })
+    propose(core, 'x')
+    persistAll(core)
+    for (const peer of committedBy) receive(core, peer, accepted({ term: 1, match: 2 }))
+    t.same(lines(give(core, transferTo(null))), [`-> ${chosen} timeoutNow term 1 last 2`])
+  }
+})
+
 t.test(
   'thesis §3.10 without a named target, the member with the longest durable log among those heard lately is chosen',
   async (t) => {

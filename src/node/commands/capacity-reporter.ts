@@ -6,7 +6,6 @@ import type { NodeId } from '../../base/ids.ts'
 import { unknownCapacity } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
-import type { Leader } from '../../raft/state.ts'
 import type { Shortage } from '../../base/enums.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
@@ -25,6 +24,7 @@ export interface CapacityReporterDeps {
   readonly table: LockState
   readonly space: Pick<FreeSpace, 'shortage' | 'tableBytes'>
   readonly commands: Submitter
+  readonly fitness: { successorWithSpace(): NodeId | null }
 }
 
 export class CapacityReporter {
@@ -38,16 +38,17 @@ export class CapacityReporter {
   }
 
   turn(now: number): void {
-    const { core, table, space, host } = this.#deps
+    const { core, table, space, host, fitness } = this.#deps
     if (table.version >= since.capacity) this.#announce()
-    const { role } = core.raft
+    const { role, appliedIndex } = core.raft
     if (space.shortage === null || role.kind !== 'leader') {
       this.#rejectingFrom = Infinity
       this.#nextTransferAt = -Infinity
       return
     }
     this.#rejectingFrom = Math.min(this.#rejectingFrom, now + graceMs)
-    const to = this.#transferTarget(role)
+    const isKnown = table.version >= since.capacity && appliedIndex >= role.termStart
+    const to = isKnown && role.transfer === null && now >= this.#nextTransferAt ? fitness.successorWithSpace() : null
     if (to === null) return
     this.#nextTransferAt = now + transferEveryMs
     host.report({
@@ -78,18 +79,5 @@ export class CapacityReporter {
         this.#isAnnouncing = false
       },
     })
-  }
-
-  /** Picks the target of a leadership transfer: a voter that is responsive, caught up and has no shortage. */
-  #transferTarget({ progress, transfer, termStart }: Leader): NodeId | null {
-    const { core, table } = this.#deps
-    const { now, commitIndex, appliedIndex, options, voters } = core.raft
-    const isKnown = table.version >= since.capacity && appliedIndex >= termStart
-    if (!isKnown || transfer !== null || now < this.#nextTransferAt) return null
-    for (const [member, { contactAt, voterMatchIndex }] of progress) {
-      const keepsUp = now - contactAt < options.electionTimeoutMinMs && voterMatchIndex >= commitIndex
-      if (keepsUp && voters.includes(member) && table.epochs.get(member)?.shortage === null) return member
-    }
-    return null
   }
 }

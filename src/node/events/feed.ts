@@ -39,8 +39,7 @@ export interface FeedDeps {
   readonly host: Host
   readonly table: LockState
   readonly history: EventHistory
-  /** Whether this node follows a leader, and is not far behind. */
-  isReady(): boolean
+  readonly fitness: { readonly canStreamEvents: boolean }
 }
 
 interface Listener {
@@ -179,7 +178,7 @@ export class EventFeed {
     const { host } = this.#deps
     const now = host.now()
     this.#nextCheck = host.setTimer(checkEveryMs, () => this.#check())
-    if (this.#deps.isReady()) this.#readyAt = now
+    if (this.#deps.fitness.canStreamEvents) this.#readyAt = now
     for (const listener of this.#listeners) {
       const silentMs = now - listener.sentAt
       if (now - this.#readyAt >= listenersCutOffAfterMs) this.#drop(listener, 'no_leader')

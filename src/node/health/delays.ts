@@ -1,57 +1,123 @@
-// A node's recent delays, and the rule by which one node is clearly slower than another. As in TiKV, slowness must show
-// in most samples of a window. As in CockroachDB, it must exceed both a floor and a multiple of the other nodes' value.
+// The rule by which a node is slow: one of its delays is clearly longer than the same delay of a quorum without it. As in
+// TiKV, that must show in most samples of a window. As in CockroachDB, the delay must exceed both a floor and a multiple.
+//
+// A late event loop makes writes and round trips look longer than they are. So a node reports its delays as it measured
+// them, and judges itself by what remains without the lag. The error then never counts against a node.
 import { slownessCauses } from '../../base/enums.ts'
 import type { SlownessCause } from '../../base/enums.ts'
+import type { Delays, HealthReport } from '../../codec/health-frame.ts'
+import { majority } from '../../raft/quorum.ts'
 
-/** What each cause would add to a commit if this node were the leader, in milliseconds. */
-export type Delays = Readonly<Record<SlownessCause, number>>
-
-export interface Delay {
-  readonly cause: SlownessCause
-  readonly ms: number
-}
-
+export const sampleMs = 500
 /** Shorter delays are ordinary on shared machines. */
 export const slowMinMs = 100
 const slowFactor = 4
 const windowSamples = 10
 const sustainedSamples = 8
 
+/** A member's latest report, and the round trip to it. A delay that is unknown is infinite. */
+export interface MemberHealth extends Pick<HealthReport, 'lagMs' | 'localMs' | 'canLead' | 'relievedMs'> {
+  readonly roundTripMs: number
+  readonly delays: Delays
+  readonly delayMs: number
+}
+
+export interface Sample {
+  readonly diskMs: number
+  readonly pausedMs: number
+  readonly lagMs: number
+  /** All voters. This node has no round trip, and unknown delays. */
+  readonly voters: readonly MemberHealth[]
+  readonly isLeader: boolean
+}
+
+/** The delay by which a node is slow. */
+export interface Excess {
+  readonly cause: SlownessCause
+  readonly ms: number
+  /** Whether the latest sample still shows it. */
+  readonly isCurrent: boolean
+  /** Whether some quorum is clearly faster in every respect, and so does not need this node. */
+  readonly isDispensable: boolean
+}
+
 export function isClearlySlower(ms: number, { than }: { readonly than: number }): boolean {
   return ms >= slowMinMs && ms >= slowFactor * than
 }
 
-export function longestOf(delays: Delays): Delay {
-  const cause = slownessCauses.reduce((worst, each) => (delays[each] > delays[worst] ? each : worst))
-  return { cause, ms: delays[cause] }
+/** The part of a round trip that the two event loops cannot account for. */
+export function linkMsOf({ roundTripMs, lagMs }: MemberHealth, ownLagMs: number): number {
+  return roundTripMs - lagMs - ownLagMs
 }
 
-/**
- * A node compares its `sustained` delay with the `usual` delay of the others. When all slow down or recover together,
- * the first rises later and falls sooner, so no node appears slower merely because reports take time.
- */
+export function delaysOf(delayOf: (cause: SlownessCause) => number): Delays {
+  return { disk: delayOf('disk'), cpu: delayOf('cpu'), link: delayOf('link') }
+}
+
 export class DelayWindow {
-  #samples: readonly Delay[] = []
+  /** Null unless this node is slow. */
+  excess: Excess | null = null
+  #measured: readonly (Delays & { readonly longest: number })[] = []
+  /** For each sample, the delays that were clearly longer than a quorum's. The others are 0. */
+  #excesses: readonly Delays[] = []
 
-  add(delay: Delay): void {
-    this.#samples = [...this.#samples, delay].slice(-windowSamples)
+  /** The medians that this node reports. They are null while it hears from no quorum. */
+  get usual(): Pick<HealthReport, 'delays' | 'delayMs'> {
+    const median = (key: SlownessCause | 'longest') => Math.round(reachedBy(this.#measured, key, windowSamples / 2))
+    const delayMs = median('longest')
+    return delayMs === Infinity ? { delays: null, delayMs: null } : { delays: delaysOf(median), delayMs }
   }
 
-  clear(): void {
-    this.#samples = []
+  add({ diskMs, pausedMs, lagMs, voters, isLeader }: Sample): void {
+    const responseMs = ({ roundTripMs, localMs }: MemberHealth): number => roundTripMs + localMs
+    const quorum = voters.toSorted((a, b) => responseMs(a) - responseMs(b)).slice(0, majority(voters.length))
+    const ofQuorum = (delayOf: (voter: MemberHealth) => number): number => Math.max(0, ...quorum.map(delayOf))
+    const link = ofQuorum(({ roundTripMs }) => roundTripMs)
+    const longest = Math.max(
+      diskMs,
+      pausedMs,
+      link,
+      ofQuorum(({ localMs }) => localMs),
+    )
+    const measured = { disk: diskMs, cpu: pausedMs, link, longest }
+    // A delay counts for as many samples as it lasted. Otherwise a node that is mostly paused, or has just returned, would
+    // look faster than those that had to do without it.
+    const length = Math.min(1 + Math.floor(longest / sampleMs), windowSamples)
+    this.#measured = [...this.#measured, ...Array.from({ length }, () => measured)].slice(-windowSamples)
+
+    const ownLinkMs = link === Infinity ? 0 : ofQuorum((voter) => linkMsOf(voter, lagMs))
+    this.#judge({ disk: diskMs - lagMs, cpu: pausedMs, link: ownLinkMs }, voters, isLeader)
   }
 
-  /** The median; null without samples. */
-  get usual(): Delay | null {
-    return this.#reachedBy(Math.ceil(this.#samples.length / 2))
+  #judge(own: Delays, voters: readonly MemberHealth[], isLeader: boolean): void {
+    // A voter's `delayMs` proves that its quorum is that fast in every respect, even if the other members cannot report
+    // to us. But a follower with slow links may be part of that quorum, as in a star.
+    const longestMs = voters.map(({ delayMs }) => delayMs)
+    const quorumMs = delaysOf((cause) =>
+      cause === 'link' && !isLeader ? ofMajority(longestMs) : Math.min(...longestMs),
+    )
+    const latest = delaysOf((cause) => {
+      const than = Math.min(ofMajority(voters.map(({ delays }) => delays[cause])), quorumMs[cause])
+      return isClearlySlower(own[cause], { than }) ? own[cause] : 0
+    })
+    this.#excesses = [...this.#excesses, latest].slice(-windowSamples)
+    // When all nodes slow down together, their medians follow within half a window, which is too soon for a verdict. A
+    // verdict takes more evidence to reach than to keep, or it would flap.
+    const samples = this.excess === null ? sustainedSamples : windowSamples / 2
+    const sustained = delaysOf((cause) => reachedBy(this.#excesses, cause, samples))
+    const cause = slownessCauses.reduce((worst, each) => (sustained[each] > sustained[worst] ? each : worst))
+    const ms = sustained[cause]
+    const isDispensable = isClearlySlower(ms, { than: quorumMs[cause] })
+    this.excess = ms === 0 ? null : { cause, ms, isCurrent: latest[cause] > 0, isDispensable }
   }
+}
 
-  /** The delay that nearly all samples reach; null while there are too few. */
-  get sustained(): Delay | null {
-    return this.#reachedBy(sustainedSamples)
-  }
+/** The longest delay that `count` samples reach, or 0 if there are fewer. */
+function reachedBy<Key extends string>(samples: readonly Record<Key, number>[], key: Key, count: number): number {
+  return samples.map((sample) => sample[key]).sort((a, b) => b - a)[count - 1] ?? 0
+}
 
-  #reachedBy(count: number): Delay | null {
-    return this.#samples.toSorted((a, b) => b.ms - a.ms)[count - 1] ?? null
-  }
+/** The shortest delay that a majority stays within. */
+function ofMajority(delaysMs: readonly number[]): number {
+  return delaysMs.toSorted((a, b) => a - b)[majority(delaysMs.length) - 1] ?? Infinity
 }

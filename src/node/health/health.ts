@@ -1,19 +1,19 @@
 // The one measure of a node's health (DESIGN 3). Twice a second, a node samples the delays of its disk, its CPU and its
-// links, and reports them to the other members. Every verdict compares the node with a majority, so a cluster whose
+// links, and reports them to the other members. Every verdict compares the node with a quorum, so a cluster whose
 // nodes are equally slow keeps its leader and stays ready. Durations are counted in samples, so that one long pause of
 // the process does not look like a lasting fault.
 import type { SlownessCause } from '../../base/enums.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { stalledAfterMs } from '../../base/timeouts.ts'
 import { healthReportsSince } from '../../codec/health-frame.ts'
-import type { HealthReport } from '../../codec/health-frame.ts'
-import { majority } from '../../raft/quorum.ts'
+import type { Delays, HealthReport } from '../../codec/health-frame.ts'
+import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host, Timer } from '../host/host.ts'
 import type { PeerVersions } from '../membership/peer-versions.ts'
-import { DelayWindow, isClearlySlower, longestOf, slowMinMs } from './delays.ts'
-import type { Delay, Delays } from './delays.ts'
-import { chooseSuccessor, LastHandover } from './handover.ts'
+import { delaysOf, DelayWindow, linkMsOf, sampleMs, slowMinMs } from './delays.ts'
+import type { Excess, MemberHealth, Sample } from './delays.ts'
+import { LastHandover } from './last-handover.ts'
 import { LoopMeter } from './loop-meter.ts'
 
 /** The timer that detects pauses. Any pause that slows cluster time makes it late by `slowMinMs`. */
@@ -23,7 +23,6 @@ const tickMs = 100
  * for this long after a longer gap, and a quiet node saves a tenth of its CPU time.
  */
 const tickingMs = 3000
-const sampleMs = 500
 /**
  * A node is quiet if this much time has passed since its previous turn. It then takes a nearly due sample during the turn,
  * which saves a wakeup and sends the reports together with a heartbeat.
@@ -34,16 +33,21 @@ const stalledSamples = stalledAfterMs / sampleMs
 /** A follower with a longer round trip to its leader would miss the timeouts of calls. */
 const roundTripMaxMs = 1500
 /** The delay from which a slow follower is unready. A distant region or a slower disk may be deliberate. */
-const unreadyFromMs: Delays = { disk: 1000, cpu: slowMinMs, link: 1000 }
+const unreadyFromMs: Delays = { disk: slowWriteMs, cpu: slowMinMs, link: 1000 }
+const unknownHealth: MemberHealth = {
+  ...{ roundTripMs: Infinity, localMs: Infinity, delayMs: Infinity, delays: delaysOf(() => Infinity) },
+  ...{ lagMs: 0, canLead: false, relievedMs: 0 },
+}
 
 export interface Slowness {
   readonly cause: SlownessCause
   /**
-   * - `slow`: the node is clearly slower than a majority. It hands over leadership.
+   * - `slow`: the node is clearly slower than a quorum. It hands over leadership.
    * - `unready`: it also fails `/readyz`, but still serves the clients that come.
    * - `stalled`: it does not keep up with its leader, so it also ends its waits and event streams.
    */
   readonly level: 'slow' | 'unready' | 'stalled'
+  readonly reason: string
 }
 
 const causeTexts: Readonly<Record<SlownessCause, string>> = {
@@ -52,27 +56,26 @@ const causeTexts: Readonly<Record<SlownessCause, string>> = {
   link: 'its links to other members are slow or down',
 }
 
-export function describeSlowness({ cause, level }: Slowness): string {
-  return `this node ${level === 'stalled' ? 'cannot keep up with the leader' : 'is slower than the others'}: ${causeTexts[cause]}`
+function slownessOf(cause: SlownessCause, level: Slowness['level']): Slowness {
+  const state = level === 'stalled' ? 'cannot keep up with the leader' : 'is slower than the others'
+  return { cause, level, reason: `this node ${state}: ${causeTexts[cause]}` }
 }
 
 export interface HealthDeps {
   readonly self: NodeId
   readonly host: Host
-  readonly core: Pick<RaftDriver, 'raft' | 'disk' | 'receive'>
+  readonly core: Pick<RaftDriver, 'raft' | 'disk' | 'step'>
   readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
-  canLead(): boolean
-  /** False until the node has caught up after its start, which may take long without any fault. */
-  hasCaughtUp(): boolean
+  readonly fitness: {
+    readonly hasCaughtUp: boolean
+    readonly canLead: boolean
+    successor(): NodeId | null
+    fasterSuccessor(excess: Excess): NodeId | null
+  }
   isConnected(member: NodeId): boolean
   send(to: NodeId, report: HealthReport): void
   /** Called after every sample in which the node is stalled. */
   stalled(): void
-}
-
-interface ReceivedReport {
-  readonly report: HealthReport
-  readonly at: number
 }
 
 export class Health {
@@ -82,11 +85,9 @@ export class Health {
   readonly #loop: LoopMeter
   readonly #window = new DelayWindow()
   readonly #lastHandover = new LastHandover()
-  readonly #received = new Map<NodeId, ReceivedReport>()
+  readonly #received = new Map<NodeId, { readonly report: HealthReport; readonly at: number }>()
   /** The members whose process has sent a report, which those with an earlier release never do. */
   readonly #reporters = new Set<NodeId>()
-  /** The delay by which this node stands out from a majority, or null. */
-  #excess: Delay | null = null
   /** The leader's commit index at each of the last samples, oldest first. */
   #leaderCommits: readonly number[] = []
   /** Consecutive samples without a usable link to the leader. */
@@ -108,9 +109,20 @@ export class Health {
     return (member === this.#deps.self ? this.slowness : this.#received.get(member)?.report)?.cause ?? null
   }
 
+  of(member: NodeId): MemberHealth {
+    const last = this.#received.get(member)
+    if (last === undefined) return unknownHealth
+    const { echo, delays } = last.report
+    // Release 0.5.0 reports one delay for all causes, from which it has subtracted the lag of itself and of others.
+    const lagsMs = delays === null ? [...this.#received.values()].map(({ report }) => report.lagMs) : [0]
+    const delayMs = (last.report.delayMs ?? Infinity) + Math.max(...lagsMs)
+    const roundTripMs = echo === null ? Infinity : last.at - echo
+    return { ...last.report, roundTripMs, delayMs, delays: delays ?? delaysOf(() => delayMs) }
+  }
+
   /** What to add to the timeout for a response from the members: the longest round trip to one of them, up to 1 s. */
   get allowanceMs(): number {
-    const measured = [...this.#received.keys()].map((member) => this.#roundTripMs(member) ?? 0)
+    const measured = [...this.#received.values()].map(({ report, at }) => at - (report.echo ?? at))
     return Math.min(Math.max(0, ...measured), unreadyFromMs.link)
   }
 
@@ -178,63 +190,48 @@ export class Health {
 
   #sample(now: number): void {
     for (const [member, { at }] of this.#received) if (now - at > reportValidMs) this.#received.delete(member)
-    const { pausedMs, lagMs } = this.#loop.sample()
-    const delays = {
-      cpu: pausedMs,
-      disk: Math.max(0, this.#deps.core.disk.recentWriteMs(2 * sampleMs) - lagMs),
-      link: ofMajority(
-        this.#ofVoters(0, (report, voter) => Math.max(this.#linkMs(voter, lagMs) ?? Infinity, report.localMs)),
-      ),
+    const { self, core } = this.#deps
+    const own = { ...unknownHealth, roundTripMs: 0, localMs: 0 }
+    const sample = {
+      ...this.#loop.sample(),
+      diskMs: core.disk.recentWriteMs(2 * sampleMs),
+      voters: core.raft.voters.map((voter) => (voter === self ? own : this.of(voter))),
+      isLeader: core.raft.role.kind === 'leader',
     }
-    const local = longestOf({ ...delays, link: 0 })
-    this.#compare(delays)
-    this.#setSlowness(this.#checkProgress(local, lagMs) ?? this.#gradeExcess())
+    this.#window.add(sample)
+    this.#setSlowness(this.#checkProgress(sample) ?? this.#gradeExcess(sample))
     if (this.slowness?.level === 'stalled') this.#deps.stalled()
-    this.#handOver(now, lagMs)
-    this.#sendReports(now, { lagMs: Math.round(lagMs), localMs: Math.round(local.ms) })
-  }
-
-  #compare(delays: Delays): void {
-    if (delays.link === Infinity) this.#window.clear()
-    else this.#window.add(longestOf(delays))
-    // A verdict takes more evidence to reach than to keep, or it would flap.
-    const own = this.#excess === null ? this.#window.sustained : this.#window.usual
-    const delaysMs = this.#ofVoters(Infinity, ({ delayMs }) => delayMs ?? Infinity)
-    // One fast voter proves that there is a fast quorum, even if its other members cannot report to us. But a follower
-    // with slow links may be part of that quorum, as in a star.
-    const mayBeNeeded = own?.cause === 'link' && this.#deps.core.raft.role.kind !== 'leader'
-    const than = mayBeNeeded ? ofMajority(delaysMs) : Math.min(...delaysMs)
-    this.#excess = own !== null && isClearlySlower(own.ms, { than }) ? own : null
+    this.#chooseSuccessor(now)
+    this.#sendReports(now, sample)
   }
 
   /** A leader stays ready, because every call passes through it anyway. */
-  #gradeExcess(): Slowness | null {
-    if (this.#excess === null) return null
-    const { cause, ms } = this.#excess
-    return {
-      cause,
-      level: ms >= unreadyFromMs[cause] && this.#deps.core.raft.role.kind !== 'leader' ? 'unready' : 'slow',
-    }
+  #gradeExcess({ isLeader }: Sample): Slowness | null {
+    if (this.#window.excess === null) return null
+    const { cause, ms, isDispensable } = this.#window.excess
+    return slownessOf(cause, ms >= unreadyFromMs[cause] && isDispensable && !isLeader ? 'unready' : 'slow')
   }
 
   /** Detects a follower that hears its leader, but cannot reach it or does not apply what a majority has committed. */
-  #checkProgress(local: Delay, lagMs: number): Slowness | null {
+  #checkProgress({ diskMs, pausedMs, lagMs }: Sample): Slowness | null {
     const { role, appliedIndex } = this.#deps.core.raft
-    if (role.kind === 'leader' || !this.#deps.hasCaughtUp()) {
+    // Catching up after the start may take long without any fault.
+    if (role.kind === 'leader' || !this.#deps.fitness.hasCaughtUp) {
       this.#unlinkedSamples = 0
       return null
     }
     // Behind a congested link, a follower keeps losing and finding its leader. That is no progress.
     if (role.kind !== 'follower' || role.leader === null)
       return this.slowness?.level === 'stalled' ? this.slowness : null
-    const linkMs = this.#linkMs(role.leader, lagMs) ?? (this.#reporters.has(role.leader) ? Infinity : 0)
+    const linkMs = this.#reporters.has(role.leader) ? linkMsOf(this.of(role.leader), lagMs) : 0
     const isLinked = this.#deps.isConnected(role.leader) && linkMs < roundTripMaxMs
     this.#unlinkedSamples = isLinked ? 0 : this.#unlinkedSamples + 1
     const isBehind = appliedIndex < (this.#leaderCommits.at(-stalledSamples) ?? 0)
     this.#leaderCommits = [...this.#leaderCommits, role.leaderCommit].slice(-stalledSamples)
-    if (this.#unlinkedSamples >= stalledSamples) return { cause: 'link', level: 'stalled' }
+    if (this.#unlinkedSamples >= stalledSamples) return slownessOf('link', 'stalled')
     if (!isBehind) return null
-    return { cause: local.ms >= slowMinMs ? local.cause : lagMs >= slowMinMs ? 'cpu' : 'link', level: 'stalled' }
+    if (diskMs - lagMs >= Math.max(slowMinMs, pausedMs)) return slownessOf('disk', 'stalled')
+    return slownessOf(lagMs >= slowMinMs ? 'cpu' : 'link', 'stalled')
   }
 
   #setSlowness(slowness: Slowness | null): void {
@@ -243,78 +240,60 @@ export class Health {
     this.slowness = slowness
     if (!isChanged) return
     if (slowness === null) host.report({ level: 'info', message: 'this node no longer counts as slow' })
-    else {
-      const details = { cause: slowness.cause, health: slowness.level }
-      host.report({ level: 'warn', message: describeSlowness(slowness), details })
-    }
+    else
+      host.report({
+        level: 'warn',
+        message: slowness.reason,
+        details: { cause: slowness.cause, health: slowness.level },
+      })
   }
 
-  #handOver(now: number, lagMs: number): void {
-    const { core, host } = this.#deps
-    const { role, voters, leaderOfTerm } = core.raft
-    if (role.kind !== 'leader') {
-      if (leaderOfTerm !== null && this.causeOf(leaderOfTerm) !== null) this.#lastHandover.extend(now)
-      return
+  /** Tells the Raft core which voter should lead next, and whether to offer it leadership now. */
+  #chooseSuccessor(now: number): void {
+    const { core, host, fitness } = this.#deps
+    const [{ role }, { excess }] = [core.raft, this.#window]
+    if (role.kind !== 'leader') return
+    const faster = excess?.isCurrent === true ? fitness.fasterSuccessor(excess) : null
+    if (excess !== null && faster !== null) {
+      this.#lastHandover.offered(excess, now)
+      if (!role.isSlow) host.report({ level: 'warn', message: `offering leadership to ${faster}, which is faster` })
     }
-    const excess = this.#excess
-    const linked = [...this.#received].flatMap(([voter, { report }]) => {
-      const linkMs = this.#linkMs(voter, lagMs)
-      return voters.includes(voter) && linkMs !== null ? [{ voter, report, linkMs }] : []
+    core.step({
+      kind: 'successorChosen',
+      to: faster ?? fitness.successor(),
+      isFaster: faster !== null,
+      now: core.raft.now,
     })
-    const to = excess && chooseSuccessor(excess.ms, linked)
-    // All members write the same entries, so a slow disk is never due to leading.
-    if (to !== null && excess !== null && excess.cause !== 'disk') this.#lastHandover.offered(excess.ms, now)
-    if (to === role.successor) return
-    if (role.successor === null)
-      host.report({ level: 'warn', message: `offering leadership to ${to}, which is faster` })
-    core.receive({ kind: 'successorChosen', to })
   }
 
-  #sendReports(now: number, latest: Pick<HealthReport, 'lagMs' | 'localMs'>): void {
-    const { self, core, peerVersions } = this.#deps
-    const { usual } = this.#window
-    const cause = this.causeOf(self)
-    const isHealthy = cause === null && usual !== null
+  #sendReports(now: number, { diskMs, pausedMs, lagMs, isLeader }: Sample): void {
+    const { self, core, peerVersions, fitness } = this.#deps
+    const { leaderOfTerm, members } = core.raft
+    const { delays, delayMs } = this.#window.usual
+    const relievedMs = this.#lastHandover.sample(
+      isLeader || leaderOfTerm === null ? null : this.causeOf(leaderOfTerm),
+      now,
+    )
     const common = {
       sentAt: Math.round(now),
-      delayMs: usual === null ? null : Math.round(usual.ms),
-      cause,
-      canLead: isHealthy && this.#deps.canLead(),
-      relievedMs: isHealthy ? Math.round(this.#lastHandover.delayMs(now)) : 0,
-      ...latest,
+      lagMs: Math.round(lagMs),
+      localMs: Math.round(Math.max(diskMs, pausedMs)),
+      delayMs,
+      cause: this.causeOf(self),
+      canLead: fitness.canLead,
+      relievedMs: this.slowness === null && delayMs !== null ? relievedMs : 0,
     }
-    for (const member of core.raft.members) {
-      if (member === self || (peerVersions.releaseOf(member)?.maxVersion ?? 1) < healthReportsSince) continue
+    for (const member of members) {
+      const { release = '', maxVersion = 1 } = peerVersions.releaseOf(member) ?? {}
+      if (member === self || maxVersion < healthReportsSince) continue
       const last = this.#received.get(member)
       const echo = last === undefined ? null : Math.round(last.report.sentAt + now - last.at)
-      this.#deps.send(member, { kind: 'healthReport', echo, ...common })
+      this.#deps.send(member, {
+        kind: 'healthReport',
+        echo,
+        delays: release.startsWith('0.5.') ? null : delays,
+        ...common,
+      })
     }
   }
-
-  /** One delay for each voter. A voter without a report counts as infinitely slow. */
-  #ofVoters(ownMs: number, delayOf: (report: HealthReport, voter: NodeId) => number): readonly number[] {
-    const { self, voters } = this.#deps.core.raft
-    return voters.map((voter) => {
-      const report = this.#received.get(voter)?.report
-      return voter === self ? ownMs : report === undefined ? Infinity : delayOf(report, voter)
-    })
-  }
-
-  /** Null unless reports pass in both directions. */
-  #roundTripMs(member: NodeId): number | null {
-    const last = this.#received.get(member)
-    return last === undefined || last.report.echo === null ? null : last.at - last.report.echo
-  }
-
-  /** The part of the round trip that the two event loops cannot account for. */
-  #linkMs(member: NodeId, ownLagMs: number): number | null {
-    const roundTripMs = this.#roundTripMs(member)
-    const lagMs = ownLagMs + (this.#received.get(member)?.report.lagMs ?? 0)
-    return roundTripMs === null ? null : Math.max(0, roundTripMs - lagMs)
-  }
-}
-
-/** The lowest delay that a majority stays within. */
-function ofMajority(delaysMs: readonly number[]): number {
-  return delaysMs.toSorted((a, b) => a - b)[majority(delaysMs.length) - 1] ?? Infinity
 }

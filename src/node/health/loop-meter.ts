@@ -1,11 +1,10 @@
-// Measures how long the event loop keeps input waiting, and tells two reasons apart by the CPU time used meanwhile. A
-// *paused* process was not allowed to run, so another node would do better. A *busy* one has too much work, which would
-// follow leadership to any other node.
+// Measures how long the event loop keeps input waiting, and tells two reasons apart. A *paused* process was not allowed
+// to run, so another node would do better. A *busy* one has too much work, which would follow leadership to any other node.
 import type { Host } from '../host/host.ts'
 
 /** Reading the CPU time is a system call, so it is not done in every turn. */
 const resolutionMs = 5
-/** A process that ran for this share of a gap was busy, even if it had to share its core. */
+/** An active loop was at work if the process ran for this share of the time. Otherwise it was paused during a callback. */
 const busyShare = 0.1
 
 export interface LoopDelays {
@@ -16,34 +15,29 @@ export interface LoopDelays {
 }
 
 export class LoopMeter {
-  readonly #host: Pick<Host, 'cpuMs'>
-  #observedAt: number
-  #cpuMs: number
+  readonly #host: Pick<Host, 'cpuMs' | 'activeMs'>
+  #last: { readonly at: number; readonly cpuMs: number; readonly activeMs: number }
   #current = { pausedMs: 0, lagMs: 0 }
   #previous = { pausedMs: 0, lagMs: 0 }
 
-  constructor(host: Pick<Host, 'now' | 'cpuMs'>) {
+  constructor(host: Pick<Host, 'now' | 'cpuMs' | 'activeMs'>) {
     this.#host = host
-    this.#observedAt = host.now()
-    this.#cpuMs = host.cpuMs?.() ?? 0
+    this.#last = this.#read(host.now())
   }
 
   /** Records that the loop runs at `now`, and that a timer was set to wake it at `dueAt`. */
   observe(now: number, dueAt: number): void {
-    const gapMs = now - this.#observedAt
+    const last = this.#last
+    const gapMs = now - last.at
     if (gapMs < resolutionMs) return
-    const cpuMs = this.#host.cpuMs?.() ?? 0
-    const lateMs = Math.min(gapMs, now - dueAt)
-    const current = this.#current
-    if (cpuMs - this.#cpuMs >= busyShare * gapMs) {
-      // A request and its response may each wait for an iteration of the loop.
-      current.lagMs = Math.max(current.lagMs, 2 * gapMs)
-    } else if (lateMs > 0) {
-      current.pausedMs = Math.max(current.pausedMs, lateMs)
-      current.lagMs = Math.max(current.lagMs, Math.min(gapMs, 2 * lateMs))
-    }
-    this.#observedAt = now
-    this.#cpuMs = cpuMs
+    this.#last = this.#read(now)
+    const activeMs = Math.min(gapMs, this.#last.activeMs - last.activeMs)
+    const busyMs = this.#last.cpuMs - last.cpuMs >= busyShare * activeMs ? activeMs : 0
+    const pausedMs = Math.max(0, Math.min(gapMs, now - dueAt) - busyMs)
+    // A request and its response may each wait for an iteration of the loop. A pause may begin before the timer is due.
+    const lagMs = 2 * busyMs + Math.min(gapMs - busyMs, 2 * pausedMs)
+    this.#current.pausedMs = Math.max(this.#current.pausedMs, pausedMs)
+    this.#current.lagMs = Math.max(this.#current.lagMs, lagMs)
   }
 
   /** Ends a sampling interval. Returns the longest delays of the last two, so that each sample sees periodic pauses. */
@@ -52,5 +46,9 @@ export class LoopMeter {
     this.#previous = current
     this.#current = { pausedMs: 0, lagMs: 0 }
     return { pausedMs: Math.max(previous.pausedMs, current.pausedMs), lagMs: Math.max(previous.lagMs, current.lagMs) }
+  }
+
+  #read(at: number) {
+    return { at, cpuMs: this.#host.cpuMs?.() ?? 0, activeMs: this.#host.activeMs?.() ?? 0 }
   }
 }

@@ -1,5 +1,6 @@
 // Logs conditions that develop over time: quorum loss and recovery, peers that cannot reach this node, and a slow disk.
 import type { NodeId } from '../../base/ids.ts'
+import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host } from '../host/host.ts'
 import type { Peers } from '../links/peers.ts'
@@ -10,7 +11,6 @@ import type { Roster } from '../membership/roster.ts'
  * links.
  */
 const electionTimeouts = 3
-const slowWriteMs = 400
 const slowReportEveryMs = 60_000
 
 export interface OutageLoggerDeps {

@@ -13,6 +13,7 @@ export function createProcessHost(hooks: Pick<Host, 'report' | 'fatal' | 'expect
       const { user, system } = process.cpuUsage()
       return (user + system) / 1000
     },
+    activeMs: () => performance.eventLoopUtilization().active,
     setTimer: (delayMs, fire): Timer => {
       const timer = setTimeout(fire, delayMs)
       return { cancel: () => clearTimeout(timer) }

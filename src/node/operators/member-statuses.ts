@@ -15,6 +15,7 @@ import type {
 } from '../../codec/status-frame.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { RaftState } from '../../raft/state.ts'
+import type { Fitness } from '../health/fitness.ts'
 import type { Host } from '../host/host.ts'
 import type { PeerVersions } from '../membership/peer-versions.ts'
 import { checkStop } from './stop-check.ts'
@@ -22,23 +23,20 @@ import type { Availability, StopCheck } from './stop-check.ts'
 
 /** A member that has not responded after this long, plus a round trip, is left out. */
 const timeoutMs = 500
-/** A member whose log write has taken this long does not count toward a quorum. */
-const stalledWriteMs = 1000
 
 export type Statuses = ReadonlyMap<NodeId, DetailedStatus>
 
 export interface MemberStatusesDeps {
   readonly self: NodeId
   readonly host: Pick<Host, 'now'>
-  readonly core: { readonly raft: RaftState; readonly disk: { readonly underWayMs: number } }
+  readonly core: { readonly raft: RaftState }
   readonly peerVersions: Pick<PeerVersions, 'releaseOf'>
   readonly redisAddresses: RedisAddresses
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
   allowanceMs(): number
   readonly causeOf: (member: NodeId) => SlownessCause | null
-  isReady(): boolean
-  servesClients(): boolean
+  readonly fitness: Pick<Fitness, 'canServeClients' | 'canVote'>
   isConnected(member: NodeId): boolean
   send(to: NodeId, frame: StatusFrame): void
 }
@@ -125,9 +123,9 @@ export class MemberStatuses {
   }
 
   #ownStatus(): DetailedStatus {
-    const { raft, disk } = this.#deps.core
-    const servesClients = this.#deps.servesClients()
-    const canVote = this.#deps.isReady() && disk.underWayMs < stalledWriteMs && this.stopIntent !== 'claimed'
+    const { raft } = this.#deps.core
+    const servesClients = this.#deps.fitness.canServeClients
+    const canVote = this.#deps.fitness.canVote && this.stopIntent !== 'claimed'
     return {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),

@@ -13,12 +13,12 @@ import type { MemberStatusesDeps } from './member-statuses.ts'
 import { Replacements } from './replacements.ts'
 import type { ReplaceCall } from './replacements.ts'
 import { Transfers } from './transfers.ts'
-import type { TransferCall } from './transfers.ts'
+import type { TransferCall, TransfersDeps } from './transfers.ts'
 
 type RequestKind = 'transferRequest' | 'replaceRequest' | 'replaceRefused' | 'raiseRequest' | 'changeRefused'
 type OperatorFrame = Extract<Frame, { kind: RequestKind }> | StatusFrame
 
-type OperatorsDeps = MemberRequestsDeps & MemberStatusesDeps & { readonly isStopping: () => boolean }
+type OperatorsDeps = MemberRequestsDeps & MemberStatusesDeps & TransfersDeps & { readonly isStopping: () => boolean }
 
 export class Operators {
   readonly transfers: Transfers

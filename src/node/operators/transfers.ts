@@ -3,8 +3,9 @@
 import type { NodeId } from '../../base/ids.ts'
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import type { RejectTransfer } from '../../raft/effect.ts'
+import type { Fitness } from '../health/fitness.ts'
 import { OperatorRequests } from './requests.ts'
-import type { PendingRequest, RequestPolicy } from './requests.ts'
+import type { OperatorDeps, PendingRequest, RequestPolicy } from './requests.ts'
 
 type TransferResult = 'done' | 'noLeader' | 'unknownMember' | 'timedOut'
 
@@ -14,8 +15,10 @@ export interface TransferCall {
   done(result: TransferResult): void
 }
 
+export type TransfersDeps = OperatorDeps & { readonly fitness: Pick<Fitness, 'successor'> }
+
 /** A request's `sent` is the leader that it was sent to. */
-export class Transfers extends OperatorRequests<TransferResult, TransferCall, NodeId> {
+export class Transfers extends OperatorRequests<TransferResult, TransferCall, NodeId, TransfersDeps> {
   protected readonly policy: RequestPolicy<TransferResult> = {
     timeoutMs: noLeaderAfterMs,
     noLeader: 'noLeader',
@@ -42,7 +45,11 @@ export class Transfers extends OperatorRequests<TransferResult, TransferCall, No
 
   /** Handles a request that was sent to this node as the leader. */
   receive(to: NodeId | null): void {
-    if (this.deps.leader() === this.deps.self) this.deps.core.receive({ kind: 'transferLeadership', to })
+    const { core, fitness } = this.deps
+    const { role } = core.raft
+    if (role.kind !== 'leader') return
+    const requested = role.transfer?.isRequested === true ? role.transfer.to : null
+    core.receive({ kind: 'transferLeadership', to: to ?? requested ?? fitness.successor() })
   }
 
   /** Handles the Raft core's rejection of a transfer. */

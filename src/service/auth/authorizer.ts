@@ -84,7 +84,7 @@ export class Authorizer {
 
   /** All unknown callers have one share of the node's reads, and share their read rounds, so a flood of them is bounded. */
   #catchUp(done: (obstacle: string | null) => void): void {
-    if (this.node.replica?.readiness().ready !== true) return done(whyNotReady(this.node))
+    if (this.node.replica?.fitness.canStartRequests !== true) return done(whyNotReady(this.node))
     this.#reads.awaitBarrier(unidentified, 'committed', (problem) => done(problem?.detail ?? null))
   }
 

@@ -41,8 +41,7 @@ function urlOf({ setup, peers }: ServedNode, member: NodeId): string | null {
 export function whyNotReady(node: ServedNode): string {
   if (node.bootstrapRecord === null) return whyNotBootstrapped(node)
   if (node.replica === null) return 'this node is still starting'
-  const readiness = node.replica.readiness()
-  return readiness.ready ? 'no leader responded in time' : readiness.reason
+  return node.replica.fitness.whyNoRequests() ?? 'no leader responded in time'
 }
 
 export function noLeader(node: ServedNode): ProblemDetails {

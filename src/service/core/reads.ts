@@ -126,7 +126,7 @@ export class Reads {
   /** Returns only if the lock table has everything that was committed before the current call arrived. */
   requireBarrier(): void {
     if (this.#isBarrierPassed) return
-    throw this.#node.replica?.readiness().ready === true ? interruption : new NotReady(whyNotReady(this.#node))
+    throw this.#node.replica?.fitness.canStartRequests === true ? interruption : new NotReady(whyNotReady(this.#node))
   }
 
   /** Like `requireBarrier`, but a node that is not ready waits for a leader instead of rejecting the call at once. */

@@ -19,7 +19,7 @@ export const canStopMember = operation({
   run: ({ params, auth, backend: { node } }, done) => {
     const { replica } = node
     // A node that is not ready may have an outdated list of voters.
-    if (replica?.readiness().ready !== true) return done({ problem: noLeader(node) })
+    if (replica?.fitness.canStartRequests !== true) return done({ problem: noLeader(node) })
     const member = asNodeId(params.id)
     if (!replica.core.raft.members.includes(member))
       return done({ problem: { code: 'not_found', detail: `${member} is not a member` } })

@@ -78,7 +78,7 @@ export const health = operation({
   run: (_call, done) => done(ok({ status: 'ok' })),
 })
 
-/** src/node/readiness.ts defines when a node is ready. */
+/** src/node/health/fitness.ts defines when a node is ready. */
 export const readiness = operation({
   name: 'readiness',
   requires: null,
@@ -89,7 +89,7 @@ export const readiness = operation({
   run: ({ backend: { node } }, done) => {
     const { replica, setup } = node
     if (replica === null) return done({ problem: noLeader(node) })
-    const obstacle = replica.obstacle()
+    const obstacle = replica.fitness.obstacle()
     if (obstacle?.kind === 'unavailable') return done({ problem: { code: 'no_leader', detail: obstacle.reason } })
     const shortage = shortageProblem(node, obstacle === null ? replica.leader : setup.self)
     if (shortage === null) done(ok({ ready: true }))

@@ -69,7 +69,12 @@ t.test(
     for (const fields of [{ minHoldMs: 1000 }, { pollMs: 1000 }, { mode: 'shared' }, { limit: 2 }]) {
       const starting = await serveReplica({
         table: lock,
-        readiness: () => ({ ready: false, reason: 'this node is starting' }),
+        fitness: {
+          canStartRequests: false,
+          whyNoRequests: () => 'this node is starting',
+          canServeClients: false,
+          obstacle: () => null,
+        },
       })
       isProblem(t, await acquire(starting, 'early', fields), 'no_leader', { detail: /nothing was done.*is starting/ })
       await starting.close()

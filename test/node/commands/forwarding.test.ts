@@ -20,8 +20,7 @@ class Harness {
   readonly sent: string[] = []
   readonly results: string[] = []
   leader: NodeId | null = n2
-  canSend = true
-  isReady = true
+  readonly fitness = { canSendCommands: true, canStartRequests: true }
   isLow = false
   wakes = 0
   readonly connected = new Set<NodeId>([n2, n3])
@@ -56,8 +55,7 @@ class Harness {
       renewals: this.renewals,
       withdrawals: new WithdrawalBatcher(this.commands, () => {}),
       leader: () => this.leader,
-      canSend: () => this.canSend,
-      isReady: () => this.isReady,
+      fitness: this.fitness,
       wake: () => this.wakes++,
     })
     if (members.length === 1) {
@@ -110,20 +108,20 @@ t.test('commands are sent to the leader, and wait until it is known and connecte
 
 t.test('a node whose disk is not a voter sends no commands, because it cannot number them', async (t) => {
   const harness = new Harness()
-  harness.canSend = false
+  harness.fitness.canSendCommands = false
   harness.submit()
   t.same(harness.turn(), [])
-  harness.canSend = true
+  harness.fitness.canSendCommands = true
   t.same(harness.turn(), ['n2: batch 1: 1'])
 })
 
 t.test('a node that is not ready sends releases, but holds back acquires', async (t) => {
   const harness = new Harness()
-  harness.isReady = false
+  harness.fitness.canStartRequests = false
   harness.submit(acquire)
   harness.submit(release)
   t.same(harness.turn(), ['n2: batch 1: 1'])
-  harness.isReady = true
+  harness.fitness.canStartRequests = true
   t.same(harness.turn(), ['n2: batch 2: 2'])
 })
 

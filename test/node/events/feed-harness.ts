@@ -15,13 +15,13 @@ import { ManualHost } from '../../support/node/manual-host.ts'
 export class FeedHarness extends Table {
   readonly host = new ManualHost()
   readonly feed: EventFeed
-  isReady = true
+  readonly fitness = { canStreamEvents: true }
   index = 0
 
   constructor(eventsMax?: number) {
     super()
     const history = new EventHistory(asIndex(0), eventsMax)
-    this.feed = new EventFeed({ host: this.host, table: this.state, history, isReady: () => this.isReady })
+    this.feed = new EventFeed({ host: this.host, table: this.state, history, fitness: this.fitness })
   }
 
   override entry(time: number | null, commands: readonly NumberedCommand[]) {

@@ -127,7 +127,7 @@ t.test('H63 a node drops its listeners when it is partitioned or stops, but not 
   const harness = new FeedHarness()
   const listener = harness.listen()
   for (const isReady of [false, true, false]) {
-    harness.isReady = isReady
+    harness.fitness.canStreamEvents = isReady
     harness.host.pass(2000)
   }
   t.notOk(listener.hasEnded)

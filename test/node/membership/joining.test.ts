@@ -136,7 +136,7 @@ t.test('H28 after a crash at any step, joining continues, and the disk is not a 
     harness.settle()
     t.match(harness.disk.durable(), { meta: { voterSince: null, bootstrapped: true }, bootstrap: record }, `${steps}`)
     t.equal(node.replica?.core.raft.voterSince, null, `${steps}`)
-    t.equal(node.replica?.readiness().ready, false)
+    t.equal(node.replica?.fitness.canStartRequests, false)
   }
 })
 

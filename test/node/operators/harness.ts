@@ -55,7 +55,7 @@ export class OperatorHarness {
         else this.sent.push(`${to}: ${kind} ${JSON.stringify(fields)}`)
       },
     }
-    this.transfers = new Transfers(deps)
+    this.transfers = new Transfers({ ...deps, fitness: { successor: () => null } })
     this.replacements = new Replacements(deps)
     this.finalizations = new Finalizations(deps)
     this.leader = members.length === 1 ? self : n2

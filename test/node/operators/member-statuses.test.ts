@@ -21,8 +21,7 @@ function setUp({ versionOfN3 = 5 } = {}) {
       allowanceMs: () => 0,
       causeOf: () => null,
       configSources: () => [],
-      isReady: () => true,
-      servesClients: () => true,
+      fitness: { canVote: true, canServeClients: true },
       isConnected: () => true,
     },
     peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
@@ -76,32 +75,30 @@ t.test('a silent member is left out after the timeout, and its late report is ig
   t.same(results, ['n1,n2', 'n1', 'n1'], 'a stopping node responds without waiting')
 })
 
-t.test('a member reports its links, and is not ready while its disk is stalled', async (t) => {
+t.test('a member reports its links, and is ready only if it can both vote and serve clients', async (t) => {
   const { host, core } = new DriverHarness([self, n2, n3])
-  const reportWith = ({ isReady = true, servesClients = true, underWayMs = 0 }) => {
+  const reportWith = ({ canVote = true, canServeClients = true }) => {
     const sent: object[] = []
     const statuses = new MemberStatuses({
-      ...{ self, host, core: { raft: core.raft, disk: { underWayMs } }, peerVersions: { releaseOf: () => null } },
+      ...{ self, host, core, peerVersions: { releaseOf: () => null } },
       ...{
         redisAddresses: noRedisAddresses,
         certificates: () => [],
         allowanceMs: () => 0,
         causeOf: () => null,
         configSources: () => [],
-        isReady: () => isReady,
       },
-      servesClients: () => servesClients,
+      fitness: { canVote, canServeClients },
       isConnected: (member) => member === n2,
       send: (_to, frame) => void sent.push(frame),
     })
     statuses.receive(n2, { kind: 'statusRequest', id: 1 })
     return sent[0]
   }
-  t.has(reportWith({ isReady: true, underWayMs: 999 }), { isReady: true, linked: [n2] })
-  t.has(reportWith({ isReady: true, underWayMs: 1000 }), { isReady: false })
-  t.has(reportWith({ isReady: false, underWayMs: 0 }), { isReady: false })
+  t.has(reportWith({}), { isReady: true, linked: [n2] })
+  t.has(reportWith({ canVote: false }), { isReady: false })
   t.has(
-    reportWith({ servesClients: false }),
+    reportWith({ canServeClients: false }),
     { kind: 'statusReport', isReady: false },
     'an older release learns it too',
   )

@@ -28,16 +28,23 @@ function cluster(size: number, draws: readonly number[] = [0.1, 0.7, 0.4]) {
   }
   const host = { now: () => now, random, setTimer }
   const hasQuorum = () => 2 * stopped.size < size
+  const fitness = {
+    get canVote() {
+      return hasQuorum()
+    },
+    get canServeClients() {
+      return hasQuorum()
+    },
+  }
   const statusesOf = (self: NodeId): MemberStatuses =>
     new MemberStatuses({
-      ...{ self, host, core: { raft, disk: { underWayMs: 0 } }, redisAddresses: noRedisAddresses },
+      ...{ self, host, core: { raft }, redisAddresses: noRedisAddresses },
       ...{
         certificates: () => [],
         allowanceMs: () => 0,
         causeOf: () => null,
         configSources: () => [],
-        isReady: hasQuorum,
-        servesClients: hasQuorum,
+        fitness,
       },
       peerVersions: { releaseOf: () => ({ release: '', maxVersion: newestClusterVersion }) },
       // A stopping node keeps its links for a while, so only its reports show that it is leaving.

@@ -58,7 +58,7 @@ for (const bit of bitsOfState) {
       c.crash(true)
       b.start()
       script.until(() => b.node?.replica !== null && b.node?.replica !== undefined, 'it is a member')
-      t.equal(script.replicaOf(b).readiness().ready, false)
+      t.equal(script.replicaOf(b).fitness.canStartRequests, false)
       t.equal(script.read(b), 'failed', 'it shows nothing that never was')
       t.equal(countLogLines(script, new RegExp(`${b.id} the state on disk is damaged`)), 1)
       script.until(() => isServingVoter(b), 'it has a state again')

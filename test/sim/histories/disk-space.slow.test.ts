@@ -74,6 +74,18 @@ for (const { of, code, strike } of shortages) {
   )
 }
 
+t.test('a transfer without a target passes over a member that is low on space', async (t) => {
+  for (const isFirst of [true, false]) {
+    const { script, a, b, c } = fixture()
+    const [short, fit] = isFirst ? [b, c] : [c, b]
+    short.freeBytes = 0
+    script.advance(15_000)
+    script.replicaOf(a).operators.transfer({ to: null, done: () => {} })
+    script.advance(3000)
+    t.same([script.leader.id, countLogLines(script, /transferring leadership/)], [fit.id, 0])
+  }
+})
+
 t.test('a member that is low on space and repeatedly becomes leader rejects no forwarded calls', async (t) => {
   const { script, b, c } = fixture()
   b.freeBytes = 0

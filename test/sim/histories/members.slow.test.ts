@@ -249,7 +249,7 @@ t.test('B96 a learner that lags, or keeps disconnecting, is not promoted until i
     const { script } = cluster
     const [a, , , d] = cluster.machines
     cluster.ask(adding(d))
-    script.until(() => d.node?.replica?.readiness().ready === true, 'it has caught up')
+    script.until(() => d.node?.replica?.fitness.canStartRequests === true, 'it has caught up')
     d.disk.stall('log')
     work(script, a, 1)
     script.advance(5000 + phaseMs)
@@ -292,7 +292,7 @@ t.test('H71 B92 a member that has moved is found, even by one that was down duri
   script.until(() => script.world.leader === c, 'it leads')
   b.start()
   script.until(
-    () => b.node?.replica?.readiness().ready === true && script.isSettled,
+    () => b.node?.replica?.fitness.canStartRequests === true && script.isSettled,
     'the one that was away follows it',
   )
   t.ok(script.hold(b))

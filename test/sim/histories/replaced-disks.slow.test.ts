@@ -236,7 +236,7 @@ t.test(
     w.start()
     script.until(() => script.isSettled, 'it is back')
     work(script, w, 3)
-    t.ok(script.replicaOf(w).readiness().ready)
+    t.ok(script.replicaOf(w).fitness.canStartRequests)
   },
 )
 
@@ -258,7 +258,7 @@ t.test("a snapshot from before a former disk was accepted again does not stop th
   w.start()
   script.until(() => isServingVoter(w) && script.isSettled, 'it counts')
   t.ok(countLogLines(script, new RegExp(`${w.id} receiving a snapshot`)) > 0)
-  t.ok(script.replicaOf(w).readiness().ready)
+  t.ok(script.replicaOf(w).fitness.canStartRequests)
 })
 
 t.test(
@@ -280,7 +280,7 @@ t.test(
     script.until(() => call.reply !== null, 'its client is told')
     script.until(() => isServingVoter(w) && script.isSettled, 'it counts')
     work(script, w, 3)
-    t.ok(script.replicaOf(w).readiness().ready)
+    t.ok(script.replicaOf(w).fitness.canStartRequests)
   },
 )
 

@@ -86,15 +86,18 @@ t.test('a node that is catching up holds acquires back until it is ready', async
   script.isolate(node)
   for (let count = 0; count < 600; count++) script.release(script.leader, script.hold(script.leader))
   script.heal()
-  const readiness = () => node.node?.replica?.readiness()
-  script.until(() => readiness()?.ready === false && node.node?.replica?.leader !== null, 'it knows a leader and lags')
-  t.match(readiness(), { ready: false, reason: 'catching up' })
+  const fitness = () => node.node?.replica?.fitness
+  script.until(
+    () => fitness()?.canStartRequests === false && node.node?.replica?.leader !== null,
+    'it knows a leader and lags',
+  )
+  t.match(fitness()?.whyNoRequests(), /catching up/)
   const call = script.acquire(node, { requestId: script.requestId(), waitMs: 0 })
   const release = script.send(node, { kind: 'closeSession', session: script.openSession(script.leader, 5000).session })
   let wasReady = false
   const isAsked = () => script.committed('acquire').some(({ commandId }) => commandId.node === node.id)
   script.until(() => {
-    wasReady ||= readiness()?.ready === true
+    wasReady ||= fitness()?.canStartRequests === true
     assert(wasReady || !isAsked(), 'an acquire left a node that is not ready')
     return call.reply !== null && release.reply !== null
   }, 'both are answered')
@@ -108,7 +111,7 @@ t.test('a node that is not ready within 3 s rejects acquires as if there were no
   // The node learns the commit index, but cannot apply entries that are not on its own disk.
   node.disk.stall()
   for (let count = 0; count < 600; count++) script.release(script.leader, script.hold(script.leader))
-  t.match(script.replicaOf(node).readiness(), { ready: false, reason: 'catching up' })
+  t.match(script.replicaOf(node).fitness.whyNoRequests(), /catching up/)
   const call = script.acquire(node, { requestId: script.requestId() })
   script.until(() => call.reply !== null, 'an answer')
   t.equal(outcomeOf(call), 'no_leader')

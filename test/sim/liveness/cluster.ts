@@ -52,6 +52,9 @@ export interface ClusterOptions {
   readonly maxVersion?: ClusterVersion
   /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */
   readonly backgroundShare?: number
+  /** For each node, what differs from these options. `Member` may be that of another release. */
+  readonly overrides?: readonly Partial<ClusterOptions>[]
+  readonly Member?: typeof Member
 }
 
 export class SlowCluster {
@@ -69,7 +72,8 @@ export class SlowCluster {
 
   static async start(options: ClusterOptions): Promise<SlowCluster> {
     const cluster = new SlowCluster(options)
-    for (const id of cluster.ids) await cluster.#addMachine(id, options)
+    for (const [at, id] of cluster.ids.entries())
+      await cluster.#addMachine(id, { ...options, ...options.overrides?.[at] })
     for (const { member } of cluster.#machines.values()) member.start()
     await cluster.time.until(() => cluster.ready.length === options.nodes, 'every node is ready')
     for (const { member } of cluster.#machines.values()) await member.open()
@@ -78,7 +82,7 @@ export class SlowCluster {
 
   /** The nodes that pass `/readyz`. */
   get ready(): readonly NodeId[] {
-    return this.ids.filter((id) => this.replicaOf(id)?.obstacle() === null)
+    return this.ids.filter((id) => this.replicaOf(id)?.fitness.canServeClients === true)
   }
 
   /** The highest term in which a node leads, or 0. */
@@ -186,12 +190,13 @@ export class SlowCluster {
     this.time.end()
   }
 
-  async #addMachine(id: NodeId, { servers, maxVersion, backgroundShare = 0 }: ClusterOptions): Promise<void> {
+  async #addMachine(id: NodeId, options: ClusterOptions): Promise<void> {
+    const { servers, maxVersion, backgroundShare = 0 } = options
     const process = new VirtualProcess(id, this.time)
     const resumed = (): void => this.#clients.forEach((machine) => machine.flush())
     const processor = new Processor({ time: this.time, process, backgroundShare, resumed })
     const disk = { writeMs: 0 }
-    const member = await Member.create({
+    const member = await (options.Member ?? Member).create({
       ...{ id, servers, maxVersion, members: this.ids, raft: defaultRaftOptions },
       ...{ time: process, chance: this.#chance },
       network: {

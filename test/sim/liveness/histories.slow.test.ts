@@ -221,6 +221,14 @@ t.test('H93 a leader stays when its only neighbor returns', async (t) => {
   t.equal(cluster.term, 1)
 })
 
+t.test('H93 a leader stays when its only neighbor is paused so much that it takes few samples', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  cluster.separate([a, b], [c], 140)
+  cluster.inject(b, { kind: 'pauses', stoppedMs: 1400, runningMs: 30 })
+  await time.advance(10_000)
+  t.equal(cluster.term, 1)
+})
+
 t.test('H93 a leader stays if all disks are equally slow and its followers are busy', async (t) => {
   const { cluster, time, b, c } = await start(t)
   for (const id of cluster.ids) cluster.inject(id, { kind: 'disk', writeMs: 200 })
@@ -235,4 +243,19 @@ t.test('H93 nodes with different faults stay ready if the quorum needs one of th
   cluster.inject(c, { kind: 'disk', writeMs: 1000 })
   await time.advance(8000)
   t.same(cluster.ready, cluster.ids)
+})
+
+t.test('H93 a slow leader stays if it recovers just before a successor is available', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  const followers = [b, c].map((id) => cluster.replicaOf(id)?.fitness ?? {})
+  for (const fitness of followers) Object.defineProperty(fitness, 'canLead', { value: false, configurable: true })
+  const heal = cluster.inject(a, { kind: 'latency', roundTripMs: 200 })
+  await time.advance(6000)
+  heal()
+  await time.advance(1000)
+  for (const fitness of followers) Reflect.deleteProperty(fitness, 'canLead')
+  await time.advance(1000)
+  t.equal(cluster.replicaOf(a)?.health.slowness?.cause, 'link', 'the verdict still stands')
+  await time.advance(3000)
+  t.equal(cluster.term, 1)
 })

@@ -110,8 +110,8 @@ async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, 
   const distanceMs = Math.max(0, ...setting.roundTripsMs)
   const isSlow = majority === 'healthy' && faultsOf(leader).some((fault) => isClearlySlow(fault, distanceMs))
   assert(!isSlow, () => `L4: ${leader} is slow, and still leads`)
-  // A leader whose links are less than four times as slow as the others' stays.
-  const healthyBounds = { callMs: 100 + 5 * distanceMs, noticeMs: 3000, ttlStretch: 1 }
+  // A leader whose links are about four times as slow as the others' may stay, and a read can take two round trips.
+  const healthyBounds = { callMs: 100 + 10 * distanceMs, noticeMs: 3000, ttlStretch: 1 }
   await Promise.all(checks.map((check) => check(majority === 'healthy' ? healthyBounds : slowBounds)))
   assert(cluster.term === term, 'L3: the leader changed')
   // A passing fault may not have healed by the time that the lasting ones begin, which can cost any leader its quorum.

@@ -38,7 +38,7 @@ export async function startGuarded<Name extends string>(
     await app.close()
   })
   await eventually(
-    () => (node.replica?.readiness().ready === true && node.replica.table.version >= since.owners) || null,
+    () => (node.replica?.fitness.canStartRequests === true && node.replica.table.version >= since.owners) || null,
   )
 
   /** Returns a client that sends this key or token, or none if it is null. */

@@ -46,7 +46,10 @@ export async function startOneMember(limits: Partial<Limits> = {}, given: Partia
   const node = createNode({ ...defaultLimits, ...limits }, given)
   const app = await serve(node)
   node.start()
-  while (node.replica?.readiness().ready !== true || node.replica.table.version < node.setup.releaseInfo.maxVersion)
+  while (
+    node.replica?.fitness.canStartRequests !== true ||
+    node.replica.table.version < node.setup.releaseInfo.maxVersion
+  )
     await new Promise((resolve) => setTimeout(resolve, 5))
   return {
     app,
@@ -175,8 +178,7 @@ export async function serveReplica(
       ...double,
     },
     hasState: true,
-    readiness: () => ({ ready: true }),
-    obstacle: () => null,
+    fitness: { canStartRequests: true, whyNoRequests: () => null, canServeClients: true, obstacle: () => null },
     ...double,
   }
   await new Promise<void>((resolve) => node.stop(resolve))

@@ -1,0 +1,149 @@
+// Answers which node is fit, and for what: what this node may do, and which voter should lead after it.
+import type { ConfigSource } from '../../base/config-source.ts'
+import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
+import type { LockState } from '../../lockfsm/state/state.ts'
+import { slowWriteMs } from '../../raft/election.ts'
+import { isVoter } from '../../raft/voter-disks.ts'
+import type { RaftDriver } from '../core/raft-driver.ts'
+import type { FreeSpace } from '../host/free-space.ts'
+import { isClearlySlower } from './delays.ts'
+import type { Excess, MemberHealth } from './delays.ts'
+import type { Health } from './health.ts'
+
+/** A node that lags by more entries than this is catching up. */
+const entriesBehindMax = 1000
+
+/** Why a node does not serve its clients. */
+export type Obstacle = { readonly kind: 'unavailable'; readonly reason: string } | { readonly kind: 'shortage' }
+
+export interface FitnessDeps {
+  readonly self: NodeId
+  readonly core: Pick<RaftDriver, 'raft' | 'disk'>
+  readonly table: Pick<LockState, 'epochs'>
+  readonly space: Pick<FreeSpace, 'shortage'>
+  configSources(): readonly ConfigSource[]
+  leader(): NodeId | null
+  isStopping(): boolean
+  /** The epoch of this process in the lock table, once it is known. */
+  epoch(): ProcessEpoch | null
+  health(): Pick<Health, 'slowness' | 'of' | 'allowanceMs'>
+}
+
+interface Candidate extends MemberHealth {
+  readonly voter: NodeId
+  readonly isInContact: boolean
+  readonly hasSpace: boolean
+  readonly hasCommitted: boolean
+}
+
+export class Fitness {
+  readonly #deps: FitnessDeps
+
+  constructor(deps: FitnessDeps) {
+    this.#deps = deps
+  }
+
+  // ---- this node
+
+  /** Whether the lock table has applied a command of this process, and with it all that was committed before its start. */
+  get hasCaughtUp(): boolean {
+    return this.#deps.table.epochs.get(this.#deps.self)?.epoch === this.#deps.epoch()
+  }
+
+  get canSendCommands(): boolean {
+    return this.#deps.epoch() !== null && isVoter(this.#deps.core.raft)
+  }
+
+  /** A stalled node still starts requests and sessions, because its clients may know no other node. */
+  get canStartRequests(): boolean {
+    return this.whyNoRequests() === null
+  }
+
+  get canStreamEvents(): boolean {
+    return this.canStartRequests && this.#deps.health().slowness?.level !== 'stalled'
+  }
+
+  /** Whether another voter may count on this one when it stops. */
+  get canVote(): boolean {
+    return this.canStreamEvents && this.#deps.core.disk.underWayMs < slowWriteMs
+  }
+
+  /** Readiness, as `/readyz`, systemd, the metric `holdfast_ready` and `can-stop` report it. */
+  get canServeClients(): boolean {
+    return this.obstacle() === null
+  }
+
+  get canLead(): boolean {
+    return this.canServeClients && this.#deps.health().slowness === null && this.#deps.space.shortage === null
+  }
+
+  whyNoRequests(): string | null {
+    const { hasState, role, commitIndex, appliedIndex } = this.#deps.core.raft
+    if (this.#deps.isStopping()) return 'this node is stopping'
+    if (!hasState) return 'this node is waiting for a snapshot'
+    if (!this.canSendCommands) return 'this node is not an active voter yet'
+    if (this.#deps.leader() === null) return 'this node knows no leader'
+    if (role.kind === 'leader' && appliedIndex < role.termStart) return 'this node is taking over as leader'
+    const committed = role.kind === 'follower' ? role.leaderCommit : commitIndex
+    return committed - appliedIndex > entriesBehindMax ? 'this node is catching up' : null
+  }
+
+  obstacle(): Obstacle | null {
+    const { self, table, space } = this.#deps
+    const [slowness, leader] = [this.#deps.health().slowness, this.#deps.leader() ?? self]
+    const reason = [
+      ...this.#deps.configSources().map((source) => source.obstacle()),
+      slowness === null || slowness.level === 'slow' ? null : slowness.reason,
+      this.whyNoRequests(),
+      // Until then, a node without an access file may not know that its cluster requires one.
+      this.hasCaughtUp ? null : 'this node is catching up',
+    ].find((each) => each !== null)
+    if (reason !== undefined) return { kind: 'unavailable', reason }
+    // When the leader rejects new work for the whole cluster, the nodes stay ready: a load balancer without any node would
+    // block renewals, and all locks would expire.
+    const hasLeaderSpace = leader !== self && (table.epochs.get(leader)?.shortage ?? null) === null
+    return space.shortage !== null && hasLeaderSpace ? { kind: 'shortage' } : null
+  }
+
+  // ---- the successor of this leader. Null means that no voter qualifies.
+
+  /** For a leader that must go. */
+  successor(): NodeId | null {
+    return this.#candidates().find(({ isInContact }) => isInContact)?.voter ?? null
+  }
+
+  successorWithSpace(): NodeId | null {
+    const [best] = this.#candidates()
+    return best?.isInContact === true && best.hasSpace && best.hasCommitted ? best.voter : null
+  }
+
+  fasterSuccessor({ cause, ms }: Excess): NodeId | null {
+    const candidates = this.#candidates().filter(({ roundTripMs }) => roundTripMs < Infinity)
+    if (candidates.some(({ relievedMs }) => !isClearlySlower(ms, { than: relievedMs }))) return null
+    return (
+      candidates.find(({ canLead, delays }) => canLead && isClearlySlower(ms, { than: delays[cause] }))?.voter ?? null
+    )
+  }
+
+  /** The other voters, the fittest first. */
+  #candidates(): readonly Candidate[] {
+    const { role, voters, now, commitIndex, options } = this.#deps.core.raft
+    if (role.kind !== 'leader') return []
+    const candidates = [...role.progress].map(([voter, { contactAt, voterMatchIndex }]) => ({
+      ...this.#deps.health().of(voter),
+      voter,
+      isInContact: now - contactAt < options.electionTimeoutMinMs + this.#deps.health().allowanceMs,
+      hasSpace: this.#deps.table.epochs.get(voter)?.shortage === null,
+      hasCommitted: voterMatchIndex >= commitIndex,
+    }))
+    // An offer over a slow link may time out again and again, however fast the voter would be as the leader.
+    const costMs = ({ delayMs, localMs, roundTripMs }: Candidate): number => Math.max(delayMs, localMs) + roundTripMs
+    const merits = ['isInContact', 'hasSpace', 'canLead', 'hasCommitted'] as const
+    return candidates
+      .filter(({ voter }) => voters.includes(voter))
+      .sort((a, b) => {
+        const merit = merits.find((each) => a[each] !== b[each])
+        return merit === undefined ? costMs(a) - costMs(b) : a[merit] ? -1 : 1
+      })
+  }
+}
