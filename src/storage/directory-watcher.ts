@@ -2,9 +2,9 @@
 // LevelDB does not sync the directory entry of a new log file, and it keeps writing to files that were deleted.
 //
 // Creating or deleting a file changes the directory's mtime, which is read after each write and costs 2 us. After a
-// change, the directory is listed and synced. It is also listed once a second, since an idle node does not write and
-// two changes within one tick of the file system's clock have the same mtime.
-import { fstatSync, type Stats } from 'node:fs'
+// change, the directory is listed and synced. It is listed again a second later, since two changes within one tick of
+// the file system's clock have the same mtime. A poll covers idle nodes and the files outside the directory.
+import { fstatSync, type Stats, statSync } from 'node:fs'
 import { type FileHandle, open, readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { asError } from '../base/assert.ts'
@@ -12,11 +12,15 @@ import { damaged } from './damage.ts'
 import { type Database, exists, liveTables } from './level-directory.ts'
 import { isMissingFile } from './torn-write.ts'
 
-const pollMs = 1000
+/** The longest tick of a file system's clock. */
+const tickMs = 1000
+/** Polling every second would add a tenth to the CPU time of an idle node. */
+const pollMsDefault = 10_000
 
 export interface DirectoryObserver {
   /** Files outside the directory that must remain once they exist. */
   readonly otherFiles?: readonly string[]
+  readonly pollMs?: number
   /** A file that the database needs is gone. This must end the process. */
   deleted(finding: string): void
   warn(message: string): void
@@ -36,9 +40,11 @@ export class DirectoryWatcher {
   readonly #handle: FileHandle
   /** The last listing in which nothing was missing. */
   #intact: Listing
-  #syncedMs: number
+  /** The directory as it was before its last check and sync. */
+  #synced: Stats
   #isWarned = false
-  #timer: NodeJS.Timeout | null = null
+  readonly #tickTimer: NodeJS.Timeout | undefined
+  readonly #pollTimer: NodeJS.Timeout | undefined
   #polling = Promise.resolve()
 
   private constructor(
@@ -51,8 +57,10 @@ export class DirectoryWatcher {
     this.#observer = source.observer
     this.#handle = handle
     this.#intact = intact
-    this.#syncedMs = intact.directory.mtimeMs
-    if (source.observer !== undefined) this.#pollLater()
+    this.#synced = intact.directory
+    if (source.observer === undefined) return
+    this.#tickTimer = setTimeout(() => this.#poll(), tickMs).unref()
+    this.#pollTimer = setInterval(() => this.#poll(), source.observer.pollMs ?? pollMsDefault).unref()
   }
 
   /** Without an observer, the directory is checked only after writes. */
@@ -69,29 +77,28 @@ export class DirectoryWatcher {
       await this.#verify()
       throw error
     }
-    const { mtimeMs } = fstatSync(this.#handle.fd)
-    if (mtimeMs === this.#syncedMs) return
+    // The path shows whether the directory was replaced. A directory that was moved is found only through its handle.
+    const stats = statSync(this.#directory, { throwIfNoEntry: false }) ?? fstatSync(this.#handle.fd)
+    if (stats.mtimeMs === this.#synced.mtimeMs && isSameFile(stats, this.#synced)) return
     await this.#verify()
+    // If the check could not be completed, the next write repeats it.
+    const isChecked = !this.#isWarned
     await this.#handle.sync()
-    this.#syncedMs = mtimeMs
+    if (isChecked) this.#synced = stats
+    this.#tickTimer?.refresh()
   }
 
   /** Call this before closing the database. */
   async close(): Promise<void> {
+    clearTimeout(this.#tickTimer)
+    clearInterval(this.#pollTimer)
     await this.#polling
-    clearTimeout(this.#timer ?? undefined)
     await this.#handle.close()
   }
 
-  #pollLater(): void {
-    const poll = (): void => {
-      // The only error is a loss, which the observer already knows.
-      this.#polling = this.#verify().then(
-        () => this.#pollLater(),
-        () => {},
-      )
-    }
-    this.#timer = setTimeout(poll, pollMs).unref()
+  #poll(): void {
+    // The observer already knows of a loss. After any other error, the next poll tries again.
+    this.#polling = this.#polling.then(() => this.#verify()).catch(() => {})
   }
 
   async #verify(): Promise<void> {

@@ -1,4 +1,5 @@
 // Deletes, replaces and moves the files of open stores. cluster/deleted-data.process.test.ts tests how a node then exits.
+import { EventEmitter, once } from 'node:events'
 import {
   copyFileSync,
   mkdirSync,
@@ -34,13 +35,25 @@ async function openLog(t: Test, options: Partial<LevelLogOptions> = {}) {
 }
 
 /** Resolves with the observer's first report. */
-function observe(otherFiles: readonly string[] = []) {
+function observe({ otherFiles = [] as readonly string[], pollMs = 50 } = {}) {
   let report: (text: string) => void = () => {}
   const reported = new Promise<string>((resolve) => (report = resolve))
   // The timer of the watcher does not keep the process alive.
   const alive = setInterval(() => {}, 1000)
-  const observer = { otherFiles, deleted: report, warn: (message: string) => report(`warning: ${message}`) }
-  return { observer, reported: reported.finally(() => clearInterval(alive)) }
+  const listings = new EventEmitter()
+  let count = 0
+  const observer = {
+    // Each listing reads this once.
+    get otherFiles() {
+      listings.emit(String(++count))
+      return otherFiles
+    },
+    pollMs,
+    deleted: report,
+    warn: (message: string) => report(`warning: ${message}`),
+  }
+  const listed = async (times: number) => count >= times || once(listings, String(times))
+  return { observer, listed, reported: reported.finally(() => clearInterval(alive)) }
 }
 
 const losses: Record<string, (directory: string) => void> = {
@@ -51,6 +64,12 @@ const losses: Record<string, (directory: string) => void> = {
   'the write-ahead log is deleted': (directory) => rmSync(newest(directory, '.log')),
   'a table is deleted': (directory) => rmSync(newest(directory, '.ldb')),
   'CURRENT is deleted': (directory) => rmSync(join(directory, 'CURRENT')),
+  'the directory is replaced by a copy': (directory) => {
+    const copy = copyOf(directory, 'copy')
+    renameSync(directory, `${directory}-old`)
+    renameSync(copy, directory)
+    utimesSync(directory, 0, 0)
+  },
   'the write-ahead log is replaced by a copy': (directory) => {
     const log = newest(directory, '.log')
     copyFileSync(log, `${log}.copy`)
@@ -66,11 +85,15 @@ for (const [title, lose] of Object.entries(losses))
     await store.close()
   })
 
-void t.test('an idle log reports a deleted file, although the mtime of its directory is the same', async (t) => {
-  const { observer, reported } = observe()
+void t.test('a deletion in the same clock tick as another change is reported before the next poll', async (t) => {
+  const { observer, listed, reported } = observe({ pollMs: 1e9 })
   const { directory, store } = await openLog(t, { observer })
+  // The opening, the first write and the end of its tick each cause one listing.
+  await listed(3)
+  utimesSync(directory, 1, 1)
+  await fillLog(store, { from: 11, to: 11 })
   rmSync(join(directory, 'witness'))
-  utimesSync(directory, 0, 0)
+  utimesSync(directory, 1, 1)
   t.match(await reported, /witness was deleted$/)
   await store.close()
 })
@@ -78,8 +101,9 @@ void t.test('an idle log reports a deleted file, although the mtime of its direc
 void t.test('an idle log reports a deleted file outside its directory', async (t) => {
   const file = join(temporaryDirectory(t), 'founding')
   writeFileSync(file, '')
-  const { observer, reported } = observe([file])
+  const { observer, listed, reported } = observe({ otherFiles: [file] })
   const { store } = await openLog(t, { observer })
+  await listed(10)
   rmSync(file)
   t.equal(await reported, `${file} was deleted`)
   await t.rejects(store.close(), { name: 'DamagedError' })
@@ -92,7 +116,7 @@ void t.test('an idle log reports that a copy has taken the place of its director
   renameSync(directory, `${directory}-old`)
   renameSync(copy, directory)
   t.equal(await reported, `${directory} was replaced`)
-  await store.close()
+  await t.rejects(store.close(), { name: 'DamagedError' })
 })
 
 void t.test('a log whose directory was moved warns, and keeps writing', async (t) => {
@@ -106,7 +130,8 @@ void t.test('a log whose directory was moved warns, and keeps writing', async (t
 })
 
 void t.test('rotations, compactions, a symbolic link, a backup and unneeded files are no loss', async (t) => {
-  const { directory, store } = await openLog(t, { writeBufferBytes: 64 * 1024 })
+  const observer = { pollMs: 5, deleted: (finding: string) => t.fail(finding), warn: () => {} }
+  const { directory, store } = await openLog(t, { writeBufferBytes: 64 * 1024, observer })
   const [log, table] = [newest(directory, '.log'), newest(directory, '.ldb')]
   renameSync(directory, `${directory}-moved`)
   symlinkSync(`${directory}-moved`, directory)
