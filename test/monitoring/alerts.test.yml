@@ -480,6 +480,37 @@ tests:
             exp_annotations: { summary: 'a group has lost all its workers' }
       - { eval_time: 12m, alertname: HoldfastPartitionsNotRunning, exp_alerts: [] }
 
+  - name: workers that keep crashing raise an alert, and the alert for a single outage ends with it
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_group_workers{job="holdfast", instance="n1", group="loop"}',
+          values: '1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1',
+        }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="loop"}', values: '9x15' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="loop"}', values: '0x15' }
+      - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="back"}', values: '1 0x12 1 1' }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="back"}', values: '9x15' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="back"}', values: '0x15' }
+      - {
+          series: 'holdfast_group_workers{job="holdfast", instance="n1", group="deployed"}',
+          values: '1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1',
+        }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="deployed"}', values: '9x15' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="deployed"}', values: '0x15' }
+      - {
+          series: 'holdfast_groups_without_workers_unlisted{job="holdfast", instance="n1"}',
+          values: '0 1 1 0 1 1 0 1 1 0 1 1 0 1 1 0',
+        }
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: HoldfastGroupHasNoWorkers
+        exp_alerts:
+          - exp_labels: { severity: warning, job: holdfast, group: loop }
+            exp_annotations: { summary: 'loop has lost all its workers' }
+          - exp_labels: { severity: warning, job: holdfast }
+            exp_annotations: { summary: 'a group has lost all its workers' }
+
   - name: partitions that stay idle or keep failing raise an alert, also in an unreadable group, and a rebalancing does not
     interval: 1m
     input_series:
