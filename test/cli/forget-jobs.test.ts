@@ -53,7 +53,7 @@ t.test('only finished jobs with the prefix and the age are deleted, and none by 
   await post('a/awaited', 'acquire', { once: 'next', ttlMs: 600_000, waitMs: 600_000, pollMs: 0 })
   const all = await left('')
 
-  t.match(await forget('a/', { olderThan: 3_600_000 }), { jobs: [], spared: { recent: 4 } })
+  t.same(await forget('a/', { olderThan: 3_600_000 }), { jobs: [], spared: { scheduled: 1, active: 3, recent: 4 } })
   const expected = { jobs: ['a/dated', 'a/done'], spared: { scheduled: 1, kept: 1, active: 3, failed: 1 } }
   t.same(await forget('a/', { dryRun: true }), expected)
   t.same(await left(''), all)
