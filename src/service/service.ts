@@ -210,9 +210,10 @@ export class Service implements Backend {
   readonly #unstarted = (): Meter => this.metrics.meter('unread')
 
   #limitSources(): LimitSources {
-    const { replica } = this.node
+    const { replica, space } = this.node
     const table = replica?.hasState === true ? replica.table : null
-    return { table, access: this.authorizer.access, pools: this.quotas.pools, connections: this.connections }
+    const { authorizer, quotas, connections } = this
+    return { table, access: authorizer.access, pools: quotas.pools, connections, disk: space.disk }
   }
 
   #followIdentities(options: ServiceOptions): void {

@@ -5,6 +5,7 @@ import { asLockName } from '../../src/base/ids.ts'
 import { apply } from '../../src/lockfsm/apply.ts'
 import type { Command } from '../../src/lockfsm/state/command.ts'
 import type { QuotaLimit } from '../../src/lockfsm/state/outcome.ts'
+import type { Volume } from '../../src/node/host/free-space.ts'
 import { limitTable, shareOf } from '../../src/service/limits/limit-table.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
@@ -15,12 +16,17 @@ import { startGuarded } from '../support/http/guarded.ts'
 import { createNode, startOneMember } from '../support/http/one-member.ts'
 
 const idle = new Service(createNode(), { log: createLog('n1', 'silent') })
-const sources = { access: { limitOf: () => 10 }, pools: idle.quotas.pools, connections: idle.connections }
+const sources = {
+  access: { limitOf: () => 10 },
+  pools: idle.quotas.pools,
+  connections: idle.connections,
+  disk: idle.node.space.disk,
+}
 
 t.test('the table has every limit that a rejection names, and every pool of a node', async (t) => {
   const rules = sourcesIn('src/lockfsm').map(read).join()
   const rejected = Array.from(rules.matchAll(/(?:quotaExceeded\(|\blimit: )'(\w+)'/g), ([, name = '']) => name)
-  const withoutOwnRejection = ['identityJobs', 'identitiesDocument']
+  const withoutOwnRejection = ['identityJobs', 'identitiesDocument', 'disk']
   t.same(
     Object.keys(limitTable).sort(),
     [...new Set([...rejected, ...Object.keys(idle.quotas.pools), ...withoutOwnRejection])].sort(),
@@ -39,6 +45,7 @@ type Filler = (table: Table) => (count: number) => Command
 const waitFor = (table: Table, others?: readonly string[]) =>
   table.acquireCommand({ waitMs: 60_000, ...(others && { others }) })
 const setMemory = (table: Table) => table.send({ kind: 'nodeCapacity', memoryBytes: 2 ** 20, shortage: null })
+const usedOf = ({ state }: Table, limit: QuotaLimit) => limitTable[limit].measure({ table: state, ...sources })?.used
 const dayOf = (count: number) => `2030-01-${10 + count}T00:00:00Z`
 
 const fillers: Readonly<Record<Exclude<QuotaLimit, 'attempts'>, Filler>> = {
@@ -107,7 +114,61 @@ for (const [limit, filler] of Object.entries(fillers))
     }
     t.equal(shares.at(-1)?.toFixed(1), '1.0')
     t.ok(Number(shares[Math.floor(shares.length / 2)]) < 0.7, 'half of that is far from the limit')
+    const used = usedOf(table, limit as QuotaLimit)
+    table.reload()
+    t.equal(usedOf(table, limit as QuotaLimit), used, 'a loaded table has the same usage')
   })
+
+t.test('measuring reads no session, lock or job that is far from its limit', async (t) => {
+  const table = new Table()
+  const session = table.open()
+  table.hold({ session })
+  for (const others of [undefined, ['y']]) table.send(waitFor(table, others))
+  table.send({ kind: 'announceSchedule', lock: asLockName('job'), dueAt: 1 })
+  const { sessions, locks, jobs } = table.state
+  const items = [...sessions.values(), ...locks.values(), ...jobs.byName.values()]
+  const read: string[] = []
+  for (const item of items)
+    for (const [field, value] of Object.entries(item))
+      Object.defineProperty(item, field, { get: () => (read.push(field), value) })
+  for (const { measure } of Object.values(limitTable)) measure({ table: table.state, ...sources })
+  t.strictSame([items.length, read], [4, []])
+})
+
+t.test('a session or queue that was near its limit is forgotten when it empties', async (t) => {
+  const table = new Table({ perSessionMax: 20, waitersPerLockMax: 20 })
+  const [holder, session] = [table.open(), table.open()]
+  table.hold({ session: holder })
+  table.acquire({ session, waitMs: 60_000 })
+  for (let count = 0; count < 10; count++) table.acquire({ session, waitMs: 60_000, others: [`y${count}`] })
+  t.strictSame(
+    (['perSession', 'waitersPerLock', 'severalPerLock'] as const).map((limit) => usedOf(table, limit)),
+    [11, 1, 10],
+  )
+  for (const each of [session, holder]) table.close(each)
+  t.strictSame(
+    Object.values(table.state.crowded).flatMap((items) => [...items]),
+    [],
+  )
+})
+
+t.test('disk space is announced near its reserve, and a large disk with room is not', async (t) => {
+  const gib = 2 ** 30
+  const shareAt = (sizeGib: number, freeGib: number, lowBytes = gib / 4) => {
+    const disk = { sizeBytes: sizeGib * gib, freeBytes: freeGib * gib, lowBytes }
+    const usage = limitTable.disk.measure({ table: null, ...sources, disk })
+    return usage && shareOf(usage)
+  }
+  t.strictSame([shareAt(1.25, 1.25), shareAt(1.25, 0.5), shareAt(1.25, 0.25), shareAt(1.25, 0)], [0, 0.75, 1, 1])
+  t.strictSame([shareAt(1000, 50), shareAt(1000, 1.25)], [0, 0.8])
+  t.strictSame([shareAt(1, 0, 0), shareAt(1, 1, 2 * gib)], [null, null], 'without a reserve, or room beside it')
+})
+
+t.test('a node reports its own disk', async (t) => {
+  const volume: Volume = { freeBytes: (done) => void setTimeout(() => done(null, 2 ** 29, 2 ** 40)) }
+  await using member = await startOneMember({}, { volume })
+  t.match((await get(member.app, '/v1/cluster')).body['nearLimits'], [{ limit: 'disk', scope: 'node' }])
+})
 
 /** Starts a node with room for ten sessions. `logged` lets the monitor check once, and returns its new lines. */
 async function smallNode(t: Test) {

@@ -3,6 +3,7 @@
 // that ends together, or a lock could be granted to a session that is about to end (H6).
 import type { LockName, Token } from '../../base/ids.ts'
 import type { GrantEndReason, RunOutcome } from '../../base/enums.ts'
+import { trackQueue } from '../state/crowded.ts'
 import { trackBlock, trackEnd, trackTombstone } from '../state/changes.ts'
 import { unschedule } from '../collections/deadline-heap.ts'
 import { addEndedToken } from '../dedup/ended-tokens.ts'
@@ -192,6 +193,7 @@ export function leaveQueue(state: LockState, wait: Request): void {
   removeWait(state, wait)
   if (wait.options.others !== null) return removeMultiLockWait(state, wait)
   wait.lock.queue.remove(queueIndexOf(wait.lock, wait))
+  trackQueue(state, wait.lock)
 }
 
 export function keyOf(request: Request): RequestKey {

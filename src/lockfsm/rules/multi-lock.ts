@@ -9,6 +9,7 @@
 import { assert } from '../../base/assert.ts'
 import { asRequestId } from '../../base/ids.ts'
 import type { LockName, RequestId } from '../../base/ids.ts'
+import { trackSession, trackSize } from '../state/crowded.ts'
 import { optionsWithOwner } from '../state/usage.ts'
 import { trackCreation } from '../state/changes.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
@@ -55,6 +56,7 @@ export function addMultiLockWait(state: LockState, request: Request, locks: read
     const list = multiLockWaits.byLock.get(lock) ?? { waits: [], freeBelow: freeBelow(state, lock) }
     list.waits.splice(list.waits.findLastIndex((other) => other.request.sequence < request.sequence) + 1, 0, wait)
     multiLockWaits.byLock.set(lock, list)
+    trackSize(state.crowded.multiLockQueues, lock, { size: list.waits.length, max: multiLockLimits.perLockMax })
     if (request.sequence >= list.freeBelow) wait.busy += 1
   }
   multiLockWaits.count += locks.length
@@ -69,6 +71,7 @@ export function removeMultiLockWait(state: LockState, request: Request): void {
   for (const lock of wait.locks) {
     const waits = multiLockWaits.byLock.get(lock)?.waits ?? []
     waits.splice(waits.indexOf(wait), 1)
+    trackSize(state.crowded.multiLockQueues, lock, { size: waits.length, max: multiLockLimits.perLockMax })
     if (waits.length === 0) multiLockWaits.byLock.delete(lock)
   }
   multiLockWaits.count -= wait.locks.length
@@ -137,6 +140,7 @@ export function createPart(state: LockState, request: Request, lock: Lock, index
     digested: 0,
   }
   requestsOf(state, part.session).set(part.id, part)
+  trackSession(state, part.session)
   trackCreation(state, part)
   return part
 }

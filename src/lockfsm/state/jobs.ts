@@ -126,6 +126,8 @@ export function setSchedule(state: LockState, lock: LockName, schedule: Schedule
   state.liveBytes += scheduleBytes(schedule) - scheduleBytes(job.schedule)
   countOwner(state, job, -1)
   job.schedule = schedule
+  if (schedule !== null && schedule.requested.length > 0) state.crowded.jobs.add(job)
+  else state.crowded.jobs.delete(job)
   countOwner(state, job, 1)
   dropIfEmpty(jobs, job)
 }

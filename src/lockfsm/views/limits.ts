@@ -1,7 +1,6 @@
 // Measures how much of each of its limits the lock table uses. A limit that applies to each session, lock or job is
-// measured on the fullest one.
-import { orderedFrom, sortedFrom } from '../collections/ordered-set.ts'
-import { multiLockLimits } from '../rules/multi-lock.ts'
+// measured on the fullest one, and may count as unused below 1% (state/crowded.ts).
+import { multiLockLimits, multiLockWaitsFor } from '../rules/multi-lock.ts'
 import { pools } from '../rules/quotas.ts'
 import { requestedRunsMax } from '../rules/schedules.ts'
 import { pausesMax } from '../state/pauses.ts'
@@ -17,9 +16,6 @@ export interface LimitUsage {
   readonly fullest?: string
 }
 
-/** Only this many sessions and waiters are searched, oldest first, because a search blocks the event loop. */
-const searchedMax = 100_000
-
 export function poolUsage(state: LockState, resource: TableResource): LimitUsage {
   const { total, max } = pools[resource].usage(state, noUsage)
   return { used: total, max }
@@ -29,34 +25,31 @@ export function pauseUsage({ pauses }: LockState): LimitUsage {
   return { used: pauses.length, max: pausesMax }
 }
 
-export function fullestSession({ sessionsBySequence, limits }: LockState): LimitUsage {
-  const sessions = sortedFrom(sessionsBySequence, () => false)
-  const { item, used } = largest(sessions, ({ requests }) => requests.size)
+export function fullestSession({ crowded, limits }: LockState): LimitUsage {
+  const { item, used } = largest(crowded.sessions, ({ requests }) => requests.size)
   return { used, max: limits.perSessionMax, ...(item !== null && { fullest: item.id }) }
 }
 
-export function longestQueue({ waits, limits }: LockState): LimitUsage {
-  const { item, used } = largest(orderedFrom(waits), ({ lock }) => lock.queue.length)
-  return { used, max: limits.waitersPerLockMax, ...(item !== null && { fullest: item.lock.name }) }
+export function longestQueue({ crowded, limits }: LockState): LimitUsage {
+  const { item, used } = largest(crowded.queues, ({ queue }) => queue.length)
+  return { used, max: limits.waitersPerLockMax, ...(item !== null && { fullest: item.name }) }
 }
 
-export function longestMultiLockQueue({ multiLockWaits }: LockState): LimitUsage {
-  const { item, used } = largest(multiLockWaits.byLock, ([, { waits }]) => waits.length)
-  return { used, max: multiLockLimits.perLockMax, ...(item !== null && { fullest: item[0].name }) }
+export function longestMultiLockQueue(state: LockState): LimitUsage {
+  const { item, used } = largest(state.crowded.multiLockQueues, (lock) => multiLockWaitsFor(state, lock).length)
+  return { used, max: multiLockLimits.perLockMax, ...(item !== null && { fullest: item.name }) }
 }
 
-export function mostRequestedRuns({ jobs }: LockState): LimitUsage {
-  const { item, used } = largest(jobs.byName.values(), ({ schedule }) => schedule?.requested.length ?? 0)
+export function mostRequestedRuns({ crowded }: LockState): LimitUsage {
+  const { item, used } = largest(crowded.jobs, ({ schedule }) => schedule?.requested.length ?? 0)
   return { used, max: requestedRunsMax, ...(item !== null && { fullest: item.name }) }
 }
 
 function largest<Item>(items: Iterable<Item>, sizeOf: (item: Item) => number): { item: Item | null; used: number } {
   let found: { item: Item | null; used: number } = { item: null, used: 0 }
-  let searched = 0
   for (const item of items) {
     const used = sizeOf(item)
     if (used > found.used) found = { item, used }
-    if (++searched === searchedMax) break
   }
   return found
 }

@@ -52,8 +52,8 @@ export class FreeSpace {
 
 /** A resource that can fill up: the file system that holds the data directory, or memory. */
 export interface Volume {
-  /** Calls `done` once, asynchronously, with the number of bytes still available to this process. */
-  freeBytes(done: (error: Error | null, bytes: number) => void): void
+  /** Calls `done` once, asynchronously, with the number of bytes still available to this process, and the size if known. */
+  freeBytes(done: (error: Error | null, bytes: number, sizeBytes?: number) => void): void
 }
 
 const pollMs = 1000
@@ -74,25 +74,27 @@ export class SpaceMonitor {
   readonly #name: string
   readonly #host: Host
   readonly #volume: Volume
-  readonly #lowBytes: number
+  readonly lowBytes: number
   #timer: Timer | null = null
   #isStopped = false
   #isUnreadable = false
   /** The result of the last poll, or null if none has succeeded yet. */
   freeBytes: number | null = null
+  sizeBytes: number | null = null
   isLow = false
 
   constructor(deps: SpaceMonitorDeps) {
     this.#name = deps.name
     this.#host = deps.host
     this.#volume = deps.volume
-    this.#lowBytes = deps.lowBytes
+    this.lowBytes = deps.lowBytes
   }
 
   /** Polls now, and then once a second. */
   start(): void {
-    this.#volume.freeBytes((error, bytes) => {
+    this.#volume.freeBytes((error, bytes, sizeBytes) => {
       if (this.#isStopped) return
+      if (sizeBytes !== undefined) this.sizeBytes = sizeBytes
       if (error === null) this.#observe(bytes)
       else this.#onPollError(error)
       this.#timer = this.#host.setTimer(pollMs, () => this.start())
@@ -107,7 +109,7 @@ export class SpaceMonitor {
   #observe(freeBytes: number): void {
     this.freeBytes = freeBytes
     this.#isUnreadable = false
-    const lowBytes = this.#lowBytes
+    const { lowBytes } = this
     const isLow = freeBytes < (this.isLow ? lowBytes * (1 + hysteresisShare) : lowBytes)
     if (isLow === this.isLow) return
     this.isLow = isLow

@@ -38,7 +38,7 @@ export function createVolume(directory: string): Volume {
   return {
     freeBytes: (done) =>
       statfs(directory, (error, stats) => {
-        if (error === null) done(null, stats.bavail * stats.bsize)
+        if (error === null) done(null, stats.bavail * stats.bsize, stats.blocks * stats.bsize)
         else done(error, 0)
       }),
   }

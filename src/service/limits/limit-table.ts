@@ -8,10 +8,11 @@ import { usedBy } from '../../lockfsm/state/usage.ts'
 import * as views from '../../lockfsm/views/limits.ts'
 import type { LimitUsage } from '../../lockfsm/views/limits.ts'
 import type { TableResource } from '../../lockfsm/views/shares.ts'
+import type { SpaceMonitor } from '../../node/host/free-space.ts'
 import type { Connections } from '../auth/connections.ts'
 import type { NodeResource, Quotas } from '../auth/quotas.ts'
 
-export type LimitName = QuotaLimit | NodeResource | 'identityJobs' | 'identitiesDocument'
+export type LimitName = QuotaLimit | NodeResource | 'identityJobs' | 'identitiesDocument' | 'disk'
 
 export interface LimitSources {
   /** Null until the node has loaded its state. */
@@ -19,6 +20,7 @@ export interface LimitSources {
   readonly access: Pick<Access, 'limitOf'> | null
   readonly pools: Quotas['pools']
   readonly connections: Pick<Connections, 'count' | 'max'>
+  readonly disk: Pick<SpaceMonitor, 'freeBytes' | 'sizeBytes' | 'lowBytes'>
 }
 
 export interface Limit {
@@ -58,6 +60,15 @@ function ofFullestIdentity(usageOf: (table: LockState, identity: string) => numb
     return found
   }
   return { scope: 'cluster', measure }
+}
+
+/** Only the last part of a large disk counts, because other programs may use most of it and still leave ample room. */
+const diskCountedBytesMax = 5 * 2 ** 30
+
+function diskUsage({ disk: { freeBytes, sizeBytes, lowBytes } }: LimitSources): LimitUsage | null {
+  if (freeBytes === null || sizeBytes === null || lowBytes === 0 || lowBytes >= sizeBytes) return null
+  const max = Math.min(sizeBytes - lowBytes, diskCountedBytesMax)
+  return { used: max - Math.min(max, Math.max(0, freeBytes - lowBytes)), max }
 }
 
 const itemInJobName =
@@ -143,6 +154,13 @@ export const limitTable: Readonly<Record<LimitName, Limit>> = {
     unit: 'of replicated identities',
     isBytes: true,
     advice: 'Remove keys that are no longer used',
+  },
+  disk: {
+    scope: 'node',
+    measure: diskUsage,
+    unit: 'of disk space just above the reserve',
+    isBytes: true,
+    advice: 'Free space on the file system of the data directory, or enlarge it',
   },
   connections: {
     scope: 'node',
