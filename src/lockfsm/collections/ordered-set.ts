@@ -120,7 +120,7 @@ function findChunk<Item>(chunks: readonly Item[][], isBefore: (item: Item) => bo
 }
 
 /** Binary search for the first item that fails `isBefore`. Returns `list.length` if there is none. */
-function lowerBound<Item>(list: readonly Item[], isBefore: (item: Item) => boolean): number {
+export function lowerBound<Item>(list: readonly Item[], isBefore: (item: Item) => boolean): number {
   let low = 0
   let high = list.length
   while (low < high) {

@@ -11,7 +11,7 @@ import { nextInQueue, waitsForSettledRuns } from './runs.ts'
 import { recountBusyLocks } from './multi-lock.ts'
 import { isCompatible, holdersIn } from './holders.ts'
 import { hasBacklog, isBounded } from './work-budget.ts'
-import { findScope } from '../state/scopes.ts'
+import { addUnserved, deleteUnserved } from '../state/unserved.ts'
 
 /** The result of a command that exceeded the entry's work budget. It had no effect, and the node resubmits it. */
 export const deferred: Rejection = rejected({ code: 'deferred' })
@@ -24,9 +24,8 @@ export function updateBacklog(state: LockState, lock: Lock): void {
   recountBusyLocks(state, lock)
   if (hasSettledWaits(state, lock)) addOrdered(state.undismissed, lock)
   else deleteOrdered(state.undismissed, lock)
-  if (!hasGrantableWaiter(state, lock)) return void deleteOrdered(state.unserved, lock)
-  addOrdered(state.unserved, lock)
-  state.isAllUnservedWithheld &&= findScope(state.withheld, lock.name) !== null
+  if (hasGrantableWaiter(state, lock)) addUnserved(state, lock)
+  else deleteUnserved(state, lock)
 }
 
 /** Whether serving the lock would change its queue, provided that the lock is not withheld. */

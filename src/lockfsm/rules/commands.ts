@@ -261,7 +261,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
   },
   shortenQuarantine: {
     apply: ({ state }, command) => shortenQuarantine(state, command),
-    cost: 1,
+    cost: entryCostMax / 4,
     owner: null,
     role: 'other',
     consumesSpace: false,

@@ -16,7 +16,7 @@ import { hasRequestEnded } from '../state/deadlines.ts'
 import { requestsOf, takeSequence } from '../state/state.ts'
 import type { Lock, LockState, Request, Session, MultiLockWait } from '../state/state.ts'
 import { storedOptions } from '../state/lock-options.ts'
-import { findScope } from '../state/scopes.ts'
+import { isInWithheldScope } from '../state/unserved.ts'
 
 /** These limits affect the outcome of `apply`, so changing one requires a new cluster version. */
 export const multiLockLimits = {
@@ -106,7 +106,7 @@ export function isFreeFor(state: LockState, lock: Lock, sequence: number): boole
 }
 
 function freeBelow(state: LockState, { name, holder, group, queue }: Lock): number {
-  if (findScope(state.withheld, name) !== null) return 0
+  if (isInWithheldScope(state, name)) return 0
   return holder === null && group === null ? (queue.at(0)?.sequence ?? Infinity) : 0
 }
 

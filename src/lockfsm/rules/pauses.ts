@@ -35,7 +35,7 @@ export function pauseScope(state: LockState, command: PauseScope & WithActor): R
     pausedAt: earlier?.pausedAt ?? at,
     until: durationMs === null ? null : later(state, Math.max(1, durationMs)),
   }
-  setPauses(state, [...state.pauses.filter((each) => each !== earlier), pause].sort(byEnd))
+  setPauses(state, [...state.pauses.filter((each) => each !== earlier), pause].sort(byEnd), [pause])
   return { kind: 'paused', pause: pauseView(state, pause) }
 }
 
@@ -45,7 +45,7 @@ export function resumeScope(step: ApplyContext, scope: ResumeScope): Result {
   if (isTooOld(state, scope.submittedAt)) return rejected({ code: 'too_old' })
   const pause = state.pauses.find((each) => isSameScope(each, scope))
   const others = state.pauses.filter((each) => each !== pause)
-  if (pause !== undefined) keepPauses(step, others)
+  if (pause !== undefined) endPauses(step, (each) => each === pause)
   const quarantineMs = scopeQuarantineLeftMs(state, scope)
   return {
     kind: 'resumed',
@@ -57,22 +57,21 @@ export function resumeScope(step: ApplyContext, scope: ResumeScope): Result {
 
 export function endDuePauses(step: ApplyContext): void {
   const { pauses, time } = step.state
-  if ((pauses[0]?.until ?? Infinity) > time) return
-  keepPauses(
-    step,
-    pauses.filter(({ until }) => (until ?? Infinity) > time),
-  )
+  const isActive = (pause: Pause | undefined): boolean => (pause?.until ?? Infinity) > time
+  if (!isActive(pauses[0])) endPauses(step, (pause) => !isActive(pause))
 }
 
-/** Ends all other pauses, and serves their queues as far as the budget allows. Later entries continue. */
-function keepPauses(step: ApplyContext, pauses: readonly Pause[]): void {
-  setPauses(step.state, pauses)
+/** Serves the queues of the ended pauses as far as the budget allows. Later entries continue. */
+function endPauses(step: ApplyContext, hasEnded: (pause: Pause) => boolean): void {
+  const { state } = step
+  const kept = state.pauses.filter((pause) => !hasEnded(pause))
+  setPauses(state, kept, state.pauses.filter(hasEnded))
   serveBacklog(step)
 }
 
-function setPauses(state: LockState, pauses: readonly Pause[]): void {
+function setPauses(state: LockState, pauses: readonly Pause[], changed: readonly Pause[]): void {
   state.pauses = pauses
-  indexWithheldScopes(state)
+  indexWithheldScopes(state, changed)
 }
 
 function byEnd(a: Pause, b: Pause): number {

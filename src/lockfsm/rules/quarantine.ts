@@ -26,7 +26,7 @@ export function startQuarantine(state: LockState, { durationMs, scopes }: StartQ
       .filter((scope) => scope.durationMs > 0)
       .map((scope) => ({ name: scope.name, isPrefix: scope.isPrefix, until: later(state, scope.durationMs) }))
       .sort((a, b) => a.until - b.until)
-  indexWithheldScopes(state)
+  indexWithheldScopes(state, state.quarantinedScopes)
   return done
 }
 
@@ -34,8 +34,10 @@ export function startQuarantine(state: LockState, { durationMs, scopes }: StartQ
 export function shortenQuarantine(state: LockState, { remainingMs }: ShortenQuarantine): QuarantineShortened {
   const capped = (until: number) => asClusterTime(Math.min(until, state.time + remainingMs))
   if (state.quarantineUntil !== null) state.quarantineUntil = capped(state.quarantineUntil)
-  if (state.quarantinedScopes.length > 0)
+  if (state.quarantinedScopes.length > 0) {
     state.quarantinedScopes = state.quarantinedScopes.map((scope) => ({ ...scope, until: capped(scope.until) }))
+    indexWithheldScopes(state, [])
+  }
   endQuarantineIfDue(state)
   return { kind: 'quarantineShortened', remainingMs: quarantineLeftMs(state) }
 }
@@ -45,5 +47,5 @@ export function endQuarantineIfDue(state: LockState): void {
   if (quarantineUntil !== null && quarantineUntil <= time) state.quarantineUntil = null
   if ((scopes[0]?.until ?? Infinity) > time) return
   state.quarantinedScopes = scopes.filter(({ until }) => until > time)
-  indexWithheldScopes(state)
+  indexWithheldScopes(state, scopes.slice(0, scopes.length - state.quarantinedScopes.length))
 }

@@ -4,13 +4,13 @@
 import type { NodeId } from '../../base/ids.ts'
 import { weightOf } from '../state/usage.ts'
 import type { CommandId, EndWaits } from '../state/command.ts'
-import type { Lock, Request } from '../state/state.ts'
+import type { Lock, LockState, Request } from '../state/state.ts'
 import type { Sweep } from '../state/record-types.ts'
 import { positionOf, waitsAfter } from '../state/waiter-index.ts'
 import type { ApplyContext } from './work-budget.ts'
 import { isLost, removeLostAttempts } from './attempts.ts'
 import { endWait } from './end-request.ts'
-import { serveAll } from './queue.ts'
+import { isCanceledBySweep, serveAll } from './queue.ts'
 import { awaitedLocks } from './multi-lock.ts'
 import { scanCost, spend } from './work-budget.ts'
 
@@ -31,6 +31,7 @@ export function endWaits(step: ApplyContext, { identity }: EndWaits): void {
   const { lostNodes, identities } = state.sweep ?? newSweep
   const others = identities.filter((each) => each.identity !== identity)
   state.sweep = { ...newSweep, lostNodes, identities: [...others, { identity, before: state.nextSequence }] }
+  indexSweep(state)
   continueSweep(step)
 }
 
@@ -38,13 +39,10 @@ export function continueSweep(step: ApplyContext): void {
   const { state } = step
   const { sweep } = state
   if (sweep === null || step.workLeft <= 0) return
-  const before = new Map<string | null, number>(sweep.identities.map((each) => [each.identity, each.before]))
-  const isEnded = ({ attempts, sequence, options }: Request): boolean =>
-    attempts.length === 0 && sequence < (before.get(options.identity) ?? 0)
   const found: Request[] = []
   let stoppedAt: Request | null = null
   for (const wait of waitsAfter(state, sweep)) {
-    const isFound = isEnded(wait) || wait.attempts.some((attempt) => isLost(sweep.lostNodes, attempt))
+    const isFound = isCanceledBySweep(state, wait) || wait.attempts.some((attempt) => isLost(sweep.lostNodes, attempt))
     if (isFound) found.push(wait)
     spend(step, isFound ? weightOf(wait) : scanCost)
     if (step.workLeft > 0) continue
@@ -53,11 +51,17 @@ export function continueSweep(step: ApplyContext): void {
   }
   const touched = new Set<Lock>()
   for (const wait of found.sort((a, b) => a.sequence - b.sequence)) {
-    if (isEnded(wait)) {
+    if (isCanceledBySweep(state, wait)) {
       endWait(step, wait, 'request_cancelled')
       for (const lock of awaitedLocks(state, wait)) touched.add(lock)
     } else removeLostAttempts(step, wait)
   }
   serveAll(step, touched)
   state.sweep = stoppedAt === null ? null : { ...sweep, ...positionOf(stoppedAt) }
+  if (stoppedAt === null) indexSweep(state)
+}
+
+/** Call after the identities of the sweep have changed. */
+export function indexSweep(state: LockState): void {
+  state.sweptBefore = new Map(state.sweep?.identities.map(({ identity, before }) => [identity, before]))
 }

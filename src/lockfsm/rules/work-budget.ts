@@ -6,14 +6,14 @@
 // the entry's current phase. Work that does not fit stays in the records as a backlog, and the next entry is due at
 // once.
 import type { Term } from '../../base/ids.ts'
-import { isNameBefore, orderedName } from '../collections/byte-order.ts'
+import { isNameBefore } from '../collections/byte-order.ts'
 import { firstOrdered } from '../collections/ordered-set.ts'
-import { findScope, isInScope } from '../state/scopes.ts'
 import { firstDue } from '../collections/deadline-heap.ts'
 import type { Lock, LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import type { Outcome } from '../state/outcome.ts'
 import { isAllQuarantined } from '../state/quarantine.ts'
+import { firstGrantable } from '../state/unserved.ts'
 
 /** The context of applying one entry: the state, the outcomes so far and the remaining budgets. */
 export interface ApplyContext {
@@ -67,18 +67,4 @@ export function firstUnserved(state: LockState): Lock | null {
   const grantable = firstGrantable(state)
   const undismissed = state.undismissed.size === 0 ? null : firstOrdered(state.undismissed)
   return grantable === null || (undismissed !== null && isNameBefore(undismissed, grantable)) ? undismissed : grantable
-}
-
-/** Skips each withheld scope with one search, however many of its locks have waiters. */
-function firstGrantable(state: LockState): Lock | null {
-  if (state.unserved.size === 0 || state.isAllUnservedWithheld) return null
-  let lock = firstOrdered(state.unserved)
-  while (lock !== null) {
-    const scope = findScope(state.withheld, lock.name)
-    if (scope === null) return lock
-    const start = orderedName(scope.name)
-    lock = firstOrdered(state.unserved, (each) => isNameBefore(each, start) || isInScope(scope, each.name))
-  }
-  state.isAllUnservedWithheld = true
-  return null
 }

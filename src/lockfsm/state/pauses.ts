@@ -1,6 +1,6 @@
 // The pauses with which operators stop new grants, and how they are found and shown. rules/pauses.ts changes them.
 import type { ClusterTime } from '../../base/ids.ts'
-import { findScope, isInScope, scopeText } from './scopes.ts'
+import { findScope, scopeText } from './scopes.ts'
 import type { NameScope, ScopeIndex } from './scopes.ts'
 
 export interface Pause extends NameScope {
@@ -26,14 +26,12 @@ export const pausesMax = 256
 /** The part of the lock table that these functions read. */
 interface Pauses {
   readonly time: ClusterTime
-  readonly pauses: readonly Pause[]
-  readonly withheld: ScopeIndex
+  readonly pauseIndex: ScopeIndex<Pause>
 }
 
 /** Returns the pause of this lock, or null. If several pauses cover it, this is the one that ends last. */
-export function pauseOf({ pauses, withheld }: Pauses, lock: string): Pause | null {
-  if (findScope(withheld, lock) === null) return null
-  return pauses.findLast((pause) => isInScope(pause, lock)) ?? null
+export function pauseOf({ pauseIndex }: Pauses, lock: string): Pause | null {
+  return findScope(pauseIndex, lock)
 }
 
 export function pauseView({ time }: Pauses, pause: Pause): PauseView {

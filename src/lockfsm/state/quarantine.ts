@@ -1,7 +1,7 @@
 // Tells which locks the quarantine of a restored cluster covers. rules/quarantine.ts starts and ends it.
 import type { ClusterTime, LockName } from '../../base/ids.ts'
-import { isInScope, overlaps } from './scopes.ts'
-import type { NameScope } from './scopes.ts'
+import { findScope, overlaps } from './scopes.ts'
+import type { NameScope, ScopeIndex } from './scopes.ts'
 
 export interface QuarantinedScope extends NameScope {
   readonly until: ClusterTime
@@ -15,6 +15,7 @@ interface Quarantine {
   readonly time: ClusterTime
   readonly quarantineUntil: ClusterTime | null
   readonly quarantinedScopes: readonly QuarantinedScope[]
+  readonly quarantineIndex: ScopeIndex<QuarantinedScope>
 }
 
 /** Whether the quarantine still covers all locks. */
@@ -24,15 +25,18 @@ export function isAllQuarantined({ quarantineUntil }: Quarantine): boolean {
 
 /** The time until the quarantine has ended for these locks, or by default for all locks. 0 if it has. */
 export function quarantineLeftMs(state: Quarantine, locks?: readonly LockName[]): number {
-  const { time, quarantineUntil, quarantinedScopes } = state
-  let end = quarantineUntil ?? time
-  for (const scope of quarantinedScopes)
-    if (scope.until > end && (locks?.some((lock) => isInScope(scope, lock)) ?? true)) end = scope.until
-  return end - time
+  const { quarantinedScopes, quarantineIndex } = state
+  return timeLeftMs(state, locks?.map((lock) => findScope(quarantineIndex, lock)) ?? quarantinedScopes.slice(-1))
 }
 
 /** Like `quarantineLeftMs`, for all locks of a scope. */
 export function scopeQuarantineLeftMs(state: Quarantine, scope: NameScope): number {
-  const quarantinedScopes = state.quarantinedScopes.filter((each) => overlaps(each, scope))
-  return quarantineLeftMs({ time: state.time, quarantineUntil: state.quarantineUntil, quarantinedScopes })
+  const overlapping = state.quarantinedScopes.filter((each) => overlaps(each, scope))
+  return timeLeftMs(state, overlapping)
+}
+
+function timeLeftMs({ time, quarantineUntil }: Quarantine, scopes: readonly (QuarantinedScope | null)[]): number {
+  let end = quarantineUntil ?? time
+  for (const scope of scopes) if (scope !== null && scope.until > end) end = scope.until
+  return end - time
 }

@@ -1,6 +1,5 @@
 // Scopes of lock names, which pauses and the quarantine apply to, and an index that finds the scope of a lock.
-import { addOrdered, createOrderedSet, lastOrdered } from '../collections/ordered-set.ts'
-import type { OrderedSet } from '../collections/ordered-set.ts'
+import { lowerBound } from '../collections/ordered-set.ts'
 
 /** One lock, or all locks whose names start with a prefix. */
 export interface NameScope {
@@ -8,8 +7,13 @@ export interface NameScope {
   readonly isPrefix: boolean
 }
 
-/** Scopes that do not overlap, in the order of their names. */
-export type ScopeIndex = OrderedSet<NameScope>
+/** Divides all names into ranges, at the borders of a list of scopes that may overlap. */
+export interface ScopeIndex<Scope extends NameScope> {
+  /** The first name of each range, in ascending order. The first range starts with the empty name. */
+  readonly starts: readonly string[]
+  /** For each range, the last scope of the list that covers it. */
+  readonly scopes: readonly (Scope | null)[]
+}
 
 export function isInScope({ name, isPrefix }: NameScope, lock: string): boolean {
   return isPrefix ? lock.startsWith(name) : lock === name
@@ -40,17 +44,29 @@ export function compareScopes(a: NameScope, b: NameScope): number {
   return a.name < b.name ? -1 : 1
 }
 
-/** Indexes the scopes that no other scope covers. */
-export function indexScopes(scopes: readonly NameScope[]): ScopeIndex {
-  const index = createOrderedSet<NameScope>((a, b) => a.name < b.name)
-  for (const scope of scopes.toSorted(compareScopes))
-    if (findScope(index, scope.name) === null) addOrdered(index, scope)
-  return index
+export function indexScopes<Scope extends NameScope>(list: readonly Scope[]): ScopeIndex<Scope> {
+  const starts = [...new Set(['', ...list.flatMap((scope) => [scope.name, firstNameAfter(scope) ?? ''])])].sort()
+  const scopes = starts.map((): Scope | null => null)
+  for (const scope of list) {
+    const end = firstNameAfter(scope)
+    scopes.fill(scope, rangeOf(starts, scope.name), end === null ? starts.length : rangeOf(starts, end))
+  }
+  return { starts, scopes }
 }
 
-/** Returns the scope that has the lock, or null. It costs one binary search. */
-export function findScope(index: ScopeIndex, lock: string): NameScope | null {
-  if (index.size === 0) return null
-  const [candidate] = lastOrdered(index, 1, ({ name }) => name <= lock)
-  return candidate !== undefined && isInScope(candidate, lock) ? candidate : null
+/** Returns the last scope of the indexed list that has the lock, or null. It costs one binary search. */
+export function findScope<Scope extends NameScope>({ starts, scopes }: ScopeIndex<Scope>, lock: string): Scope | null {
+  return scopes[starts.length === 1 ? 0 : rangeOf(starts, lock)] ?? null
+}
+
+function rangeOf(starts: readonly string[], name: string): number {
+  return lowerBound(starts, (start) => start <= name) - 1
+}
+
+/** Returns the smallest string that is greater than all names in the scope, or null if there is none. */
+function firstNameAfter({ name, isPrefix }: NameScope): string | null {
+  if (!isPrefix) return `${name}\0`
+  let last = name.length - 1
+  while (name.charCodeAt(last) === 0xffff) last -= 1
+  return last < 0 ? null : name.slice(0, last) + String.fromCharCode(name.charCodeAt(last) + 1)
 }

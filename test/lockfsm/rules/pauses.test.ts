@@ -193,11 +193,11 @@ t.test('the number of pauses is bounded, and one identity leaves room for others
   t.match(pause(table, 'deploy/', 1000), { kind: 'paused' }, 'an existing pause can still be changed')
 })
 
-t.test('the index finds a scope for exactly the locks that one of its scopes covers', async (t) => {
-  const name = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\uffff', '\u{10000}'), maxLength: 3 })
+t.test('the index finds the last of its scopes that covers a lock', async (t) => {
+  const name = fc.string({ unit: fc.constantFrom('a', 'b', '/', '\0', '\uffff', '\u{10000}'), maxLength: 3 })
   fc.assert(
     fc.property(fc.array(fc.record({ name, isPrefix: fc.boolean() })), name, (scopes, lock) => {
-      return (findScope(indexScopes(scopes), lock) !== null) === scopes.some((scope) => isInScope(scope, lock))
+      return findScope(indexScopes(scopes), lock) === (scopes.findLast((scope) => isInScope(scope, lock)) ?? null)
     }),
     { numRuns: 1000 },
   )

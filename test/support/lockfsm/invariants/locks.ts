@@ -18,6 +18,8 @@ import type { HolderGroup, Lock, LockState, Request } from '../../../../src/lock
 import { checkOrdered } from './indexes.ts'
 import { pausesMax } from '../../../../src/lockfsm/state/pauses.ts'
 import { findScope, isInScope, scopeText } from '../../../../src/lockfsm/state/scopes.ts'
+import type { NameScope } from '../../../../src/lockfsm/state/scopes.ts'
+import { firstGrantable, isInWithheldScope } from '../../../../src/lockfsm/state/unserved.ts'
 
 /** Checks mutual exclusion (S1) and the queue's order and progress (L2). */
 export function checkLock(state: LockState, lock: Lock): void {
@@ -77,7 +79,8 @@ export function checkQuarantine(state: LockState): void {
   assert(quarantineUntil === null || held === 0, 'nothing is held during a quarantine')
 }
 
-export function checkPauses({ pauses, quarantinedScopes, withheld, locks, time }: LockState): void {
+export function checkPauses(state: LockState): void {
+  const { pauses, quarantinedScopes, pauseIndex, quarantineIndex, locks, time } = state
   const ends = pauses.map(({ until }) => until ?? Infinity)
   assert(
     ends.every((end, index) => end > time && end >= (ends[index - 1] ?? 0)),
@@ -85,10 +88,13 @@ export function checkPauses({ pauses, quarantinedScopes, withheld, locks, time }
   )
   assert(new Set(pauses.map(scopeText)).size === pauses.length, 'a scope has one pause')
   assert(pauses.length <= pausesMax, 'the number of pauses is bounded')
-  const scopes = [...pauses, ...quarantinedScopes]
-  for (const { name } of scopes.length + withheld.size === 0 ? [] : locks.values()) {
-    const isCovered = scopes.some((scope) => isInScope(scope, name))
-    assert(isCovered === (findScope(withheld, name) !== null), 'the index has exactly the withheld scopes')
+  for (const { name } of locks.values()) {
+    const lastOf = (scopes: readonly NameScope[]) => scopes.findLast((scope) => isInScope(scope, name)) ?? null
+    assert(findScope(pauseIndex, name) === lastOf(pauses), 'the index has exactly the pauses')
+    assert(
+      findScope(quarantineIndex, name) === lastOf(quarantinedScopes),
+      'the index has exactly the quarantined scopes',
+    )
   }
 }
 
@@ -122,8 +128,14 @@ export function checkBacklog(state: LockState, requests: readonly Request[]): vo
   const locks = [...state.locks.values()]
   const unserved = locks.filter((lock) => hasGrantableWaiter(state, lock))
   checkOrdered(state.unserved, unserved, 'exactly the locks that could be served are in the backlog')
-  const isAllWithheld = unserved.every(({ name }) => findScope(state.withheld, name) !== null)
-  assert(isAllWithheld || !state.isAllUnservedWithheld, 'the backlog skips only withheld locks')
+  const grantable = [...orderedFrom(state.unserved)].find(({ name }) => !isInWithheldScope(state, name)) ?? null
+  assert(firstGrantable(state) === grantable, 'the backlog skips exactly the withheld locks')
+  const swept = state.sweep?.identities ?? []
+  assert(
+    swept.length === state.sweptBefore.size &&
+      swept.every(({ identity, before }) => state.sweptBefore.get(identity) === before),
+    'exactly the identities of the sweep are in their index',
+  )
   const undismissed = locks.filter((lock) => hasSettledWaits(state, lock))
   checkOrdered(state.undismissed, undismissed, 'exactly the locks with waiters for settled runs are in their index')
   const waits = requests.filter(({ token }) => token === null)
