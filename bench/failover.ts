@@ -27,6 +27,7 @@ export async function measureFailover(settings: Settings, collector: Collector):
     for (const [signal, failure] of failures)
       for (const { build, cluster } of clusters) {
         const load = `${failure}${build === thisBuild ? '' : ` in ${build.name}`}, plain HTTP at the other nodes`
+        if (!settings.isWanted(load)) continue
         const result = await collector.sample(load, trialSeconds, async () => ({
           'to the next grant': [await measureOne(cluster, signal), 'ms'],
         }))

@@ -11,7 +11,8 @@ import type { Settings } from './settings.ts'
 const failure = 'Host disconnected'
 const trialSeconds = 12
 
-export async function measureHostLoss({ trials }: Settings, collector: Collector): Promise<void> {
+export async function measureHostLoss({ trials, isWanted }: Settings, collector: Collector): Promise<void> {
+  if (!isWanted(failure)) return
   const why = whyNoNamespaces()
   if (why !== null) throw new Error(`this benchmark needs network namespaces, ip and nft: ${why}`)
   const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
