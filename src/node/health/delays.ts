@@ -2,7 +2,7 @@
 // TiKV, that must show in most samples of a window. As in CockroachDB, the delay must exceed both a floor and a multiple.
 //
 // A late event loop makes writes and round trips look longer than they are. So a node reports its delays as it measured
-// them, and judges itself by what remains without the lag. The error then never counts against a node.
+// them, and judges itself by what remains without the lag. Both errors are then in the node's favor.
 import { slownessCauses } from '../../base/enums.ts'
 import type { SlownessCause } from '../../base/enums.ts'
 import type { Delays, HealthReport } from '../../codec/health-frame.ts'

@@ -10,14 +10,14 @@ const busyShare = 0.1
 export interface LoopDelays {
   /** The longest that a pause has delayed a timer. */
   readonly pausedMs: number
-  /** An upper estimate of what pauses and work have added to other measurements. */
+  /** An upper estimate of what pauses and work usually add to other measurements. */
   readonly lagMs: number
 }
 
 export class LoopMeter {
   readonly #host: Pick<Host, 'cpuMs' | 'activeMs'>
   #last: { readonly at: number; readonly cpuMs: number; readonly activeMs: number }
-  #current = { pausedMs: 0, lagMs: 0 }
+  #current = { pausedMs: 0, blockedSquares: 0, elapsedMs: 0 }
   #previous = { pausedMs: 0, lagMs: 0 }
 
   constructor(host: Pick<Host, 'now' | 'cpuMs' | 'activeMs'>) {
@@ -34,18 +34,21 @@ export class LoopMeter {
     const activeMs = Math.min(gapMs, this.#last.activeMs - last.activeMs)
     const busyMs = this.#last.cpuMs - last.cpuMs >= busyShare * activeMs ? activeMs : 0
     const pausedMs = Math.max(0, Math.min(gapMs, now - dueAt) - busyMs)
-    // A request and its response may each wait for an iteration of the loop. A pause may begin before the timer is due.
-    const lagMs = 2 * busyMs + Math.min(gapMs - busyMs, 2 * pausedMs)
+    // A pause may have begun before the timer was due.
+    const blockedMs = Math.min(gapMs, busyMs + 2 * pausedMs)
     this.#current.pausedMs = Math.max(this.#current.pausedMs, pausedMs)
-    this.#current.lagMs = Math.max(this.#current.lagMs, lagMs)
+    this.#current.blockedSquares += blockedMs ** 2
+    this.#current.elapsedMs += gapMs
   }
 
-  /** Ends a sampling interval. Returns the longest delays of the last two, so that each sample sees periodic pauses. */
+  /** Ends a sampling interval. Returns the longer delays of the last two, so that each sample sees periodic pauses. */
   sample(): LoopDelays {
-    const [previous, current] = [this.#previous, this.#current]
-    this.#previous = current
-    this.#current = { pausedMs: 0, lagMs: 0 }
-    return { pausedMs: Math.max(previous.pausedMs, current.pausedMs), lagMs: Math.max(previous.lagMs, current.lagMs) }
+    const [previous, { pausedMs, blockedSquares, elapsedMs }] = [this.#previous, this.#current]
+    // Input meets a block in proportion to its length, and a request and its response may each wait for one.
+    const lagMs = (2 * blockedSquares) / Math.max(elapsedMs, resolutionMs)
+    this.#previous = { pausedMs, lagMs }
+    this.#current = { pausedMs: 0, blockedSquares: 0, elapsedMs: 0 }
+    return { pausedMs: Math.max(previous.pausedMs, pausedMs), lagMs: Math.max(previous.lagMs, lagMs) }
   }
 
   #read(at: number) {

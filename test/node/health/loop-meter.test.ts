@@ -15,8 +15,8 @@ function afterGap({ gapMs = 400, cpuMs = 0, activeMs = 0 }): LoopMeter {
 
 t.test('a late timer in a process that hardly ran is a pause, which shows in two samples', async (t) => {
   const meter = afterGap({ cpuMs: 10, activeMs: 400 })
-  t.same(meter.sample(), { pausedMs: 300, lagMs: 400 })
-  t.same(meter.sample(), { pausedMs: 300, lagMs: 400 })
+  t.same(meter.sample(), { pausedMs: 300, lagMs: 800 })
+  t.same(meter.sample(), { pausedMs: 300, lagMs: 800 })
   t.same(meter.sample(), { pausedMs: 0, lagMs: 0 })
 })
 
@@ -25,8 +25,14 @@ t.test('H93 a process that is working is not paused, even if it shares its core 
 })
 
 t.test('work on other threads is no lag, and hides no pause', async (t) => {
-  t.same(afterGap({ gapMs: 100, cpuMs: 90, activeMs: 1 }).sample(), { pausedMs: 0, lagMs: 2 })
+  t.same(afterGap({ gapMs: 100, cpuMs: 90, activeMs: 1 }).sample(), { pausedMs: 0, lagMs: 0.02 })
   t.match(afterGap({ cpuMs: 90, activeMs: 1 }).sample(), { pausedMs: 299 })
+})
+
+t.test('a rare short delay adds little lag, so that it does not hide slow links on a shared machine', async (t) => {
+  const meter = afterGap({ gapMs: 125 })
+  for (const now of [250, 375, 500]) meter.observe(now, now)
+  t.same(meter.sample(), { pausedMs: 25, lagMs: 10 })
 })
 
 t.test('the active time of a real event loop grows while it is blocked', async (t) => {
