@@ -13,6 +13,11 @@ export const healthReportsSince = asClusterVersion(7)
 /** The duration of a log write, the longest pause of the process, and the round trip to the fastest quorum. */
 export type Delays = Readonly<Record<SlownessCause, number>>
 
+export interface UsualDelays extends Delays {
+  /** The longest delay of a disk or CPU among the sender and its fastest quorum. */
+  readonly local: number
+}
+
 export interface HealthReport {
   readonly kind: 'healthReport'
   /** The sender's monotonic time. */
@@ -30,8 +35,8 @@ export interface HealthReport {
   readonly canLead: boolean
   /** The delay that the sender got rid of by handing over leadership, or 0. */
   readonly relievedMs: number
-  /** The sender's usual delays. Null if `delayMs` is, and in reports from and to 0.5.0, which cannot decode them. */
-  readonly delays: Delays | null
+  /** Null if `delayMs` is, and in reports from and to 0.5.0, which cannot decode them. */
+  readonly delays: UsualDelays | null
 }
 
 export const healthFrames: Kinds<HealthReport> = {
@@ -46,7 +51,10 @@ export const healthFrames: Kinds<HealthReport> = {
       cause: orNull(enumAsText(slownessCauses)),
       canLead: flag,
       relievedMs: count,
-      delays: addedLater(orNull(rowOf(layoutOf<Delays>({ disk: count, cpu: count, link: count }))), null),
+      delays: addedLater(
+        orNull(rowOf(layoutOf<UsualDelays>({ disk: count, cpu: count, link: count, local: count }))),
+        null,
+      ),
     },
   ],
 }

@@ -241,7 +241,7 @@ export const frames: Variants<LinkFrame> = {
   healthReport: [
     { echo: null, delayMs: null, cause: null, canLead: true, relievedMs: 4, delays: null },
     { echo: 5, delayMs: 6, cause: 'cpu' as const, canLead: false, relievedMs: 0, delays: null },
-    { echo: 5, delayMs: 6, cause: null, canLead: true, relievedMs: 0, delays: { disk: 1, cpu: 2, link: 6 } },
+    { echo: 5, delayMs: 6, cause: null, canLead: true, relievedMs: 0, delays: { disk: 1, cpu: 2, link: 6, local: 3 } },
   ].map((fields) => ({ sentAt: 1, lagMs: 2, localMs: 3, ...fields })),
   statusRequest: [{ id: 1 }],
   statusDetails: [true, false].map((flag) => ({

@@ -95,8 +95,8 @@ export const slowNodeMutants: readonly Mutant[] = [
   }),
   mutant('H92', 'a leader hands over only if a healthy majority reports to it', {
     file: 'src/node/health/delays.ts',
-    find: 'Math.min(...longestMs)',
-    put: 'ofMajority(longestMs)',
+    find: ', provenMs)',
+    put: ')',
   }),
   mutant(
     'H92',
@@ -130,7 +130,7 @@ export const slowNodeMutants: readonly Mutant[] = [
   }),
   mutant('H93', 'a long delay counts as one sample', {
     file: 'src/node/health/delays.ts',
-    find: '1 + Math.floor(longest / sampleMs)',
+    find: '1 + Math.floor(Math.max(link, local) / sampleMs)',
     put: '1',
   }),
   mutant('H93', 'a slow node that the quorum needs is unready', {

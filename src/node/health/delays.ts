@@ -5,7 +5,7 @@
 // them, and judges itself by what remains without the lag. Both errors are then in the node's favor.
 import { slownessCauses } from '../../base/enums.ts'
 import type { SlownessCause } from '../../base/enums.ts'
-import type { Delays, HealthReport } from '../../codec/health-frame.ts'
+import type { Delays, HealthReport, UsualDelays } from '../../codec/health-frame.ts'
 import { majority } from '../../raft/quorum.ts'
 
 export const sampleMs = 500
@@ -18,7 +18,7 @@ const sustainedSamples = 8
 /** A member's latest report, and the round trip to it. A delay that is unknown is infinite. */
 export interface MemberHealth extends Pick<HealthReport, 'lagMs' | 'localMs' | 'canLead' | 'relievedMs'> {
   readonly roundTripMs: number
-  readonly delays: Delays
+  readonly delays: UsualDelays
   readonly delayMs: number
 }
 
@@ -50,22 +50,23 @@ export function linkMsOf({ roundTripMs, lagMs }: MemberHealth, ownLagMs: number)
   return roundTripMs - lagMs - ownLagMs
 }
 
-export function delaysOf(delayOf: (cause: SlownessCause) => number): Delays {
+function delaysOf(delayOf: (cause: SlownessCause) => number): Delays {
   return { disk: delayOf('disk'), cpu: delayOf('cpu'), link: delayOf('link') }
 }
 
 export class DelayWindow {
   /** Null unless this node is slow. */
   excess: Excess | null = null
-  #measured: readonly (Delays & { readonly longest: number })[] = []
+  #measured: readonly UsualDelays[] = []
   /** For each sample, the delays that were clearly longer than a quorum's. The others are 0. */
   #excesses: readonly Delays[] = []
 
   /** The medians that this node reports. They are null while it hears from no quorum. */
   get usual(): Pick<HealthReport, 'delays' | 'delayMs'> {
-    const median = (key: SlownessCause | 'longest') => Math.round(reachedBy(this.#measured, key, windowSamples / 2))
-    const delayMs = median('longest')
-    return delayMs === Infinity ? { delays: null, delayMs: null } : { delays: delaysOf(median), delayMs }
+    const median = (key: keyof UsualDelays): number => Math.round(reachedBy(this.#measured, key, windowSamples / 2))
+    const delays = { ...delaysOf(median), local: median('local') }
+    const delayMs = Math.max(delays.link, delays.local)
+    return delayMs === Infinity ? { delays: null, delayMs: null } : { delays, delayMs }
   }
 
   add({ diskMs, pausedMs, lagMs, voters, isLeader }: Sample): void {
@@ -73,16 +74,11 @@ export class DelayWindow {
     const quorum = voters.toSorted((a, b) => responseMs(a) - responseMs(b)).slice(0, majority(voters.length))
     const ofQuorum = (delayOf: (voter: MemberHealth) => number): number => Math.max(0, ...quorum.map(delayOf))
     const link = ofQuorum(({ roundTripMs }) => roundTripMs)
-    const longest = Math.max(
-      diskMs,
-      pausedMs,
-      link,
-      ofQuorum(({ localMs }) => localMs),
-    )
-    const measured = { disk: diskMs, cpu: pausedMs, link, longest }
+    const local = Math.max(diskMs, pausedMs, ...quorum.map(({ localMs }) => localMs))
+    const measured = { disk: diskMs, cpu: pausedMs, link, local }
     // A delay counts for as many samples as it lasted. Otherwise a node that is mostly paused, or has just returned, would
     // look faster than those that had to do without it.
-    const length = Math.min(1 + Math.floor(longest / sampleMs), windowSamples)
+    const length = Math.min(1 + Math.floor(Math.max(link, local) / sampleMs), windowSamples)
     this.#measured = [...this.#measured, ...Array.from({ length }, () => measured)].slice(-windowSamples)
 
     const ownLinkMs = link === Infinity ? 0 : ofQuorum((voter) => linkMsOf(voter, lagMs))
@@ -90,14 +86,14 @@ export class DelayWindow {
   }
 
   #judge(own: Delays, voters: readonly MemberHealth[], isLeader: boolean): void {
-    // A voter's `delayMs` proves that its quorum is that fast in every respect, even if the other members cannot report
-    // to us. But a follower with slow links may be part of that quorum, as in a star.
+    // One voter's report proves how fast its quorum is, even if the other members cannot report to us. But a follower
+    // with slow links may be part of that quorum, as in a star.
     const longestMs = voters.map(({ delayMs }) => delayMs)
-    const quorumMs = delaysOf((cause) =>
-      cause === 'link' && !isLeader ? ofMajority(longestMs) : Math.min(...longestMs),
-    )
+    const quorumMs = (cause: SlownessCause): number =>
+      cause === 'link' && !isLeader ? ofMajority(longestMs) : Math.min(...longestMs)
     const latest = delaysOf((cause) => {
-      const than = Math.min(ofMajority(voters.map(({ delays }) => delays[cause])), quorumMs[cause])
+      const provenMs = cause === 'link' ? quorumMs(cause) : Math.min(...voters.map(({ delays }) => delays.local))
+      const than = Math.min(ofMajority(voters.map(({ delays }) => delays[cause])), provenMs)
       return isClearlySlower(own[cause], { than }) ? own[cause] : 0
     })
     this.#excesses = [...this.#excesses, latest].slice(-windowSamples)
@@ -107,7 +103,7 @@ export class DelayWindow {
     const sustained = delaysOf((cause) => reachedBy(this.#excesses, cause, samples))
     const cause = slownessCauses.reduce((worst, each) => (sustained[each] > sustained[worst] ? each : worst))
     const ms = sustained[cause]
-    const isDispensable = isClearlySlower(ms, { than: quorumMs[cause] })
+    const isDispensable = isClearlySlower(ms, { than: quorumMs(cause) })
     this.excess = ms === 0 ? null : { cause, ms, isCurrent: latest[cause] > 0, isDispensable }
   }
 }

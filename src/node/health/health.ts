@@ -6,12 +6,12 @@ import type { SlownessCause } from '../../base/enums.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { stalledAfterMs } from '../../base/timeouts.ts'
 import { healthReportsSince } from '../../codec/health-frame.ts'
-import type { Delays, HealthReport } from '../../codec/health-frame.ts'
+import type { Delays, HealthReport, UsualDelays } from '../../codec/health-frame.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host, Timer } from '../host/host.ts'
 import type { PeerVersions } from '../membership/peer-versions.ts'
-import { delaysOf, DelayWindow, linkMsOf, sampleMs, slowMinMs } from './delays.ts'
+import { DelayWindow, linkMsOf, sampleMs, slowMinMs } from './delays.ts'
 import type { Excess, MemberHealth, Sample } from './delays.ts'
 import { LastHandover } from './last-handover.ts'
 import { LoopMeter } from './loop-meter.ts'
@@ -34,8 +34,9 @@ const stalledSamples = stalledAfterMs / sampleMs
 const roundTripMaxMs = 1500
 /** The delay from which a slow follower is unready. A distant region or a slower disk may be deliberate. */
 const unreadyFromMs: Delays = { disk: slowWriteMs, cpu: slowMinMs, link: 1000 }
+const allOf = (ms: number): UsualDelays => ({ disk: ms, cpu: ms, link: ms, local: ms })
 const unknownHealth: MemberHealth = {
-  ...{ roundTripMs: Infinity, localMs: Infinity, delayMs: Infinity, delays: delaysOf(() => Infinity) },
+  ...{ roundTripMs: Infinity, localMs: Infinity, delayMs: Infinity, delays: allOf(Infinity) },
   ...{ lagMs: 0, canLead: false, relievedMs: 0 },
 }
 
@@ -117,7 +118,7 @@ export class Health {
     const lagsMs = delays === null ? [...this.#received.values()].map(({ report }) => report.lagMs) : [0]
     const delayMs = (last.report.delayMs ?? Infinity) + Math.max(...lagsMs)
     const roundTripMs = echo === null ? Infinity : last.at - echo
-    return { ...last.report, roundTripMs, delayMs, delays: delays ?? delaysOf(() => delayMs) }
+    return { ...last.report, roundTripMs, delayMs, delays: delays ?? allOf(delayMs) }
   }
 
   /** What to add to the timeout for a response from the members: the longest round trip to one of them, up to 1 s. */

@@ -9,7 +9,7 @@ import { becomeLeader, startCore } from '../../support/raft/core.ts'
 
 type Voter = Partial<MemberHealth & { shortage: Shortage; silentMs: number; isBehind: boolean }>
 
-const delays = { disk: 1, cpu: 0, link: 1 }
+const delays = { disk: 1, cpu: 0, link: 1, local: 1 }
 const healthy = { roundTripMs: 1, lagMs: 0, localMs: 1, delayMs: 1, delays, canLead: true, relievedMs: 0 }
 const paused = { cause: 'cpu', ms: 400, isCurrent: true, isDispensable: true } as const
 
@@ -59,7 +59,7 @@ t.test('a leader with a shortage prefers a healthy voter, but takes a slow one t
 
 t.test('a slow leader needs a voter that can lead, and whose delay of the same kind is clearly shorter', async (t) => {
   const choose = (voter: Voter) => leaderOf({ canLead: false }, voter).fasterSuccessor(paused)
-  t.equal(choose({ delays: { disk: 300, cpu: 100, link: 300 } }), 'n3')
+  t.equal(choose({ delays: { disk: 300, cpu: 100, link: 300, local: 300 } }), 'n3')
   for (const flaw of [{ delays: { ...delays, cpu: 101 } }, { canLead: false }, { roundTripMs: Infinity }])
     t.equal(choose(flaw), null)
 })

@@ -136,6 +136,15 @@ t.test('H92 a slow leader hands over although only one of the healthy voters can
   t.same(cluster.ready, [b, c])
 })
 
+t.test('H92 a slow leader hands over although only a voter in another region can reach it', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  cluster.separate([a, b], [c], 140)
+  cluster.inject(a, faults.cpu)
+  cluster.inject(a, { kind: 'cut', direction: 'in', peers: [b] })
+  await time.advance(10_000)
+  t.equal(cluster.leader, c)
+})
+
 for (const [distant, near] of [
   ['b', 'c'],
   ['c', 'b'],
