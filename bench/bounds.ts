@@ -9,6 +9,9 @@ import type { Acquire, Command } from '../src/lockfsm/state/command.ts'
 import type { GrantResult } from '../src/lockfsm/state/outcome.ts'
 import { defaultLockOptions } from '../src/lockfsm/state/lock-options.ts'
 import { defaultRunPolicy } from '../test/support/lockfsm/run-policy.ts'
+import { pausesMax } from '../src/lockfsm/state/pauses.ts'
+import { quarantinedScopesMax } from '../src/lockfsm/state/quarantine.ts'
+import { parseScope } from '../src/lockfsm/state/scopes.ts'
 import { since } from '../src/lockfsm/state/version.ts'
 import type { Collector } from './report.ts'
 import { TimedTable } from './timed-table.ts'
@@ -212,6 +215,14 @@ const entryCases: Readonly<Record<string, Case>> = {
     })
     return sending(table, times(100, renew))
   },
+  '10,000 backoffs end at once, 19 waiters each': (table) => {
+    const once = { run: 'tonight', maxAttempts: 3, attempt: 0, at: 1, ...defaultRunPolicy, retryMs: 1000 }
+    const failure = { kind: 'releaseFailed', session: null, cause: null, isInterrupted: false } as const
+    const held = hold(table, 10_000, (index) => ({ lock: nameOf(index), once }))
+    table.send(held.map(({ lock, token }) => ({ ...failure, lock, token })))
+    wait(table, 190_000, (index) => ({ lock: nameOf(index % 10_000), once }))
+    return expiring(table, 1000)
+  },
   'all at once: expiry, close, lost node, readers, multi-locks': (table) => {
     const session = largeSession(table)
     const writers = hold(table, 5, (index) => ({ lock: nameOf(300_000 + index), ttlMs: 24 * hour }))
@@ -241,6 +252,64 @@ const revokeCases: Readonly<Record<string, Case>> = {
     return sending(
       table,
       times(250, () => revoke),
+    )
+  },
+}
+
+function pause({ state }: TimedTable, scope: string): Command {
+  const details = { durationMs: null, reason: null, owner: null, at: 0 }
+  return { kind: 'pause', ...parseScope(scope), ...details, submittedAt: state.time }
+}
+
+function resume({ state }: TimedTable, scope: string): Command {
+  return { kind: 'resume', ...parseScope(scope), submittedAt: state.time }
+}
+
+/** Pauses the locks of `nameOf`, and fills the limits of pauses and of the quarantine with scopes that sort before them. */
+function withholdScopes(table: TimedTable): void {
+  const quarantined = times(quarantinedScopesMax, (index) => `restored/${index}/`)
+  const paused = times(pausesMax - 1, (index) => `paused/${index}/`)
+  const scopes = quarantined.map((scope) => ({ ...parseScope(scope), durationMs: 24 * hour }))
+  table.send([{ kind: 'startQuarantine', durationMs: 0, scopes }])
+  table.send([...paused, 'shard/'].map((scope) => pause(table, scope)))
+  const names = [...quarantined, ...paused].map((scope) => asLockName(`${scope}job`))
+  wait(table, names.length, (index) => ({ lock: names[index] ?? lock }))
+}
+
+const pauseCases: Readonly<Record<string, Case>> = {
+  '512 withheld scopes, resume of 100,000 waiters': (table) => {
+    withholdScopes(table)
+    wait(table, 100_000, (index) => ({ lock: nameOf(index) }))
+    return sending(table, [resume(table, 'shard/')])
+  },
+  '512 withheld scopes, 5,000 handovers of another lock': (table) => {
+    withholdScopes(table)
+    const held = hold(table, 1, () => ({}))
+    wait(table, 5000, () => ({}))
+    return () => {
+      for (let grants = held; grants.length > 0;)
+        grants = table.send(grants.map(release)).filter((result) => result.kind === 'granted')
+    }
+  },
+  '512 withheld scopes, 100,000 waits time out': (table) => {
+    withholdScopes(table)
+    wait(table, 100_000, (index) => ({ lock: asLockName(`paused/0/${index}`), waitMs: 1000 }))
+    return expiring(table, 1000)
+  },
+  '512 withheld scopes, 20 pauses beside 24,000 multi-lock waiters': (table) => {
+    withholdScopes(table)
+    wait(table, 24_000, (index) => group(index, 2))
+    return sending(
+      table,
+      times(20, (index) => pause(table, `paused/${index}/`)),
+    )
+  },
+  '512 withheld scopes, 3 resumes and 2 pauses of 24,000 multi-lock waiters': (table) => {
+    withholdScopes(table)
+    wait(table, 24_000, (index) => group(index, 2))
+    return sending(
+      table,
+      times(5, (index) => (index % 2 === 0 ? resume : pause)(table, 'shard/')),
     )
   },
 }
@@ -308,7 +377,8 @@ interface Options {
 }
 
 export async function measureBounds({ rounds, version, isWanted }: Options, collector: Collector): Promise<void> {
-  const kinds = { entry: { ...entryCases, ...(version >= since.revoke && revokeCases) }, read: readCases }
+  const newerCases = { ...(version >= since.revoke && revokeCases), ...(version >= since.pauses && pauseCases) }
+  const kinds = { entry: { ...entryCases, ...newerCases }, read: readCases }
   for (let round = 0; round < rounds; round++) {
     for (const [kind, cases] of Object.entries(kinds)) {
       for (const [name, prepare] of Object.entries(cases)) {
