@@ -61,7 +61,11 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
     const setting = drawSetting(random, [first, ...cluster.ids.filter((id) => id !== first)])
     describe({ backgroundShare, ...setting })
     await cluster.finish(prepare(cluster, setting))
-    const scenario = drawScenario(random, cluster.ids, cluster.leader)
+    const scenario = drawScenario(random, {
+      ids: cluster.ids,
+      leader: cluster.leader,
+      hasRegions: setting.regions.length > 1,
+    })
     describe(scenario)
     await cluster.finish(play(cluster, setting, scenario, random))
     return scenario

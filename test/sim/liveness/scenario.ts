@@ -17,7 +17,13 @@ export interface Scenario {
   readonly lasting: readonly NodeFault[]
 }
 
-export function drawScenario(random: Random, ids: readonly NodeId[], leader: NodeId | null): Scenario {
+interface Placement {
+  readonly ids: readonly NodeId[]
+  readonly leader: NodeId | null
+  readonly hasRegions: boolean
+}
+
+export function drawScenario(random: Random, { ids, leader, hasRegions }: Placement): Scenario {
   // Faults of the leader matter most, so it is outside the core more often than chance would have it.
   const shuffled = ids
     .map((id) => ({ id, rank: id === leader && random.chance(0.4) ? 1 : random.next() }))
@@ -26,7 +32,8 @@ export function drawScenario(random: Random, ids: readonly NodeId[], leader: Nod
   const [core, others] = [shuffled.slice(0, majority(ids.length)), shuffled.slice(majority(ids.length))]
   const kind = random.pick(['healthy', 'healthy', 'healthy', 'healthy', 'slow', 'slow', 'uniform'] as const)
   const calm = { majority: kind, core, passing: [], passingMs: 0 }
-  const slowness = drawSlowness(random)
+  // Writes of 2 s within the quorum leave a call no time for round trips between regions.
+  const slowness = drawSlowness(random, hasRegions ? 1500 : 2000)
   if (kind === 'uniform') return { ...calm, core: ids, lasting: ids.map((id) => [id, slowness]) }
   if (kind === 'slow') {
     const slow = core.slice(0, random.whole(1, core.length)).map((id): NodeFault => [id, slowness])
@@ -38,9 +45,9 @@ export function drawScenario(random: Random, ids: readonly NodeId[], leader: Nod
   return { ...calm, lasting, passing: [passing], passingMs: random.whole(200, 3000) }
 }
 
-export function drawSlowness(random: Random): Fault {
+export function drawSlowness(random: Random, writeMaxMs = 2000): Fault {
   return random.pick<Fault>([
-    { kind: 'disk', writeMs: random.pick([200, 700, 1000, 1500, 2000]) },
+    { kind: 'disk', writeMs: random.pick([200, 700, 1000, 1500, writeMaxMs]) },
     { kind: 'pauses', stoppedMs: random.whole(200, 320), runningMs: random.whole(60, 150) },
     { kind: 'latency', roundTripMs: random.pick([150, 300, 450, 600]) },
   ])

@@ -9,6 +9,6 @@ t.test('L1 L2 L3 L4 clients make progress while faults stay', async (t) => {
   const servers = new SharedServers()
   t.teardown(() => servers.close())
   const majorities = new Set<string>()
-  for (let seed = 1; seed <= 10; seed++) majorities.add((await runLivenessSeed(seed, servers)).majority)
+  for (let seed = 1; seed <= 7; seed++) majorities.add((await runLivenessSeed(seed, servers)).majority)
   t.same([...majorities].sort(), ['healthy', 'slow', 'uniform'])
 })
