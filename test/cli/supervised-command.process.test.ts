@@ -78,8 +78,12 @@ const server = `$| = 1;
   open(my $file, '>', 'pid'); print $file "$$\\n"; close $file;
   sleep 1 while -e 'pid'`
 
+/** gzip catches SIGHUP only to delete its output and exit. It has set its handlers by the time that it writes. */
+const compressor = `{ head -c 1M /dev/urandom; exec sleep 1000; } | sh -c 'echo $$ >gzip; exec gzip' | { head -c 1 >/dev/null; cp gzip runtime; exec sleep 1000; }`
+
 for (const [signal, runtime] of [
   ['SIGHUP', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
+  ['SIGHUP', compressor],
   ['SIGUSR1', `'${process.execPath}' -e 'console.log(process.pid); setTimeout(() => {}, 1e6)' >runtime`],
   ['SIGUSR2', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
 ] as const) {
@@ -105,6 +109,20 @@ for (const [signal, runtime] of [
     t.match(warnings, [new RegExp(`might harm: \\w+ \\(pid ${pids[1]}\\)\\. `)])
   })
 }
+
+t.test('a program that handles a reload signal decides itself which of its children get it', async (t) => {
+  const directory = temporaryDirectory(t)
+  writeFileSync(join(directory, 'server'), server)
+  const master = `$SIG{HUP} = sub {}; exec 'perl', 'server', 'HUP' unless fork; sleep 1 while 1`
+  writeFileSync(join(directory, 'master'), master)
+  const { supervised, pid, warnings } = await supervise(t, 'echo $$ >main; exec perl master', { directory })
+  const main = await pidIn(join(directory, 'main'))
+  const sent = t.capture(process, 'kill', process.kill.bind(process))
+  supervised.deliver('SIGHUP')
+  t.not(main, pid)
+  t.same(sent.args(), [[main, 'SIGHUP']])
+  t.same(warnings, [])
+})
 
 t.test('a command gets a reload signal even if its runtime catches all signals', async (t) => {
   const script = `exec bash -c 'trap : EXIT; trap "exit 7" HUP; echo $$ >pid; while :; do sleep 0.05; done'`

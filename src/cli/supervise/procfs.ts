@@ -1,5 +1,6 @@
 // Reads process information from Linux's /proc (see proc(5)). Reads are not atomic: processes start and exit meanwhile.
 import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { basename } from 'node:path'
 
 /** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
 const exitingFlag = 0x00000004
@@ -89,6 +90,12 @@ export class ProcFs {
   childrenOf(pid: number): readonly number[] {
     const threads = orNull(() => readdirSync(`${this.#directory}/${pid}/task`)) ?? []
     return threads.flatMap((id) => this.#text(`${pid}/task/${id}/children`).match(/\d+/g) ?? []).map(Number)
+  }
+
+  /** Returns the file name of the process's executable, which for a script is its interpreter, or null. */
+  executableOf(pid: number): string | null {
+    // The kernel appends this text once an upgrade has replaced the file.
+    return orNull(() => basename(readlinkSync(`${this.#directory}/${pid}/exe`)).replace(/ \(deleted\)$/, ''))
   }
 
   /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */

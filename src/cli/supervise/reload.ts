@@ -1,17 +1,29 @@
 // Decides which processes of a command get a signal that asks a server to reload or to reopen its logs. By default such a
 // signal ends a process, so a command that handles it must not lose the workers that do not.
+//
+// A program that handles the signal decides itself which of its children get it. A shell cannot, because it runs no trap
+// until its foreground command has ended. So the signal also goes to the programs that a wrapper script has started.
 import { constants } from 'node:os'
 import type { Member } from './process-tree.ts'
 
 /**
- * The reload signals. Some runtimes catch one in every program: Go, Java, Ruby and bash with an EXIT trap catch SIGHUP
- * only to exit, and Node.js catches SIGUSR1 to open its debugger. /proc does not tell such a handler from the program's
- * own. But those runtimes also catch the fault signal beside it, which programs rarely do.
+ * The reload signals. Some programs catch one only to clean up and exit, as gzip, git, Go, Java and Ruby do with SIGHUP,
+ * and Node.js catches SIGUSR1 to open its debugger. /proc does not tell such a handler from one that reloads. But those
+ * programs also catch one of the fatal signals that are listed here, which a server has no reason to do.
  */
-const faultSignals: Partial<Record<NodeJS.Signals, NodeJS.Signals>> = {
-  SIGHUP: 'SIGILL',
-  SIGUSR1: 'SIGSEGV',
-  SIGUSR2: 'SIGILL',
+const fatalSignals: Partial<Record<NodeJS.Signals, readonly NodeJS.Signals[]>> = {
+  SIGHUP: ['SIGILL', 'SIGPIPE', 'SIGXCPU'],
+  SIGUSR1: ['SIGILL', 'SIGPIPE', 'SIGXCPU', 'SIGSEGV'],
+  SIGUSR2: ['SIGILL', 'SIGPIPE', 'SIGXCPU'],
+}
+
+const shells = new Set(['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'ksh93', 'mksh', 'zsh'])
+
+export interface CommandProcesses {
+  readonly members: readonly Member[]
+  readonly mainPid: number
+  /** Returns the file name of a process's executable, or null if it cannot be read. */
+  executableOf(pid: number): string | null
 }
 
 export interface Reload {
@@ -21,12 +33,21 @@ export interface Reload {
 }
 
 /** Returns null unless the signal is a reload signal that the main process handles, or may handle. */
-export function planReload(signal: NodeJS.Signals, members: readonly Member[], mainPid: number): Reload | null {
-  const fault = faultSignals[signal]
-  const candidates = members.filter((member) => member.isHidden || catches(member, signal))
-  if (fault === undefined || !candidates.some(({ pid }) => pid === mainPid)) return null
-  const doubtful = candidates.filter((member) => member.pid !== mainPid && (member.isHidden || catches(member, fault)))
-  return { recipients: candidates.filter((member) => !doubtful.includes(member)), doubtful }
+export function planReload(signal: NodeJS.Signals, command: CommandProcesses): Reload | null {
+  const fatal = fatalSignals[signal]
+  const mayHandle = (member: Member): boolean => member.isHidden || catches(member, signal)
+  const main = command.members.find(({ pid }) => pid === command.mainPid)
+  if (fatal === undefined || main === undefined || !mayHandle(main)) return null
+  const wrapped = startedByShell(main, command).filter(mayHandle)
+  const doubtful = wrapped.filter((member) => member.isHidden || fatal.some((other) => catches(member, other)))
+  return { recipients: [main, ...wrapped.filter((member) => !doubtful.includes(member))], doubtful }
+}
+
+/** Returns the children of a shell, and those of the shells among them. Any other program has none. */
+function startedByShell({ pid }: Member, command: CommandProcesses): readonly Member[] {
+  if (!shells.has(command.executableOf(pid) ?? '')) return []
+  const children = command.members.filter(({ parent }) => parent === pid)
+  return children.flatMap((child) => [child, ...startedByShell(child, command)])
 }
 
 export function catches({ caughtSignals }: Member, signal: NodeJS.Signals): boolean {

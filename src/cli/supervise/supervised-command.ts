@@ -181,12 +181,13 @@ export class SupervisedCommand {
     for (const member of all)
       if (signal === 'SIGTERM' || (signal === 'SIGINT' && catches(member, signal))) this.#stopping.add(member.pid)
     const due = all.filter((member) => member.group !== shared || !(hasReachedGroup || this.#tree.isNested(member)))
-    const reload = planReload(signal, due, this.#leader.pid)
+    const executableOf = (pid: number): string | null => this.#tree.executableOf(pid)
+    const reload = planReload(signal, { members: due, mainPid: this.#leader.pid, executableOf })
     if (reload === null) return this.#tree.signal(due, signal)
     for (const { pid } of reload.recipients) sendSignal(pid, signal)
     if (reload.doubtful.length > 0)
       this.#options.warn(
-        `forwarded ${signal} to the command, but not to processes that it might harm: ${namesOf(reload.doubtful)}. If they need it, the command must pass it on`,
+        `forwarded ${signal} to the command, but not to processes that it might harm: ${namesOf(reload.doubtful)}. If one of them needs it, start it with exec`,
       )
   }
 
