@@ -1,9 +1,9 @@
 // The production lease manager. It renews leases in a worker thread, so that a blocked event loop cannot delay
 // renewals. The thread starts with the first lease and does not depend on this thread's event loop to start. If it
 // crashes (for example, out of memory) or stops reading its messages, a new one takes over all leases. If no thread can
-// be started (the startup directory is gone, or Node.js may not create threads), the current thread renews the leases.
+// be started (its file is gone, or Node.js may not create threads), the current thread renews the leases.
 // The thread of an idle client ends, and the next call for a lease starts another.
-import { existsSync } from 'node:fs'
+import { existsSync, realpathSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
@@ -133,13 +133,14 @@ interface ThreadEvents extends LinkEvents {
 }
 
 function startThread(source: URL | string, workerData: WorkerData): Worker {
-  const worker = new Worker(source, {
-    eval: typeof source === 'string',
+  const { code, execArgv } = hasWorkingDirectory() ? { code: source, execArgv: [] } : withoutWorkingDirectory(source)
+  const worker = new Worker(code, {
+    eval: typeof code === 'string',
     name: 'holdfast renewals',
     workerData,
     transferList: [workerData.port],
     // Do not pass this process's flags, such as loaders or the inspector, to the thread.
-    execArgv: [],
+    execArgv,
     env: { ...process.env, NODE_OPTIONS: '' },
     // The thread prints nothing. Without these options Node.js would open this process's stdout for it, which makes a
     // pipe non-blocking for every process that shares it.
@@ -148,6 +149,26 @@ function startThread(source: URL | string, workerData: WorkerData): Worker {
   })
   worker.unref()
   return worker
+}
+
+/** `process.cwd` cannot tell, because it caches the path. */
+function hasWorkingDirectory(): boolean {
+  try {
+    return realpathSync.native('.') !== ''
+  } catch {
+    return false
+  }
+}
+
+/**
+ * Adapts a thread to a working directory that has been deleted, for example by a deployment. Node.js reads that directory
+ * when a thread starts, and only its first read throws. Preloading a module makes that read, and ignores the error. Code
+ * in a string would still need the directory for its URL, so it gets a URL of its own.
+ */
+function withoutWorkingDirectory(source: URL | string): { readonly code: URL; readonly execArgv: string[] } {
+  const prelude = "import { createRequire } from 'node:module'; const require = createRequire(process.execPath);"
+  const code = source instanceof URL ? source : new URL(`data:text/javascript,${encodeURIComponent(prelude + source)}`)
+  return { code, execArgv: ['--require', 'node:os'] }
 }
 
 function connectToThread(

@@ -20,6 +20,7 @@ import type { LeaseManager, LeaseHandle, Lease } from '../../../src/client/renew
 
 const program = pathToFileURL(compiled('src/client/renewal/renewal-thread.js')).href
 const { workerLeaseManager }: typeof RenewalThread = await import(program)
+const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
 
 interface Renewal {
   readonly path: string | undefined
@@ -193,23 +194,27 @@ t.test('a renewal thread that hangs is replaced, with a warning', async (t) => {
   await leases.close()
 })
 
-t.test('if no thread can be started, the main thread renews, and a warning says so', async (t) => {
-  // A program that is redeployed while it runs may find its working directory deleted. No thread can start there.
-  const here = process.cwd()
-  const gone = mkdtempSync(join(tmpdir(), 'holdfast-gone-'))
-  process.chdir(gone)
-  rmdirSync(gone)
-  t.teardown(() => process.chdir(here))
-  const server = new Renewals()
-  const leases = workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
-  const warned = once(process, 'warning')
-  const renewal = server.next()
-  const handle = hold(leases, { sentAt: longAgo() })
-  t.match(await warned, [{ message: /no thread could be started .*uv_cwd/ }])
-  t.match(await renewal, { path: '/v1/locks/a%2Fb/renew' })
-  await untilRenewed(handle)
-  await leases.close()
-})
+for (const source of ['file', 'embedded code'])
+  t.test(`the thread starts from its ${source} after a deployment has deleted the working directory`, async (t) => {
+    const deployed = t.testdir({ 'package.json': '{"type":"module"}' })
+    copyClient(deployed)
+    if (source === 'file')
+      writeFileSync(join(deployed, 'client/renewal/worker-text.js'), 'export const workerText = null')
+    else {
+      await packing.writeWorkerText(join(deployed, 'client'))
+      rmSync(join(deployed, 'client/renewal/renewal-worker.js'))
+    }
+    const module: typeof RenewalThread = await import(join(deployed, 'client/renewal/renewal-thread.js'))
+    const warnings = t.capture(process, 'emitWarning')
+    const leases = module.workerLeaseManager({ endpoints: [await new Renewals().listen()], followLeader: true })
+    t.teardown(() => leases.close())
+    const here = process.cwd()
+    const gone = mkdtempSync(join(tmpdir(), 'holdfast-gone-'))
+    process.chdir(gone)
+    rmdirSync(gone)
+    await untilRenewed(hold(leases, { sentAt: longAgo() })).finally(() => process.chdir(here))
+    t.same(warnings.args(), [])
+  })
 
 t.test('if the file of the thread is missing, the main thread renews instead of trying again and again', async (t) => {
   // This happens where packages are read from archives, and when a program is redeployed while it runs.
@@ -235,7 +240,6 @@ t.test('after an idle period the embedded code runs, because a deployment may ha
   const deployed = t.testdir()
   copyClient(deployed)
   writeFileSync(join(deployed, 'package.json'), '{"type":"module"}')
-  const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
   await packing.writeWorkerText(join(deployed, 'client'))
   const module: typeof RenewalThread = await import(join(deployed, 'client/renewal/renewal-thread.js'))
   const server = new Renewals()
