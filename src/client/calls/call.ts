@@ -146,7 +146,6 @@ export class RetryingCall {
       this.#denials?.next(endpoints.origins) ??
       endpoints.next(this.#route, sentAt.monotonicMs)
     this.#lastEndpoint = endpoint
-    this.#deps.idle?.recordUse()
     const watch = this.#monitor(endpoint, attempt, signal)
     let isServed = false
     // A request that cannot be retried gets the longer timeout even at the leader. So does a retry after a timeout, or
@@ -158,6 +157,7 @@ export class RetryingCall {
       timeoutMs: this.#attemptMs({ waitMs, leftMs: timeoutMs - passedMs, responseMaxMs }),
     })
     const { shorten } = attempt
+    this.#deps.idle?.beginRequest()
     try {
       const response = await environment.exchange({
         endpoint,
@@ -185,6 +185,7 @@ export class RetryingCall {
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
     } finally {
       watch?.end(isServed)
+      this.#deps.idle?.endRequest()
     }
   }
 

@@ -33,6 +33,7 @@ export class IdleMonitor {
   /** Null while the client is idle. */
   #timer: Timer | null = null
   #unusedChecks = 0
+  #pendingRequests = 0
   #isClosed = false
 
   constructor(client: MonitoredClient, deps: IdleMonitorDeps) {
@@ -46,6 +47,16 @@ export class IdleMonitor {
     if (this.#timer !== null || this.#isClosed) return
     this.#scheduleCheck()
     this.#deps.onActivity(true)
+  }
+
+  /** A pending request keeps the client in use, also if it belongs to a release or to other background work. */
+  beginRequest(): void {
+    this.#pendingRequests++
+    this.recordUse()
+  }
+
+  endRequest(): void {
+    this.#pendingRequests--
   }
 
   /** Also called after a request that does not count as use, because that request has opened a connection. */
@@ -65,7 +76,7 @@ export class IdleMonitor {
   }
 
   #check(): void {
-    this.#unusedChecks = this.#client.isBusy() ? 0 : this.#unusedChecks + 1
+    this.#unusedChecks = this.#pendingRequests > 0 || this.#client.isBusy() ? 0 : this.#unusedChecks + 1
     if (this.#unusedChecks < this.#deps.policy.checks) return this.#scheduleCheck()
     this.#deactivate()
     this.releaseIfIdle()

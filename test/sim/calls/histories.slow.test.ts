@@ -191,3 +191,13 @@ t.test('a lock, a session, a wait and a watch each keep the thread and the conne
   await time.advance(300)
   t.equal(events.counts['renewal threads stopped while idle'], 1)
 })
+
+t.test('a client is not idle while its release waits for an upgrade that a proxy keeps back', async (t) => {
+  const { program, finish, violations } = await start(t, {
+    proxy: 'keepsBack',
+    idlePolicy: { intervalMs: 20, checks: 2 },
+  })
+  const lock = await finish(program.client.acquire('a'))
+  await t.resolves(finish(lock.release()))
+  t.same(violations, [])
+})
