@@ -12,7 +12,7 @@ import {
   Token,
 } from './fields.ts'
 import { attemptFields } from './jobs.ts'
-import { LockPause } from './pauses.ts'
+import { withheld, WithheldBy } from './pauses.ts'
 import { count, oneOf, orNull, Type } from './schema.ts'
 
 const waitingShare = {
@@ -92,7 +92,7 @@ export const WaitEndsInMs = count('time until the wait times out')
 const WaitsFor = oneOf(waitReasons, {
   description:
     'why the request waits. `holder`: the lock is held in a conflicting mode; `permits`: too few permits are free; ' +
-    '`rest`: the lock is paused, in a cooldown or in quarantine, or the job run is in backoff; `queue`: earlier ' +
+    '`rest`: the lock is withheld, for the reason in `withheldBy`; `queue`: earlier ' +
     'requests are ahead of it; `other_lock`: another lock of the multi-lock request is unavailable',
 })
 const waiter = {
@@ -108,6 +108,7 @@ const waiter = {
   waitEndsInMs: WaitEndsInMs,
   attended: Type.Boolean({ description: 'whether a client call is currently waiting for the result' }),
   waitsFor: WaitsFor,
+  withheldBy: WithheldBy,
   ...waitingShare,
 }
 export const Waiter = Type.Object(waiter, { title: 'Waiter' })
@@ -130,7 +131,7 @@ export const Blockers = Type.Array(
       holders: Holders,
       ahead: Type.Array(Waiter, { description: 'the first 10 waiters ahead of the request' }),
       aheadCount: count('number of waiters ahead of the request'),
-      pause: LockPause,
+      ...withheld,
     },
     { title: 'Blocker' },
   ),

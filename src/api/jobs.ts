@@ -2,7 +2,7 @@
 import { runOutcomes, runStates } from '../base/enums.ts'
 import { ActualEndedBy, AppliedIndex, EndedBy, Identity, Label, LocksQuery, Token } from './fields.ts'
 import { limits } from './limits.ts'
-import { LockPause } from './pauses.ts'
+import { withheld } from './pauses.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 /** The fields of an acquire that ask for a run. */
@@ -119,7 +119,7 @@ const jobFacts = {
   job: Type.String({ description: 'the job name, which is the name of its lock' }),
   waiting: count('number of requests that wait for a run of the job'),
   schedule: Type.Optional(orNull(Schedule)),
-  pause: LockPause,
+  ...withheld,
 }
 
 const { prefix: _prefix, ...pageQuery } = LocksQuery.properties

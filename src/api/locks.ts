@@ -39,7 +39,7 @@ import {
 } from './holders.ts'
 import { attemptFields, Cause, onceFields, RunOutcome } from './jobs.ts'
 import { limits } from './limits.ts'
-import { LockPause } from './pauses.ts'
+import { LockPause, withheld } from './pauses.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 // Requests
@@ -295,7 +295,7 @@ export const LockView = Type.Object({
   queue: Type.Array(Waiter, { description: 'the first 100 waiters' }),
   severalCount: MultiLockCount,
   waitingForSeveral: Type.Optional(MultiLockWaiters),
-  pause: LockPause,
+  ...withheld,
   appliedIndex: AppliedIndex,
 })
 const Folder = Type.Object({
@@ -313,7 +313,7 @@ export const LocksView = Type.Object({
       queueLength: QueueLength,
       severalCount: MultiLockCount,
       waitedMs: Type.Optional(count('the longest current wait; absent if there are no waiters')),
-      pause: LockPause,
+      ...withheld,
     }),
   ),
   cursor: Cursor,

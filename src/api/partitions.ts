@@ -2,7 +2,7 @@
 import { partitionStates, workerStates } from '../base/partition-groups.ts'
 import { groupSearchMax } from '../lockfsm/views/partitions.ts'
 import { AppliedIndex, Cursor, Identity, LockName, SessionId, Token } from './fields.ts'
-import { Pause } from './pauses.ts'
+import { Pause, WithheldBy } from './pauses.ts'
 import { closed, count, oneOf, orNull, Type } from './schema.ts'
 
 export const GroupParams = Type.Object({ group: Type.String({ ...LockName, description: 'the group name' }) }, closed)
@@ -11,6 +11,7 @@ const summary = {
   group: Type.String({ description: 'the group name' }),
   workerCount: count('number of workers, including crashed ones whose sessions have not expired; 0 if all were lost'),
   partitionCount: count('number of partitions'),
+  running: count('number of partitions whose `state` or `actualState` is `running`'),
   notRunning: count('number of partitions in any state but `running` and `paused`'),
   paused: Type.Optional(count('number of paused partitions; absent if there are none')),
 }
@@ -48,6 +49,13 @@ const Partition = Type.Object(
         'failing; `unresponsive`: its worker is; `hung`: its work hangs, and no other worker has room; ' +
         '`unassigned`: no worker holds it; `paused`: it gets no new holder, and runs only while it keeps its current one',
     }),
+    actualState: Type.Optional(
+      oneOf(
+        partitionStates.filter((state) => state !== 'paused'),
+        { description: 'with `paused`: the state apart from the pause' },
+      ),
+    ),
+    withheldBy: WithheldBy,
     cause: Type.Optional(Type.String({ description: 'with `failing`: the message of the last error, if known' })),
     holder: orNull(
       Type.Object({

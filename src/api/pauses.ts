@@ -1,8 +1,9 @@
 // Schemas for pauses, which stop new grants for a lock or a prefix.
+import { withheldReasons } from '../base/enums.ts'
 import { pausesMax } from '../lockfsm/views/pauses.ts'
 import { AppliedIndex, Label } from './fields.ts'
 import { limits } from './limits.ts'
-import { closed, count, formatted, orNull, Type } from './schema.ts'
+import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 const Scope = formatted('lock-name', {
   description: 'a lock name, a prefix that ends in `/`, or any prefix followed by `*`. `*` alone is all locks',
@@ -40,6 +41,11 @@ export const Pause = Type.Object(
 )
 /** Absent unless the lock is paused. */
 export const LockPause = Type.Optional(Pause)
+export const WithheldBy = Type.Optional(
+  oneOf(withheldReasons, { description: 'why the lock is not granted even when it is free' }),
+)
+/** The fields with which the view of a lock says why it is withheld. */
+export const withheld = { withheldBy: WithheldBy, pause: LockPause }
 
 export const ResumeResponse = Type.Object({
   resumed: orNull(Pause),

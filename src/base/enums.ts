@@ -107,8 +107,7 @@ export type Shortage = keyof typeof shortageNumbers
  *
  * - `holder`: the lock is held in a conflicting mode.
  * - `permits`: too few permits are free.
- * - `rest`: the lock is paused or in cooldown after a minimum hold time or a lock delay, the job run is in backoff,
- *   or the cluster is in quarantine after a recovery.
+ * - `rest`: the lock is withheld, for the reason in `withheldBy`.
  * - `queue`: the request is compatible with the holders, but earlier waiters come first.
  * - `other_lock`: this lock is free, but another lock of the same multi-lock request is not.
  *
@@ -116,6 +115,13 @@ export type Shortage = keyof typeof shortageNumbers
  */
 export type WaitsFor = (typeof waitReasons)[number]
 export const waitReasons = ['holder', 'permits', 'rest', 'queue', 'other_lock'] as const
+
+/**
+ * Why a lock is not granted even when it is free: an operator's `pause`, the `quarantine` after a recovery, the `cooldown`
+ * after a minimum hold time or a lock delay, or the `backoff` of a failed job run. A later version may add values.
+ */
+export type WithheldBy = (typeof withheldReasons)[number]
+export const withheldReasons = ['pause', 'quarantine', 'cooldown', 'backoff'] as const
 
 /** Returns the keys of a value-to-number table, in declaration order. */
 export function enumValues<Word extends string>(numbers: Readonly<Record<Word, number>>): readonly Word[] {

@@ -38,6 +38,22 @@ t.test('a paused partition keeps its worker until it is revoked, and is not show
   )
 })
 
+t.test('a worker with one failing partition stays healthy while its other partitions are paused and run', async (t) => {
+  const { cluster, join, view } = await groupOf(t)
+  const worker = join('a', 3, {
+    work: (held) => (held.partition === 2 ? Promise.reject(new Error('no')) : untilAborted(held)),
+  })
+  await cluster.advance(60_000)
+  await worker.client.pause('orders/partitions/')
+  t.match(await view(), {
+    running: 2,
+    notRunning: 0,
+    paused: 3,
+    workers: [{ state: 'active' }],
+    partitions: ['running', 'running', 'failing'].map((actualState) => ({ state: 'paused', actualState })),
+  })
+})
+
 t.test('a worker that starts while its whole group is paused reports the pause, and no error', async (t) => {
   const { cluster, errors, troubles, join, view } = await groupOf(t)
   const old = join('old', ['eu', 'us'])

@@ -4,7 +4,7 @@ import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 import { errorRowOf } from '../shared/error-table.ts'
 import type { RetryClass } from '../shared/error-table.ts'
 import { HoldfastError } from '../shared/errors.ts'
-import type { EndedBy, Mode, RunState, TakenReason, WaitsFor } from '../../base/enums.ts'
+import type { EndedBy, Mode, RunState, TakenReason, WaitsFor, WithheldBy } from '../../base/enums.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { Holder, Pause, RunInfo } from '../shared/status-types.ts'
 import type { ExchangeResponse } from './exchange.ts'
@@ -167,12 +167,14 @@ export const isEmptyBody = (value: unknown): value is null => value === null
 /** Accepts any body, for responses that are passed on unchecked. */
 export const isAnything = (_value: unknown): _value is unknown => true
 
+const withheldBy = orAbsent(enumOf<WithheldBy>())
 const lockFields = {
   lock: isString,
   holders: areHolders,
   holderCount: orAbsent(isCount),
   queueLength: isCount,
   severalCount: orAbsent(isCount),
+  withheldBy,
   pause: orAbsent(isPause),
 }
 const waiter = {
@@ -185,6 +187,7 @@ const waiter = {
   waitEndsInMs: orAbsent(isCount),
   attended: orAbsent(isBoolean),
   waitsFor: orAbsent(enumOf<WaitsFor>()),
+  withheldBy,
   mode: orAbsent(enumOf<Mode>()),
   ...permits,
 }
@@ -239,7 +242,13 @@ export const isRun: Check<RunInfo> = shapeOf({
   keep: orAbsent(isBoolean),
 })
 const isSchedule = shapeOf({ dueAt: isString, overdue: isBoolean, requested: listOf(isString) })
-const jobFields = { job: isString, waiting: isCount, schedule: orAbsent(orNull(isSchedule)), pause: orAbsent(isPause) }
+const jobFields = {
+  job: isString,
+  waiting: isCount,
+  schedule: orAbsent(orNull(isSchedule)),
+  withheldBy,
+  pause: orAbsent(isPause),
+}
 export const isJobView = acceptingApiType<Static<typeof api.JobView>>()(
   shapeOf({
     ...jobFields,

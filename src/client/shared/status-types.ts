@@ -1,6 +1,6 @@
 // The public types in which the cluster reports the state of a lock: its holders, waiters, job runs and pause. Results,
 // events and the details of errors all use them. The conventions in types.ts apply here too.
-import type { EndedBy, HolderMode, Mode, RunState, WaitsFor } from '../../base/enums.ts'
+import type { EndedBy, HolderMode, Mode, RunState, WaitsFor, WithheldBy } from '../../base/enums.ts'
 
 /** The type of a holder's metadata, unless the caller names a more specific one. */
 export type UntypedMetadata = Readonly<Record<string, unknown>>
@@ -67,6 +67,8 @@ export interface Waiter {
   readonly waitedMs: number
   /** What is blocking the request. Older clusters omit this, `waitEndsInMs` and `attended`. */
   readonly waitsFor?: WaitsFor | undefined
+  /** The reason if `waitsFor` is `rest`. Nodes before release 0.6.0 omit it. */
+  readonly withheldBy?: WithheldBy | undefined
   /** The time until the wait times out. */
   readonly waitEndsInMs?: number | undefined
   /** Whether a call is currently waiting for the response to this request. */
@@ -101,6 +103,8 @@ export interface LockSummary<Metadata = UntypedMetadata> {
   readonly queueLength: number
   /** The number of multi-lock requests that are waiting for this lock; absent if there are none. */
   readonly severalCount?: number | undefined
+  /** Why the lock is not granted even when it is free. Nodes before release 0.6.0 omit it. */
+  readonly withheldBy?: WithheldBy | undefined
   /** Set if an operator has paused the lock. */
   readonly pause?: Pause | undefined
 }

@@ -9,12 +9,12 @@ import { memberLockOf } from '../../base/partition-groups.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
 import { awaitedLocks } from '../rules/multi-lock.ts'
 import { identityField, liveHolders, tokenOf } from '../rules/results.ts'
-import { isWithheld } from '../rules/withholding.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
 import type { IdentityField } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { waitsAfter } from '../state/waiter-index.ts'
 import { isElection } from './queries.ts'
+import { whyWithheld } from './withheld.ts'
 
 export const deadlockLimits = {
   /** The least age of a wait, and of the newest grant of its lock. */
@@ -121,11 +121,11 @@ function isStandby({ options, session }: Request): boolean {
   return session !== null && first?.lock.name.endsWith(memberLockOf('', session.id)) === true
 }
 
-/** Whether the lock's holders keep its queue from moving. After a recent grant the queue is only long, and during a
- * pause or a quarantine it would not move without the holders either. */
+/** Whether the lock's holders keep its queue from moving. After a recent grant the queue is only long, and while the
+ * lock is withheld it would not move without the holders either. */
 function isStalled(state: LockState, { name, holder, group }: Lock): boolean {
   const newest = holder ?? group?.grants.chunks.at(-1)?.at(-1)
-  return newest !== undefined && isOld(state, newest) && !isWithheld(state, name)
+  return newest !== undefined && isOld(state, newest) && whyWithheld(state, name) === null
 }
 
 interface StalledLock {

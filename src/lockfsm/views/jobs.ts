@@ -5,18 +5,19 @@ import { identityField, tokenOf } from '../rules/results.ts'
 import { firstHolder, lastBegunRun, lastSuccessOf, runView } from '../rules/runs.ts'
 import { hasRequestEnded } from '../state/deadlines.ts'
 import { findRun, isReopened, isSettled, newestRun, ownerOfJob } from '../state/jobs.ts'
-import type { PauseField, RunView } from '../state/outcome.ts'
-import { pauseField, pauseOf } from '../state/pauses.ts'
+import type { RunView } from '../state/outcome.ts'
 import type { ScheduleRecord } from '../state/run-record.ts'
 import type { Job, LockState } from '../state/state.ts'
 import { isBeforePage } from './queries.ts'
+import { whyWithheld, withheldFields } from './withheld.ts'
+import type { WithheldFields } from './withheld.ts'
 
 export { historyBytesMax } from '../rules/run-history.ts'
 
 /** How long after its due time a run may begin. It covers clock skew, an election and a scheduler's restart. */
 const overdueAfterMs = 60_000
 
-export interface JobView extends PauseField {
+export interface JobView extends WithheldFields {
   readonly job: LockName
   /** The number of requests that wait for one of the job's runs. */
   readonly waiting: number
@@ -29,7 +30,7 @@ export interface JobView extends PauseField {
   readonly next: Sequence | null
 }
 
-export interface JobSummary extends Pick<JobView, 'job' | 'waiting' | 'schedule' | 'pause'> {
+export interface JobSummary extends Pick<JobView, 'job' | 'waiting' | 'schedule' | keyof WithheldFields> {
   readonly runCount: number
   readonly last: RunView | null
 }
@@ -41,8 +42,9 @@ export function viewJob(
   { after, limit }: { after: Sequence | null; limit: number } = { after: null, limit: 100 },
 ): JobView {
   const job = state.jobs.byName.get(name)
-  const paused = pauseField(state, name)
-  if (job === undefined) return { job: name, waiting: 0, runs: [], reopened: [], schedule: null, next: null, ...paused }
+  const withheld = withheldFields(state, name)
+  if (job === undefined)
+    return { job: name, waiting: 0, runs: [], reopened: [], schedule: null, next: null, ...withheld }
   const running = runInProgress(state, name)
   const records = lastOrdered(job.runs, limit + 1, ({ sequence }) => sequence < (after ?? Infinity))
   // While a run is being retried, the attempt in progress replaces the record of the previous attempt.
@@ -55,7 +57,7 @@ export function viewJob(
     reopened: page.filter(isReopened).map((run) => run.name),
     schedule: job.schedule,
     next: records.length > limit ? (records[limit - 1]?.sequence ?? null) : null,
-    ...paused,
+    ...withheld,
   }
 }
 
@@ -74,7 +76,7 @@ export function listJobs(
     const runCount = job.runs.size - job.reopenedCount + Number(isFirstAttempt)
     const last = ended === undefined ? running : runView(state, ended)
     const { name, schedule } = job
-    jobs.push({ job: name, waiting: waitingFor(state, job), runCount, last, schedule, ...pauseField(state, name) })
+    jobs.push({ job: name, waiting: waitingFor(state, job), runCount, last, schedule, ...withheldFields(state, name) })
   }
   return { jobs, next: null }
 }
@@ -127,7 +129,7 @@ export function jobHealth(state: LockState): readonly JobHealth[] {
     (job) => {
       const last = lastBegunRun(job, (run) => isSettled(run) || !job.requests.has(run.name))
       const failures = newestRun(job)?.jobFailures ?? 0
-      const isPaused = pauseOf(state, job.name) !== null
+      const isPaused = whyWithheld(state, job.name) === 'pause'
       const facts = { job: job.name, owner: ownerOfJob(job), schedule: job.schedule, isPaused }
       return { succeededAt: lastSuccessOf(job), failures, isFailing: last?.isDone === false && !isPaused, ...facts }
     },

@@ -1,6 +1,7 @@
 // Shows partition groups to operators. Groups are a convention of the clients, which src/base/partition-groups.ts
 // describes, so these views read a group from the names and the metadata of its locks. Of a group without workers, the
 // lock table knows only the size.
+import type { WithheldBy } from '../../base/enums.ts'
 import { asLockName } from '../../base/ids.ts'
 import type { LockName, SessionId, Token } from '../../base/ids.ts'
 import {
@@ -25,6 +26,7 @@ import { compareScopes, overlaps } from '../state/scopes.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
 import { isBeforePage, lockRange } from './queries.ts'
 import { grantDetails } from './wait-details.ts'
+import { whyWithheld } from './withheld.ts'
 
 /** The most sessions that are searched for groups, and the most locks that are read for one page of them. */
 export const groupSearchMax = 100_000
@@ -33,7 +35,9 @@ export interface GroupSummary {
   readonly group: LockName
   readonly workerCount: number
   readonly partitionCount: number
-  /** A paused partition counts only as paused, even while it has a holder. */
+  /** A pause does not stop a holder, so this includes the paused partitions whose work still runs. */
+  readonly running: number
+  /** This count raises an alert, so it omits the paused partitions. */
   readonly notRunning: number
   readonly paused?: number
 }
@@ -55,6 +59,9 @@ export interface WorkerView extends IdentityField {
 export interface PartitionView {
   readonly partition: string
   readonly state: PartitionState
+  /** The state that `paused` hides. */
+  readonly actualState?: PartitionState
+  readonly withheldBy?: WithheldBy
   readonly cause?: string
   readonly holder:
     | ({ session: SessionId | null; owner: string | null; token: Token; heldMs: number } & IdentityField)
@@ -112,8 +119,8 @@ export function summarizeGroups(state: LockState, names: readonly LockName[], li
   let read = 0
   for (const name of names) {
     if (summaries.length >= limit || read >= groupSearchMax) break
-    const { group, workerCount, partitionCount, notRunning, paused } = viewGroup(state, name)
-    summaries.push({ group, workerCount, partitionCount, notRunning, ...(paused !== undefined && { paused }) })
+    const { group, workerCount, partitionCount, running, notRunning, paused } = viewGroup(state, name)
+    summaries.push({ group, workerCount, partitionCount, running, notRunning, ...(paused !== undefined && { paused }) })
     read += workerCount + partitionCount
   }
   return summaries
@@ -129,13 +136,13 @@ export function viewGroup(state: LockState, group: LockName): GroupView {
   const bySession = new Map(members.map((member) => [member.session, member]))
   const hung = new Set(members.flatMap(({ record }) => record.hung))
   const records = members.map(({ record }) => record)
-  const partitions = [...partitionNames(records, [...locks.keys()])].map((partition): PartitionView => {
-    const view = partitionView(state, { partition, lock: locks.get(partition), members: bySession, hung })
-    return pauseOf(state, prefix + partition) === null ? view : { ...view, state: 'paused' }
-  })
+  const actual = [...partitionNames(records, [...locks.keys()])].map((partition) =>
+    partitionView(state, { partition, lock: locks.get(partition), members: bySession, hung }),
+  )
+  const partitions = actual.map((view) => withReason(view, whyWithheld(state, asLockName(prefix + view.partition))))
   const sizes = members.length > 0 ? records : [state.groups.byName.get(group) ?? { partitions: 0 }]
   const partitionCount = sizes.reduce((most, { partitions }) => Math.max(most, partitions), partitions.length)
-  const running = runningCounts(partitions, members)
+  const running = runningCounts(actual, members)
   // A pause of the whole prefix also covers the partitions whose names are unknown.
   const paused =
     pauseOf(state, prefix) === null ? partitions.filter((each) => each.state === 'paused').length : partitionCount
@@ -144,13 +151,23 @@ export function viewGroup(state: LockState, group: LockName): GroupView {
     group,
     workerCount: members.length,
     partitionCount,
-    notRunning: partitionCount - paused - [...running.values()].reduce((sum, count) => sum + count, 0),
+    running: total(running),
+    notRunning: partitionCount - paused - total(runningCounts(partitions, members)),
     ...(paused > 0 && { paused }),
     pauses: pauses.sort(compareScopes).map((pause) => pauseView(state, pause)),
     listsDiffer: records.some(({ digest }) => digest !== records[0]?.digest),
     workers: members.map((member) => workerView(state, member, running.get(member.session) ?? 0)),
     partitions,
   }
+}
+
+function withReason(view: PartitionView, withheldBy: WithheldBy | null): PartitionView {
+  if (withheldBy === null) return view
+  return { ...view, withheldBy, ...(withheldBy === 'pause' && { state: 'paused', actualState: view.state }) }
+}
+
+function total(counts: ReadonlyMap<unknown, number>): number {
+  return [...counts.values()].reduce((sum, count) => sum + count, 0)
 }
 
 /** The number of partitions that each member runs. */

@@ -2,7 +2,7 @@
 // them as ended, as every command would treat them. Durations are milliseconds of cluster time as of the last applied
 // entry.
 import { countQueuedBefore, identityField, revocationFields } from '../rules/results.ts'
-import type { IdentityField, PauseField, RevocationFields } from '../state/outcome.ts'
+import type { IdentityField, RevocationFields } from '../state/outcome.ts'
 import type { Lock, LockState, Request, Session } from '../state/state.ts'
 import type { LockName, RequestId, Sequence, SessionId, Token } from '../../base/ids.ts'
 import type { EndedBy, LockKind, Mode } from '../../base/enums.ts'
@@ -30,14 +30,15 @@ import { visibleRequestId } from '../rules/request-scope.ts'
 import { requestsOf } from '../state/state.ts'
 import { usedBytes } from '../state/usage.ts'
 import type { HolderDetails, BlockingLock, MultiLockWaiterView, WaiterView } from './wait-details.ts'
-import { pauseField } from '../state/pauses.ts'
+import { withheldFields } from './withheld.ts'
+import type { WithheldFields } from './withheld.ts'
 import { quarantineLeftMs } from '../state/quarantine.ts'
 import { scopeText } from '../state/scopes.ts'
 
 export { withStoredRequestId } from '../rules/request-scope.ts'
 export { countOwnerless as ownerless, usedBy } from '../state/usage.ts'
 
-export interface LockView extends PauseField {
+export interface LockView extends WithheldFields {
   readonly lock: LockName
   /** The first 100 holders. */
   readonly holders: readonly HolderDetails[]
@@ -107,7 +108,7 @@ export type RequestView =
       readonly endedBy: EndedBy | null
     }
 
-export interface LockSummary extends PauseField {
+export interface LockSummary extends WithheldFields {
   readonly lock: LockName
   /** The first ten holders. */
   readonly holders: readonly HolderDetails[]
@@ -127,8 +128,8 @@ const sessionsScannedMax = 100_000
 /** An unknown lock is reported as free, not as an error. */
 export function viewLock(state: LockState, name: LockName): LockView {
   const lock = state.locks.get(name)
-  const paused = pauseField(state, name)
-  if (lock === undefined) return { lock: name, holders: [], queueLength: 0, queue: [], ...paused }
+  const withheld = withheldFields(state, name)
+  if (lock === undefined) return { lock: name, holders: [], queueLength: 0, queue: [], ...withheld }
   const queue = lock.queue.first(waitersShown).map((wait) => waiterView(state, lock, wait))
   const holders = holderDetails(state, lock, { max: holdersShown })
   const waitingForSeveral = multiLockWaiters(state, lock)
@@ -140,7 +141,7 @@ export function viewLock(state: LockState, name: LockName): LockView {
     queueLength: lock.queue.length,
     queue,
     ...multiLock,
-    ...paused,
+    ...withheld,
   }
 }
 
@@ -218,7 +219,7 @@ export function summaryOf(state: LockState, lock: Lock): LockSummary {
     queueLength: lock.queue.length,
     ...countsOf(state, lock),
     ...waited,
-    ...pauseField(state, lock.name),
+    ...withheldFields(state, lock.name),
   }
 }
 

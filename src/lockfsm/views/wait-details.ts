@@ -2,7 +2,7 @@
 // keep the lock, and the waiters ahead. All of this is computed on demand from the records.
 import { clientRequestId } from '../state/request-ids.ts'
 import type { LockName, RequestId, Sequence, SessionId } from '../../base/ids.ts'
-import type { Mode, WaitsFor } from '../../base/enums.ts'
+import type { Mode, WaitsFor, WithheldBy } from '../../base/enums.ts'
 import {
   holdersReportedMax,
   holdersScannedMax,
@@ -15,12 +15,11 @@ import {
 } from '../rules/results.ts'
 import { awaitedLocks, isFreeFor, namesOf, multiLockWaitsFor } from '../rules/multi-lock.ts'
 import { isCompatible, isCooldown } from '../rules/holders.ts'
-import { waitsForBackoff } from '../rules/runs.ts'
 import { revocationOf } from '../state/deadlines.ts'
-import type { HolderView, IdentityField, ModeFields, PauseField } from '../state/outcome.ts'
+import type { HolderView, IdentityField, ModeFields } from '../state/outcome.ts'
 import type { Lock, LockState, Request } from '../state/state.ts'
-import { isWithheld } from '../rules/withholding.ts'
-import { pauseField } from '../state/pauses.ts'
+import { whyWithheld, withheldFields } from './withheld.ts'
+import type { WithheldFields } from './withheld.ts'
 
 interface HolderLiveness {
   /** The time since the grant or its last renewal. Absent if the grant ends at `endsInMs` regardless of renewals. */
@@ -48,6 +47,7 @@ export interface WaiterView extends Pick<ModeFields, 'permits' | 'limit'>, Ident
   /** True if a client call is currently waiting for the grant. */
   readonly attended: boolean
   readonly waitsFor: WaitsFor
+  readonly withheldBy?: WithheldBy
 }
 
 export interface MultiLockWaiterView extends WaiterView {
@@ -57,7 +57,7 @@ export interface MultiLockWaiterView extends WaiterView {
 }
 
 /** An unavailable lock that keeps a request waiting. */
-export interface BlockingLock extends PauseField {
+export interface BlockingLock extends WithheldFields {
   readonly lock: LockName
   readonly waitsFor: WaitsFor
   /** `holders` and `ahead` each list at most ten. */
@@ -99,6 +99,7 @@ function livenessOf({ time }: LockState, grant: Request): HolderLiveness {
 }
 
 export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterView {
+  const withheldBy = whyWithheld(state, lock.name, wait.options)
   return {
     sequence: wait.sequence,
     position: queueIndexOf(lock, wait) + 1,
@@ -110,6 +111,7 @@ export function waiterView(state: LockState, lock: Lock, wait: Request): WaiterV
     waitEndsInMs: Math.max(0, (wait.deadline ?? 0) - state.time),
     attended: wait.attempts.length > 0,
     waitsFor: waitReason(state, lock, wait),
+    ...(withheldBy !== null && { withheldBy }),
     ...modeFieldsOf(wait),
     ...identityField(wait.options.identity),
   }
@@ -141,23 +143,20 @@ export function blockingLocks(state: LockState, wait: Request): readonly Blockin
         holders,
         ahead,
         aheadCount,
-        ...pauseField(state, lock.name),
+        ...withheldFields(state, lock.name, wait.options),
       }
     })
 }
 
 function busyLocks(state: LockState, wait: Request): readonly Lock[] {
   return awaitedLocks(state, wait).filter(
-    (lock) => isWithheld(state, lock.name) || !isFreeFor(state, lock, wait.sequence),
+    (lock) => whyWithheld(state, lock.name, wait.options) !== null || !isFreeFor(state, lock, wait.sequence),
   )
 }
 
 function waitReason(state: LockState, lock: Lock, { sequence, options }: Request): WaitsFor {
-  if (isWithheld(state, lock.name) || waitsForBackoff(state, lock.name, options)) return 'rest'
+  if (whyWithheld(state, lock.name, options) !== null) return 'rest'
   if (isFreeFor(state, lock, sequence)) return 'other_lock'
   if (isCompatible(lock, options)) return 'queue'
-  const { holder, group } = lock
-  if (group === null) return holder === null || isCooldown(holder) ? 'rest' : 'holder'
-  if (group.cooldowns === group.grants.size) return 'rest'
-  return options.mode === 'permits' && group.options.mode === 'permits' ? 'permits' : 'holder'
+  return options.mode === 'permits' && lock.group?.options.mode === 'permits' ? 'permits' : 'holder'
 }

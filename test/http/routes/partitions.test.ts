@@ -71,7 +71,7 @@ t.test('lists and metrics have pages and limits, and show only the groups that t
     'unreadable groups are counted, unless all their partitions run',
   )
   t.same((await as('ann').get('/v1/partitions')).body['groups'], [
-    { group: 'a', workerCount: 1, partitionCount: 1, notRunning: 1 },
+    { group: 'a', workerCount: 1, partitionCount: 1, running: 0, notRunning: 1 },
   ])
   isProblem(t, await as('ann').get('/v1/partitions/b1'), 'forbidden')
 })

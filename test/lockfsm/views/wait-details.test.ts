@@ -28,6 +28,22 @@ t.test('a holder that needs no further renewal has no silentMs', async (t) => {
   t.match(view(table), { holders: [{ endsInMs: 9_000, alive: undefined }], queue: [{ waitsFor: 'rest' }] })
 })
 
+t.test('the cooldown of a permit withholds a semaphore only from requests that need that permit', async (t) => {
+  const table = new Table()
+  table.hold({ limit: 2, ttlMs: 1000, lockDelayMs: 9000 })
+  table.at(1000)
+  t.match(view(table), { holders: [{ mode: 'resting' }], withheldBy: undefined })
+  table.acquire({ limit: 2, permits: 2, waitMs })
+  table.acquire({ limit: 2, waitMs })
+  t.match(view(table), {
+    withheldBy: 'cooldown',
+    queue: [
+      { waitsFor: 'rest', withheldBy: 'cooldown' },
+      { waitsFor: 'queue', withheldBy: undefined },
+    ],
+  })
+})
+
 t.test('each waiter has the reason why it waits', async (t) => {
   const table = new Table()
   const session = table.open()
