@@ -344,9 +344,12 @@ print("closed")`,
   candidate.resume('80')
   t.equal(await observer.line(), "('python', {'port': 80})")
   t.match(await node.leader('primary 1'), { owner: 'python', value: { port: 80 } })
+  election.campaign()
+  await operator.queued('primary 1')
+  await node.pause('primary 1')
   candidate.child.kill('SIGTERM')
   t.same(await candidate.rest(), ['closed'])
-  t.equal(await observer.line(), 'None')
+  t.equal(await observer.line(), 'None', 'a paused election has no leader, although a candidate waits')
 })
 
 t.test('a leader whose work keeps failing logs each failure and backs off', async (t) => {

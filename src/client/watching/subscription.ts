@@ -24,6 +24,8 @@ const backoff = { firstMs: 100, maxMs: 2000 }
 const pollDefaultMs = 1000
 /** After this many polls the event stream is tried again, because the nodes may have been upgraded. */
 const pollsMax = 30
+/** How long an unavailable cluster may delay the report of a vacancy. */
+const vacancyCheckMs = 1000
 
 export interface SubscriptionDeps {
   readonly environment: Pick<Platform, 'setTimer' | 'random' | 'hasKeyFile'>
@@ -75,6 +77,18 @@ export class Subscription implements AsyncIterable<Batch> {
         this.#onFailure(error)
       }
       await this.#sleep(backoffMs(backoff, this.#failures++, this.#deps.environment.random()))
+    }
+  }
+
+  /** Reads whether the watched lock has a holder now. Resolves to false if the cluster does not say so in time. */
+  async isHeld(): Promise<boolean> {
+    const { watched, signal } = this.#options
+    if (typeof watched !== 'string') return false
+    try {
+      return (await this.#deps.operations.lock(watched, { signal, timeoutMs: vacancyCheckMs })).holders.length > 0
+    } catch (error) {
+      if (!isHoldfastError(error)) throw error
+      return false
     }
   }
 
@@ -254,14 +268,15 @@ export interface FirstHolder {
 
 /**
  * Yields a lock's first holder initially and whenever it or its metadata changes. The gap in a handover to the next
- * waiter is not reported, because no client could have found the lock free.
+ * waiter is not reported, because no client could have found the lock free. But waiters do not prove a handover, because
+ * the lock may be withheld from them. If no further event has arrived, a read of the lock decides.
  */
-export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerator<FirstHolder, void> {
+export async function* firstHolders(subscription: Subscription): AsyncGenerator<FirstHolder, void> {
   let holders = new Map<number, Holder>()
   let queueLength = 0
   let isSynced = false
   let lastYielded: string | null = null
-  for await (const batch of batches) {
+  for await (const batch of subscription) {
     for (const [index, event] of batch.entries()) {
       if ('lock' in event) queueLength = event.queueLength
       if ('holder' in event) {
@@ -277,9 +292,11 @@ export async function* firstHolders(batches: AsyncIterable<Batch>): AsyncGenerat
         isSynced = true
       }
       const [holder = null] = holders.values()
-      const isPassedOn = holder === null && (queueLength > 0 || batch[index + 1]?.type === 'resting')
       const now = JSON.stringify([holder?.token, holder?.metadata])
-      if (!isSynced || isPassedOn || now === lastYielded) continue
+      if (!isSynced || now === lastYielded) continue
+      const next = batch[index + 1]
+      if (holder === null && next?.type === 'resting') continue
+      if (holder === null && queueLength > 0 && (next !== undefined || (await subscription.isHeld()))) continue
       lastYielded = now
       yield { holder, queueLength }
     }

@@ -1,9 +1,10 @@
-// Tests subscriptions against nodes that the testing kit cannot simulate: release 0.1.0, and a restored cluster.
+// Tests subscriptions against nodes that the testing kit cannot simulate: release 0.1.0, a restored cluster, and events
+// that arrive in separate chunks.
 import t from 'tap'
 import { ByteStream } from '../../../src/client/calls/byte-stream.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Stopper } from '../../../src/client/shared/stop-signal.ts'
-import { Subscription } from '../../../src/client/watching/subscription.ts'
+import { firstHolders, Subscription } from '../../../src/client/watching/subscription.ts'
 import type { SubscriptionDeps } from '../../../src/client/watching/subscription.ts'
 import type { WatchTarget } from '../../../src/client/shared/event-types.ts'
 
@@ -58,4 +59,51 @@ t.test('a watch survives an outage, reports it once, and starts over in a restor
     ...['after nothing', 'synced', 'after c.7.0', 'outage', 'after c.7.0'],
     ...['after c.7.0', 'after nothing', 'synced'],
   ])
+})
+
+const holderOf = (token: number) =>
+  ({
+    session: null,
+    owner: null,
+    mode: 'exclusive',
+    token,
+    sequence: token,
+    heldMs: 0,
+    expiresInMs: 1,
+    metadata: null,
+  }) as const
+const eventOf = (type: string, token: number, rest: object): string =>
+  `data: ${JSON.stringify({ type, lock: 'x', holder: holderOf(token), ...rest })}\n\n`
+const released = eventOf('released', 1, { queueLength: 1, endedBy: 'released' })
+const granted = eventOf('granted', 2, { queueLength: 0 })
+
+/** Returns the tokens that are reported for a lock with one waiter, until that waiter holds it. */
+async function holdersIn(later: readonly string[], lock: SubscriptionDeps['operations']['lock']) {
+  const chunks = [eventOf('held', 1, { queueLength: 1 }) + synced('c.1.0'), ...later].map((text) => Buffer.from(text))
+  const events = async () => new ByteStream({ read: async () => chunks.shift() ?? null, close: () => {} })
+  const environment = { random: () => 0, setTimer: () => ({ cancel: () => {} }) }
+  const subscription = new Subscription(
+    { environment, operations: { events, lock } },
+    { watched: 'x', signal: new Stopper() },
+  )
+  const tokens: (number | null)[] = []
+  for await (const { holder } of firstHolders(subscription)) {
+    tokens.push(holder?.token ?? null)
+    if (holder?.token === 2) break
+  }
+  return tokens
+}
+
+const lockWith =
+  (...tokens: number[]) =>
+  async (lock: string) => ({ lock, holders: tokens.map(holderOf), queue: [], queueLength: 0 })
+
+t.test('a handover shows no vacancy, and costs a read only if its events arrive separately', async (t) => {
+  t.same(await holdersIn([released + granted], () => Promise.reject(new Error('no read is needed'))), [1, 2])
+  t.same(await holdersIn([released, granted], lockWith(2)), [1, 2])
+})
+
+t.test('a vacancy with waiters is reported if the lock stays free, or if the cluster cannot tell', async (t) => {
+  t.same(await holdersIn([released, granted], lockWith()), [1, null, 2])
+  t.same(await holdersIn([released, granted], () => Promise.reject(new HoldfastError('no_leader', ''))), [1, null, 2])
 })
