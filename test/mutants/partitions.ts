@@ -59,6 +59,10 @@ export const partitionMutants: readonly Mutant[] = [
   ...mutantsOf('src/lockfsm/views/partitions.ts', ofGroups, {
     'partitions: a group without workers is not listed': ['...state.groups.byName.keys(), ', ''],
     'partitions: a paused partition counts as not running': ['partitionCount - paused', 'partitionCount'],
+    'partitions: a paused partition that runs counts as stopped': [
+      'runningCounts(actual,',
+      'runningCounts(partitions,',
+    ],
     'partitions: one bad partition makes every worker unhealthy': ['runningCount > 0', 'false'],
     'partitions: failing partitions without a name count as running': [' - record.unnamedFailing', ''],
   }),

@@ -45,6 +45,13 @@ export const pauseMutants: readonly Mutant[] = [
   ),
   mutant('the pause of an idle cluster never ends', 'lockfsm/rules/expiry', 'state.pauses[0]?.until ?? null', 'null'),
   mutant('a Redis script replaces a key during a pause', 'lockfsm/rules/keys', 'state.pauses.length === 0', 'true'),
+  mutant(
+    'an observer keeps the leader of a paused election',
+    'client/watching/subscription',
+    'await subscription.isHeld()',
+    'true',
+    ['testing/views-property'],
+  ),
   mutant('a restore drops the pauses', 'node/membership/restore', 'pauses: pauseCommands(state)', 'pauses: []', [
     'node/membership/restore',
   ]),
