@@ -1,6 +1,6 @@
-// Assembles the commander program from the commands in commands/. Every help text begins with examples.
+// Assembles the commander program from the commands in commands/. The help of each command begins with examples.
 import { Command, Help } from 'commander'
-import { withExamples } from './common/flags.ts'
+import { examplesText } from './common/flags.ts'
 import { writeErr, writeOut } from './output/output.ts'
 import { ownRelease } from '../base/version.ts'
 
@@ -74,6 +74,17 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
   },
 }
 
+/** These end the main help, because its list of commands is longer than a terminal. */
+const firstSteps = `
+${examplesText([
+  'holdfast dev                                 # start a local node',
+  'holdfast run nightly-report -- ./report.sh   # run on one host at a time',
+  'holdfast ls                                  # list the locks in use',
+  'holdfast show nightly-report                 # show the holder and the waiters',
+  'holdfast status                              # check the cluster',
+])}
+Set HOLDFAST_ENDPOINTS to the URLs of your nodes, separated by commas.`
+
 /** Given the first argument of a command line, loads only the commands that it needs. By default, loads them all. */
 export async function createProgram(firstArgument?: string): Promise<Command> {
   const program = new Command('holdfast')
@@ -81,14 +92,10 @@ export async function createProgram(firstArgument?: string): Promise<Command> {
     .version(ownRelease, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show this help')
     .exitOverride()
-    // Commander would print aliases in both places. Ours are released names that still work, but stay hidden.
+    // Commander would print aliases in both places. Ours are former or guessed names that work, but stay hidden.
     .configureHelp({ subcommandTerm, commandUsage: (command) => `${pathOf(command)} ${command.usage()}` })
     .configureOutput({ writeOut, writeErr, outputError: () => {} })
-  withExamples(
-    program,
-    'holdfast run nightly-report -- ./report.sh   # run on one host at a time',
-    'holdfast top                                 # show held locks and waiters',
-  )
+    .addHelpText('after', firstSteps)
   const only = soleCommandFor(firstArgument)
   for (const [heading, commands] of Object.entries(commandGroups)) {
     program.commandsGroup(`${heading}:`)

@@ -1,5 +1,6 @@
 // Finds environment variables that look like settings but are none. A misspelled variable is otherwise ignored, and the
 // node runs with the default. Only names are reported, because a value may be a secret.
+import { editDistance } from '../base/edit-distance.ts'
 import { hiddenOptions, options } from './flags.ts'
 
 /** Variables of the client, of `holdfast run` and of `cluster.sh`, which often share an environment with a node. */
@@ -28,18 +29,4 @@ function nearestTo(name: string): string {
   const normalized = name.replace(holdfastPrefix, 'HOLDFAST_').toUpperCase()
   const distances = options.map(({ variable }) => ({ variable, distance: editDistance(normalized, variable) }))
   return distances.reduce((nearest, other) => (other.distance < nearest.distance ? other : nearest)).variable
-}
-
-/** The Levenshtein distance. */
-function editDistance(a: string, b: string): number {
-  let above = Array.from({ length: b.length + 1 }, (_, column) => column)
-  for (let row = 0; row < a.length; row++) {
-    const current = [row + 1]
-    for (let column = 0; column < b.length; column++) {
-      const replaced = (above[column] ?? 0) + Number(a[row] !== b[column])
-      current.push(Math.min(replaced, (above[column + 1] ?? 0) + 1, (current[column] ?? 0) + 1))
-    }
-    above = current
-  }
-  return above[b.length] ?? 0
 }

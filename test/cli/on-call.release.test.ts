@@ -53,10 +53,10 @@ t.test('partitions shows why a partition fails, and a group stays until it is re
   for (const command of [['ls'], ['sessions', 's-1']])
     t.match((await run(...command)).out, /partitions.9 .*\norders.partitions.10 /)
   await client.pause('orders/partitions/7', { reason: 'bad message' })
-  t.match((await run('partitions')).out, /NOT RUNNING +PAUSED\norders +1 +11 +0 +1\n$/)
+  t.match((await run('partitions')).out, /NOT RUNNING +PAUSED +RUNNING\norders +1 +11 +0 +1 +10\n$/)
   t.match(
     (await run('partitions', 'orders')).out,
-    /^orders: 10 of 11 partitions are running, 1 paused\n.*7 is paused by .*bad message"\n.*--revoke[^]*^7 +paused +web-1/m,
+    /^orders: 10 of 11 partitions are running, 1 paused\n.*7 is paused by .*bad message"\n.*--revoke[^]*^7 +paused, failing +web-1/m,
   )
   await client.resume('orders/partitions/7')
   t.match(await run('retire-group', 'orders'), { code: 117, err: /still has workers/ })
@@ -107,10 +107,16 @@ t.test('pause stops new grants and says why, and resume tells what is still paus
   await cluster.client({ owner: 'web-1' }).acquire('deploy/prod')
   t.equal((await run('pause')).out, 'nothing is paused\n')
   t.match(await run('pause', '--reason', 'the variable was unset'), { code: 112, err: /the scope is missing/ })
-  t.match(await run('pause', 'deploy'), { code: 0, err: /deploy\/prod are not paused.* the prefix deploy\// })
+  t.match(await run('pause', 'deploy'), {
+    code: 0,
+    err: /deploy matches no job.* Did you mean deploy\/\? .*resume deploy`/,
+  })
   const paused = await run('pause', 'deploy/', '--reason', 'release freeze', '--for', '2d', '--owner', 'dana')
   const why = /deploy\/ is paused by "dana" until 2\d.*Z: "release freeze"/
   t.match(paused, { code: 0, out: why, err: /^$/ })
+  t.match(paused.out, /^it matches 1 lock \(deploy\/prod\)$/m)
+  t.match((await run('top', '--once')).out, /^PAUSES 2\n[^]*release freeze$/m)
+  t.match(JSON.parse((await run('status', '--json')).out).pauses, [{ scope: 'deploy' }, { scope: 'deploy/' }])
   t.match((await run('pause')).out, /^deploy\/ +dana +2\d.*Z +in 2d00h +release freeze$/m)
   t.match((await run('show', 'deploy/prod')).out, why)
   t.match((await run('acquire', 'deploy/prod', '--wait', '0')).err, /paused by "dana" until .*"release freeze"/)
@@ -121,8 +127,25 @@ t.test('pause stops new grants and says why, and resume tells what is still paus
 
   t.match(await run('resume', 'deploy/test'), { code: 117, err: /nothing was done. deploy\/ is still paused/ })
   t.match(await run('resume', 'deploy/'), { code: 0, out: 'resumed deploy/\n', err: /deploy\/prod is still paused/ })
-  t.match(await run('resume', 'deploy/test'), { code: 0, out: /was not paused/ })
+  t.match(await run('unpause', 'deploy/test'), { code: 0, out: /was not paused/ })
   t.match(await run('acquire', 'deploy/test', '--wait', '0'), { code: 0 })
+})
+
+t.test('pause matches and suggests only names that the caller may read', async (t) => {
+  const identities = { app: { hold: ['*'] }, ops: { operate: ['billing/invoice', 'orders/partitions/'] } }
+  await using cluster = await TestCluster.start({ nodes: 1, time: 'virtual', identities })
+  const app = cluster.client({ key: cluster.keyOf('app') })
+  await app.acquire('billing/invoices', { once: '2026-12' })
+  await cluster.untilBalanced([app.partitions('orders', 2, ({ signal }) => once(signal, 'abort'))])
+  const run = (...words: string[]) =>
+    holdfast(t, words, { ...environmentFor(...cluster.endpoints), HOLDFAST_KEY: cluster.keyOf('ops') })
+  t.match(await run('pause', 'billing/invoice'), { code: 0, err: /no lock in use\. If the scope is wrong/ })
+  t.same(JSON.parse((await run('pause', 'orders/partitions/', '--json')).out).matches, {
+    locks: ['orders/partitions/0', 'orders/partitions/1'],
+    jobs: [],
+    groups: [],
+    isCut: false,
+  })
 })
 
 t.test('without a quorum, ls and show suggest --stale, which names the holders', async (t) => {

@@ -36,6 +36,11 @@ t.test('--help lists every command', async (t) => {
     'top',
   ]
   for (const verb of [...promised, 'completion']) t.match(out, new RegExp(`^ {2}${verb} `, 'm'))
+  t.match(
+    out,
+    /\nExamples:\n {2}holdfast dev .*\n(.*\n){5}.*HOLDFAST_ENDPOINTS.*\n$/,
+    'the first steps do not scroll away',
+  )
 })
 
 t.test('--help groups the commands, with one line for each', async (t) => {

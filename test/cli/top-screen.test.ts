@@ -83,6 +83,29 @@ orphan  1        -       -      -     -`,
   )
 })
 
+t.test('top shows the first pauses, and why a free lock is not granted', async (t) => {
+  const pauses = ['a', 'b', 'c', 'd'].map((scope) => ({
+    scope,
+    reason: 'freeze',
+    owner: 'dana',
+    identity: null,
+    pausedAt: '2026-01-02T03:00:00.000Z',
+    endsAt: null,
+    endsInMs: null,
+  }))
+  // A node of release 0.5.0 sends only `pause`.
+  const locks: LockSummary[] = [
+    { ...lock('a', { queueLength: 2 }), pause: pauses[0] },
+    { ...lock('x', { queueLength: 1 }), withheldBy: 'quarantine' },
+  ]
+  const screen = text(snapshot({ pauses, locks }))
+  t.match(
+    screen,
+    /^PAUSES 4; run `holdfast pause`.*\nSCOPE .*\na +dana +2026\S+ +when resumed +freeze\nb .*\nc .*\n\n/m,
+  )
+  t.match(screen, /^a +2 .* paused\nx +1 .* in quarantine$/m)
+})
+
 t.test('a leader without a quorum is not shown as leader', async (t) => {
   const alone: readonly NodeStatus[] = [
     {

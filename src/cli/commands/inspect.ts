@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import { readPages, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
-import { ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
+import { hint, ifAvailable, readDeadlocks, readGroup, readHistory } from '../common/diagnostics.ts'
 import { Failure, failureOf, withLockName } from '../common/failures.ts'
 import { count, limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
@@ -34,9 +34,6 @@ interface StaleFlags extends ConnectionFlags {
 interface LsFlags extends ListFlags, StaleFlags {
   readonly owner?: string
 }
-
-/** The options of a read that only adds a hint, and so must not delay the command for long. */
-const hint = { timeoutMs: 2000 }
 
 export function addLs(program: Command): void {
   const command = withExamples(

@@ -8,7 +8,8 @@ import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { ownerText } from '../output/lock-tables.ts'
+import { countedNames } from '../common/scope-matches.ts'
+import { ownerText, withheldText } from '../output/lock-tables.ts'
 import type { Output } from '../output/output.ts'
 import { cellMax, printable, tableLines } from '../output/table.ts'
 import type { Cell } from '../output/table.ts'
@@ -36,7 +37,7 @@ export function addJobs(program: Command): void {
     .argument('[prefix]', 'list only jobs with this prefix', '')
     .option(
       '--failed',
-      'list only jobs that are overdue, or whose latest run has failed, unless they are paused',
+      'list only jobs that are overdue, or whose latest run has failed; paused jobs are named separately',
       false,
     )
     .option('--owner <text>', 'list only jobs whose latest run has an owner or identity that contains this text')
@@ -47,22 +48,37 @@ export function addJobs(program: Command): void {
 async function listJobs(cluster: Cluster, prefix: string, flags: JobsFlags): Promise<void> {
   const { failed, owner, limit } = flags
   const isListed = (job: Job): boolean =>
-    (!failed || needsAttention(job)) &&
+    (!failed || job.pause !== undefined || isFailing(job)) &&
     (owner === undefined || (job.last !== null && ownerText(job.last, '').includes(owner)))
   // A filter searches all jobs, of which a cluster has at most 10,000.
   const all = await readPages(failed || owner !== undefined ? Infinity : limit, async (page) => {
     const { jobs, cursor } = await cluster.operations.jobs({ ...page, prefix })
     return { items: jobs.filter(isListed), cursor }
   })
-  const [jobs, isCut] = [all.items.slice(0, limit), all.isCut || all.items.length > limit]
+  // Scripts take a listed job for a failure, so `--failed` keeps the paused ones apart.
+  const listed = all.items.filter(({ pause }) => !failed || pause === undefined)
+  const paused = failed ? all.items.filter(({ pause }) => pause !== undefined) : undefined
+  const [jobs, isCut] = [listed.slice(0, limit), all.isCut || listed.length > limit]
   const rows = jobs.map((each) => [each.job, ...runRow(each.last, jobState(each)), each.waiting, nextRunText(each)])
   const { output } = cluster
-  output.result({ jobs, isCut }, () => tableLines(['JOB', ...runHeader, 'WAITERS', 'NEXT RUN'], rows, { cellMax }))
+  output.result({ jobs, isCut, paused: paused?.map(({ job }) => job) }, () =>
+    tableLines(['JOB', ...runHeader, 'WAITERS', 'NEXT RUN'], rows, { cellMax }),
+  )
   if (isCut) output.remark(`showing only the first ${limit}; increase --limit to see more`)
+  for (const remark of pauseRemarks(paused ?? [])) output.remark(printable(remark))
 }
 
-function needsAttention({ last, schedule, pause }: Job): boolean {
-  return pause === undefined && (schedule?.overdue === true || last?.state === 'failed' || last?.state === 'given_up')
+function isFailing({ last, schedule }: Job): boolean {
+  return schedule?.overdue === true || last?.state === 'failed' || last?.state === 'given_up'
+}
+
+/** Returns one line for each pause, with the jobs that it stops. */
+function pauseRemarks(jobs: readonly Job[]): readonly string[] {
+  const pauses = new Map(jobs.flatMap(({ pause }) => (pause === undefined ? [] : [[pause.scope, pause] as const])))
+  return [...pauses].map(([scope, pause]) => {
+    const names = jobs.filter((each) => each.pause?.scope === scope).map(({ job }) => job)
+    return `${countedNames('job', names)} cannot start, because ${scope} is ${describePause(pause)}`
+  })
 }
 
 /** The state of the job, if that matters more than the state of its latest run. */
@@ -71,9 +87,10 @@ function jobState({ last, schedule, pause }: Job): string | null {
   return schedule?.overdue === true && (last === null || last.state === 'done') ? 'overdue' : null
 }
 
-function nextRunText({ schedule, pause }: Job): string | null {
+function nextRunText(job: Job): string | null {
+  const { schedule, pause } = job
   if (pause !== undefined) return pause.endsAt === null ? 'after the resume' : `after ${timeText(pause.endsAt)}`
-  if (schedule === undefined || schedule === null) return null
+  if (schedule === undefined || schedule === null) return withheldText(job)
   if (schedule.overdue) return `overdue since ${timeText(schedule.dueAt)}`
   return schedule.requested.length > 0 ? 'requested' : timeText(schedule.dueAt)
 }

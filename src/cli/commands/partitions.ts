@@ -9,7 +9,7 @@ import { Failure, withLockName } from '../common/failures.ts'
 import { limitOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { durationText } from '../output/durations.ts'
-import { ownerText } from '../output/lock-tables.ts'
+import { ownerText, withheldText } from '../output/lock-tables.ts'
 import { cellMax, compareNames, printable, tableLines } from '../output/table.ts'
 
 interface PartitionFlags extends ConnectionFlags {
@@ -37,16 +37,18 @@ async function listGroups(cluster: Cluster, flags: PartitionFlags): Promise<void
     return { items: page.groups, cursor: page.cursor }
   })
   const hasPauses = groups.some(({ paused }) => paused !== undefined)
-  const rows = groups.map(({ group, workerCount, partitionCount, notRunning, paused = 0 }) => [
+  const rows = groups.map(({ group, workerCount, partitionCount, running = null, notRunning, paused = 0 }) => [
     group,
     workerCount,
     partitionCount,
     notRunning,
-    ...(hasPauses ? [paused] : []),
+    ...(hasPauses ? [paused, running] : []),
   ])
   const { output } = cluster
   output.result({ groups, isCut, isPartial }, () =>
-    tableLines(['GROUP', 'WORKERS', 'PARTITIONS', 'NOT RUNNING', ...(hasPauses ? ['PAUSED'] : [])], rows, { cellMax }),
+    tableLines(['GROUP', 'WORKERS', 'PARTITIONS', 'NOT RUNNING', ...(hasPauses ? ['PAUSED', 'RUNNING'] : [])], rows, {
+      cellMax,
+    }),
   )
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)
   if (groups.some(({ workerCount, notRunning }) => workerCount === 0 && notRunning > 0))
@@ -93,8 +95,8 @@ export function addRetireGroup(program: Command): void {
 }
 
 function groupLines(group: GroupStatus, limit: number): readonly string[] {
-  const { partitionCount, notRunning, paused = 0, workers, partitions } = group
-  const running = `${partitionCount - notRunning - paused} of ${partitionCount} partitions are running`
+  const { partitionCount, paused = 0, workers, partitions } = group
+  const running = `${countRunning(group)} of ${partitionCount} partitions are running`
   const unnamed = partitionCount - partitions.length
   const workerRows = workers.map((worker) => [
     ownerText(worker),
@@ -109,10 +111,10 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
   const partitionRows = partitions
     .toSorted((a, b) => isRunning(a) - isRunning(b) || compareNames(a.partition, b.partition))
     .slice(0, limit)
-    .map(({ partition, state, holder }) =>
+    .map(({ partition, holder, ...facts }) =>
       holder === null
-        ? [partition, state, null, null, null]
-        : [partition, state, ownerText(holder), holder.token, durationText(holder.heldMs)],
+        ? [partition, stateText(facts), null, null, null]
+        : [partition, stateText(facts), ownerText(holder), holder.token, durationText(holder.heldMs)],
     )
   return [
     `${printable(group.group)}: ${running}${paused > 0 ? `, ${paused} paused` : ''}`,
@@ -125,6 +127,20 @@ function groupLines(group: GroupStatus, limit: number): readonly string[] {
     ...(unnamed > 0 ? [`and ${unnamed} unassigned, whose names only the workers know`] : []),
     ...failureLines(group, limit),
   ]
+}
+
+/** Nodes before release 0.6.0 send no such count, and hide the state of a paused partition. */
+function countRunning({ running, partitionCount, notRunning, paused = 0, partitions }: GroupStatus): number {
+  const held = partitions.filter(
+    ({ state, holder, cause }) => state === 'paused' && holder !== null && cause === undefined,
+  )
+  return running ?? partitionCount - notRunning - paused + held.length
+}
+
+function stateText(partition: Omit<GroupStatus['partitions'][number], 'partition' | 'holder'>): string {
+  const { state, actualState = 'unassigned' } = partition
+  if (state === 'unassigned') return withheldText(partition) ?? state
+  return actualState === 'unassigned' ? state : `${state}, ${actualState === 'running' ? 'still running' : actualState}`
 }
 
 function pauseLines({ pauses = [], partitions }: GroupStatus): readonly string[] {

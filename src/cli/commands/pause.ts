@@ -12,9 +12,11 @@ import { ifAvailable } from '../common/diagnostics.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { duration, plainText, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
+import { describeMatches, findMatches, suggestScope } from '../common/scope-matches.ts'
+import type { Matches } from '../common/scope-matches.ts'
 import { durationText } from '../output/durations.ts'
-import { ownerText } from '../output/lock-tables.ts'
-import { printable, tableLines } from '../output/table.ts'
+import { pauseLines } from '../output/lock-tables.ts'
+import { printable } from '../output/table.ts'
 
 interface PauseFlags extends ConnectionFlags {
   readonly reason?: string
@@ -59,7 +61,7 @@ export function addPause(program: Command): void {
 }
 
 export function addResume(program: Command): void {
-  const command = withExamples(program.command('resume'), 'holdfast resume deploy/')
+  const command = withExamples(program.command('resume').alias('unpause'), 'holdfast resume deploy/')
     .summary('end a pause')
     .description(
       'End the pause that has exactly this scope, and grant its locks to their waiters in order. Other pauses and a quarantine stay in effect. Exits with 117 if only pauses with other scopes cover these locks.',
@@ -72,17 +74,24 @@ async function pause(cluster: Cluster, scope: string, flags: PauseFlags): Promis
   checkLockName(scope)
   const { output } = cluster
   const { reason, revoke, owner = defaultOwner(), waitTimeout: waitMs = flags.wait ? Infinity : 0 } = flags
-  const onPaused = (): void => {
+  // The search must not delay the pause, and must see the locks before their holders are revoked.
+  let matches = null as Matches | null
+  const onPaused = async (): Promise<void> => {
+    matches = await ifAvailable(findMatches(cluster, scope))
     if (waitMs > 0) output.remark(`${printable(scope)} is paused; waiting until no holder is left`)
   }
   const options = { reason, owner, durationMs: flags.for, revoke, waitMs, onPaused }
   const result = await pauseScope(cluster, scope, options).catch(explainWait)
-  output.result(result, () => [
+  const matched = matches === null ? null : describeMatches(matches)
+  output.result({ ...result, matches }, () => [
     printable(`${result.scope} is ${describePause(result)}`),
+    ...(matched === null ? [] : [printable(`it matches ${matched}`)]),
     ...(revoke ? [`revoked ${result.revoked} ${result.revoked === 1 ? 'holder' : 'holders'}`] : []),
     ...(waitMs > 0 ? ['no holder is left'] : []),
   ])
-  await warnOfMissingSlash(cluster, scope)
+  if (matches === null)
+    output.remark('could not check what the scope matches. Run `holdfast ls` and `holdfast jobs` to check it')
+  else if (matched === null) await warnOfNoMatch(cluster, scope)
 }
 
 function defaultOwner(): string {
@@ -97,13 +106,12 @@ function explainWait(cause: unknown): never {
   throw new Failure('not_acquired', `${printable(descriptionOf(cause))}. ${advice}`, { cause })
 }
 
-/** An operator who pauses `orders` may have meant the partitions or locks under `orders/`. */
-async function warnOfMissingSlash({ operations, output }: Cluster, scope: string): Promise<void> {
-  if (/[/*]$/.test(scope)) return
-  const page = await ifAvailable(operations.locks({ prefix: `${scope}/`, limit: 1 }, { timeoutMs: 2000 }))
-  const [below] = page?.locks ?? []
-  if (below !== undefined && below.pause === undefined)
-    output.remark(printable(`locks such as ${below.lock} are not paused. To pause those, use the prefix ${scope}/`))
+/** Only a warning, because a lock has no record while it is not in use, and may be paused in advance. */
+async function warnOfNoMatch(cluster: Cluster, scope: string): Promise<void> {
+  const similar = await suggestScope(cluster, scope)
+  const question = similar === null ? '' : ` Did you mean ${similar}?`
+  const undo = withLockName('If the scope is wrong, run `holdfast resume NAME`', scope)
+  cluster.output.remark(printable(`${scope} matches no job, no partition group and no lock in use.${question} ${undo}`))
 }
 
 async function list(cluster: Cluster, flags: PauseFlags): Promise<void> {
@@ -114,16 +122,7 @@ async function list(cluster: Cluster, flags: PauseFlags): Promise<void> {
       'the scope is missing. Name the lock or prefix to pause, or omit the flags to list the pauses',
     )
   const pauses = await cluster.operations.pauses()
-  const rows = pauses.map(({ scope, owner, identity, pausedAt, endsInMs, reason }) => [
-    scope,
-    ownerText(identity === null ? { owner } : { owner, identity }),
-    pausedAt.replace(/\.\d+Z$/, 'Z'),
-    endsInMs === null ? 'when resumed' : `in ${durationText(endsInMs)}`,
-    reason,
-  ])
-  cluster.output.result({ pauses }, () =>
-    rows.length === 0 ? ['nothing is paused'] : tableLines(['SCOPE', 'PAUSED BY', 'SINCE', 'ENDS', 'REASON'], rows),
-  )
+  cluster.output.result({ pauses }, () => (pauses.length === 0 ? ['nothing is paused'] : pauseLines(pauses)))
 }
 
 async function resume(cluster: Cluster, scope: string): Promise<void> {

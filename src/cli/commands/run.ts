@@ -40,7 +40,7 @@ import { signalCode, SignalHandler } from '../supervise/signals.ts'
 import { printable } from '../output/table.ts'
 import { commandAfterDashes, prepare, runUnderLock } from '../supervise/under-lock.ts'
 import type { PreparedCommand, UnderLockOptions } from '../supervise/under-lock.ts'
-import { holderState, ownerText } from '../output/lock-tables.ts'
+import { holderState, ownerText, withheldText } from '../output/lock-tables.ts'
 
 export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLimitFlags, MultiLockFlags {
   readonly ttl: number
@@ -332,8 +332,9 @@ async function isPaused(client: LockClient, name: string, signal: AbortSignal): 
 
 async function waitReason(client: LockClient, name: string, signal: AbortSignal): Promise<string | null> {
   try {
-    const [holder] = (await client.inspect(name, { signal, timeoutMs: quietMs })).holders
-    if (holder === undefined) return null
+    const lock = await client.inspect(name, { signal, timeoutMs: quietMs })
+    const [[holder], withheld] = [lock.holders, withheldText(lock)]
+    if (holder === undefined) return withheld === null ? null : `waiting: ${printable(name)} is ${withheld}`
     if (isEnclosingRun(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
     const state = holderState(holder)
     if (holder.mode === 'resting') return `waiting: ${printable(name)} is ${state}`

@@ -1,9 +1,10 @@
-// `holdfast status`: prints a table of all nodes, warns about shortages, limits, pending upgrades and access control problems,
+// `holdfast status`: prints a table of all nodes, warns about shortages, limits, pauses, pending upgrades and access control problems,
 // and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
+import { describePause } from '../../base/pause-text.ts'
 import { features, isRecord, isString } from '../../client/internal.ts'
-import type { Environment } from '../../client/internal.ts'
+import type { Environment, Pause } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
 import { withCluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -17,11 +18,12 @@ import {
 } from '../common/member-configs.ts'
 import { groupByMessage, leaderOf, nodeHeader, nodeRows } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
-import { queryNodes, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
+import { queryNodes, queryPauses, checkAdmitted, checkOneCluster } from '../common/nodes.ts'
 import { probe } from '../common/probe.ts'
 
 /** The timeout for querying a node. It is short because a healthy node responds immediately. */
 const responseMaxMs = 2000
+const pausesShown = 5
 
 const notInForce =
   'some configuration failed to reload. Correct it before you restart a node, which may not start with it'
@@ -40,14 +42,18 @@ export function addStatus(program: Command): void {
     const timeoutMs = Math.min(responseMaxMs, flags.timeout)
     const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
-    const configs = await readMemberConfigs(environment, nodes, timeoutMs)
+    const [configs, pauses] = await Promise.all([
+      readMemberConfigs(environment, nodes, timeoutMs),
+      queryPauses(environment, nodes, timeoutMs),
+    ])
     const [configErrors, differences] = [configErrorRemarks(configs), differenceRemarks(configs)]
     const leader = leaderOf(nodes)
-    output.result({ leader, nodes }, () => statusLines(nodes))
+    output.result({ leader, nodes, pauses }, () => statusLines(nodes))
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
     for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
     for (const remark of quarantineRemarks(nodes, leader)) output.remark(remark)
+    for (const remark of pauseRemarks(pauses, leader)) output.remark(remark)
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
@@ -133,6 +139,15 @@ function quarantineRemarks(nodes: readonly NodeStatus[], leader: string | null):
       ? `the cluster is in quarantine after a recovery, and grants no lock for another ${durationText(allLocksMs)}. See \`holdfast quarantine --help\``
       : `some locks are in quarantine after a recovery, for up to ${durationText(remainingMs)}. \`holdfast quarantine\` lists them`,
   ]
+}
+
+function pauseRemarks(pauses: readonly Pause[] | undefined, leader: string | null): readonly string[] {
+  if (pauses === undefined)
+    return leader === null ? [] : ['could not read the pauses; run `holdfast pause` to list them']
+  const remarks = pauses.slice(0, pausesShown).map((pause) => printable(`${pause.scope} is ${describePause(pause)}`))
+  if (pauses.length > pausesShown)
+    remarks.push(`there are ${pauses.length} pauses; run \`holdfast pause\` to list them`)
+  return remarks
 }
 
 /**

@@ -11,7 +11,7 @@ import type { Cluster } from '../common/connection.ts'
 import { ifAvailable, readDeadlocks } from '../common/diagnostics.ts'
 import { count, intervalOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { queryNodes } from '../common/nodes.ts'
+import { queryNodes, queryPauses } from '../common/nodes.ts'
 import { SignalHandler } from '../supervise/signals.ts'
 import { screenOf } from '../output/top-screen.ts'
 import type { Line, Size, Snapshot } from '../output/top-screen.ts'
@@ -33,7 +33,7 @@ export function addTop(program: Command): void {
   const command = withExamples(program.command('top'), 'holdfast top', 'holdfast top --once')
     .summary('show a live view of nodes, held locks and queues')
     .description(
-      `Show a live view of the nodes, suspected deadlocks, the longest-held locks and the longest queues. Only the first ${locksMax} locks by name are read. Press q to quit.`,
+      `Show a live view of the nodes, pauses, suspected deadlocks, the longest-held locks and the longest queues. Only the first ${locksMax} locks by name are read. Press q to quit.`,
     )
     .addOption(intervalOption('refresh interval'))
     .addOption(
@@ -79,7 +79,9 @@ async function takeSnapshot(cluster: Cluster, signal: AbortSignal): Promise<Snap
   const learned = cluster.operations.endpoints.filter((url) => !endpoints.includes(url))
   const nodes =
     learned.length > 0 && configured.every(({ kind }) => kind === 'silent') ? await query(learned) : configured
-  return { at: new Date(), monotonicMs: performance.now(), nodes, locks: items, isCut, deadlocks: found?.deadlocks }
+  const [at, monotonicMs] = [new Date(), performance.now()]
+  const pauses = await queryPauses(separate.environment, nodes, responseMaxMs)
+  return { at, monotonicMs, nodes, locks: items, isCut, deadlocks: found?.deadlocks, pauses }
 }
 
 /**

@@ -17,6 +17,9 @@ import type { Checked, ReadOptions } from '../../client/internal.ts'
 import type { Cluster, PageRequest } from './connection.ts'
 import { Failure } from './failures.ts'
 
+/** The options of a read that only adds a hint, and so must not delay the command for long. */
+export const hint = { timeoutMs: 2000 }
+
 const isBoolean = (value: unknown): value is boolean => typeof value === 'boolean'
 const party = { owner: orNull(isString), session: orNull(isString), identity: orAbsent(isString) }
 const isParty = shapeOf(party)
@@ -24,6 +27,7 @@ const summary = {
   group: isString,
   workerCount: isCount,
   partitionCount: isCount,
+  running: orAbsent(isCount),
   notRunning: isCount,
   paused: orAbsent(isCount),
 }
@@ -47,6 +51,8 @@ const isWorker = shapeOf({
 const isPartition = shapeOf({
   partition: isString,
   state: isString,
+  actualState: orAbsent(isString),
+  withheldBy: orAbsent(isString),
   cause: orAbsent(isString),
   holder: orNull(shapeOf({ ...party, token: isCount, heldMs: isCount })),
 })
@@ -82,9 +88,11 @@ const isHistoryView = acceptingApiType<Static<typeof api.LastEvents>>()(shapeOf(
 
 export type GroupStatus = Checked<typeof isGroupView>
 
-export function readGroups(cluster: Cluster, { limit, cursor }: PageRequest) {
-  const path = `/v1/partitions?limit=${limit}${cursor === undefined ? '' : `&cursor=${cursor}`}`
-  return cluster.get(path, { check: isGroupsView, feature: 'partitions' })
+export function readGroups(cluster: Cluster, page: PageRequest & { readonly prefix?: string }, options?: ReadOptions) {
+  const query = new URLSearchParams(
+    Object.entries(page).map(([name, value]): [string, string] => [name, String(value)]),
+  )
+  return cluster.get(`/v1/partitions?${query.toString()}`, { check: isGroupsView, feature: 'partitions' }, options)
 }
 
 export function readGroup(cluster: Cluster, name: string, options?: ReadOptions) {

@@ -1,7 +1,16 @@
 // Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ExchangeError, isClusterView, isTlsFailure, parseRejection } from '../../client/internal.ts'
-import type { ClusterStatus, Environment } from '../../client/internal.ts'
+import {
+  ExchangeError,
+  features,
+  isClusterView,
+  isPause,
+  isTlsFailure,
+  listOf,
+  parseRejection,
+  shapeOf,
+} from '../../client/internal.ts'
+import type { ClusterStatus, Environment, Pause } from '../../client/internal.ts'
 import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'
@@ -98,6 +107,26 @@ const reasons: Readonly<Record<ExchangeError['kind'], string>> = {
   silent: 'no answer',
   bad_answer: 'not Holdfast',
   aborted: 'not asked',
+}
+
+const hasPauses = shapeOf({ pauses: listOf(isPause) })
+
+/**
+ * Asks one of the nodes that responded for its pauses, preferably the leader. This needs no quorum. Resolves to undefined
+ * if the node does not report them.
+ */
+export async function queryPauses(
+  environment: Environment,
+  nodes: readonly NodeStatus[],
+  timeoutMs: number,
+): Promise<readonly Pause[] | undefined> {
+  const answered = nodes.filter((node) => node.kind === 'answered')
+  const asked = answered.find(({ view }) => view.self === view.leader) ?? answered[0]
+  if (asked === undefined) return undefined
+  if ((asked.view.version ?? 1) < features.pause.needs.version) return []
+  const request = { endpoint: asked.url, path: '/v1/pauses?consistency=stale', timeoutMs }
+  const body = (await probe(environment, request).catch(() => null))?.body
+  return hasPauses(body) ? body.pauses : undefined
 }
 
 /** Throws a `Failure` if no node returned its view and at least one denied access or rejected the request. */

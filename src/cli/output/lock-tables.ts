@@ -7,6 +7,7 @@ import type {
   SessionPage,
   SessionStatus,
   MultiLockWaiter,
+  Pause,
   Waiter,
 } from '../../client/internal.ts'
 import { describePause } from '../../base/pause-text.ts'
@@ -36,6 +37,33 @@ const waitReasons = new Map([
   ['queue', 'earlier waiters'],
 ])
 
+const withheldStates = new Map([
+  ['pause', 'paused'],
+  ['quarantine', 'in quarantine'],
+  ['cooldown', 'in cooldown'],
+  ['backoff', 'in backoff'],
+])
+
+/** Says why a lock is not granted even when it is free, or returns null. Nodes of release 0.5.0 report only a pause. */
+export function withheldText(view: {
+  readonly withheldBy?: string | undefined
+  readonly pause?: Pause | undefined
+}): string | null {
+  const reason = view.withheldBy ?? (view.pause === undefined ? null : 'pause')
+  return reason === null ? null : (withheldStates.get(reason) ?? reason)
+}
+
+export function pauseLines(pauses: readonly Pause[], format: { cellMax?: number } = {}): readonly string[] {
+  const rows = pauses.map(({ scope, owner, identity, pausedAt, endsInMs, reason }) => [
+    scope,
+    ownerText(identity === null ? { owner } : { owner, identity }),
+    pausedAt.replace(/\.\d+Z$/, 'Z'),
+    endsInMs === null ? 'when resumed' : `in ${durationText(endsInMs)}`,
+    reason,
+  ])
+  return tableLines(['SCOPE', 'PAUSED BY', 'SINCE', 'ENDS', 'REASON'], rows, format)
+}
+
 /** Counts a lock's waiters: those in its queue plus the multi-lock waiters, which are not queued. */
 export function waiterCount({ queueLength, severalCount = 0 }: LockSummary): number {
   return queueLength + severalCount
@@ -59,7 +87,7 @@ export function holderState(holder: Holder): string | null {
 function waitsForText(waiter: Waiter | MultiLockWaiter, { pause }: LockStatus): string | null {
   if ('busy' in waiter) return waiter.busy.length === 0 ? 'another lock' : waiter.busy.join(', ')
   if (pause !== undefined) return 'pause'
-  const { waitsFor } = waiter
+  const waitsFor = waiter.withheldBy ?? waiter.waitsFor
   return waitsFor === undefined ? null : (waitReasons.get(waitsFor) ?? waitsFor)
 }
 
@@ -106,8 +134,8 @@ export function lockRow(summary: LockSummary): readonly Cell[] {
     holders: [holder],
   } = summary
   const queueLength = waiterCount(summary)
-  if (holder === undefined)
-    return [lock, summary.pause === undefined ? null : '(paused)', null, null, null, queueLength]
+  const withheld = withheldText(summary)
+  if (holder === undefined) return [lock, withheld === null ? null : `(${withheld})`, null, null, null, queueLength]
   return [lock, holderText(summary), holder.token, durationText(holder.heldMs), expiryText(holder), queueLength]
 }
 
@@ -133,7 +161,8 @@ export function lockLines(now: LockStatus): readonly string[] {
   const lines = [...tableLines([...lockHeader, 'STATE'], [[...lockRow(now), state]]), ...holderLines(now)]
   const metadata = holders[0]?.metadata ?? null
   if (now.pause !== undefined) lines.push('', printable(`${now.pause.scope} is ${describePause(now.pause)}`))
-  else if (holders.length === 0) lines.push('', 'free')
+  else if (holders.length === 0)
+    lines.push('', now.withheldBy === undefined ? 'free' : `free, but ${withheldText(now)}`)
   if (metadata !== null) lines.push('', ...tableLines(['METADATA'], [[JSON.stringify(metadata)]]))
   return [...lines, ...waiterLines(now)]
 }

@@ -1,11 +1,21 @@
-// Renders the screen of `holdfast top` as a pure function of a snapshot: the nodes, the longest-held locks and the
+// Renders the screen of `holdfast top` as a pure function of a snapshot: the nodes, the pauses, the longest-held locks and the
 // longest queues.
+import type { Pause } from '../../client/internal.ts'
 import { durationText } from './durations.ts'
 import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
 import type { NodeStatus } from './node-status.ts'
 import { truncate, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
-import { deadlockLines, holderState, holderText, lockHeader, lockRow, waiterCount } from './lock-tables.ts'
+import {
+  deadlockLines,
+  holderState,
+  holderText,
+  lockHeader,
+  lockRow,
+  pauseLines,
+  waiterCount,
+  withheldText,
+} from './lock-tables.ts'
 import type { Deadlock, LockSummary } from './lock-tables.ts'
 
 export interface Snapshot {
@@ -17,8 +27,9 @@ export interface Snapshot {
   readonly locks: readonly LockSummary[] | null
   /** Whether there are more locks than were read. */
   readonly isCut: boolean
-  /** Absent if the cluster did not report them. */
+  /** These two are absent if the cluster did not report them. */
   readonly deadlocks?: readonly Deadlock[] | undefined
+  readonly pauses?: readonly Pause[] | undefined
 }
 
 export interface Size {
@@ -33,12 +44,19 @@ export interface Line {
 
 /** The maximum width of a table cell on a terminal. Wider cells are truncated. */
 const cellMaxOnTerminal = 40
+const pausesShown = 3
 
 /** Renders one frame. `before` is the previous snapshot, used to compute rates, or null for the first frame. */
 export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): readonly Line[] {
   const cellMax = size.columns === Infinity ? Infinity : cellMaxOnTerminal
   const nodes = tableLines(nodeHeader, nodeRows(now.nodes), { cellMax })
   const lines: Line[] = [title(headline(now, before)), plain(''), ...titled(nodes)]
+  const { pauses = [] } = now
+  if (pauses.length > 0) {
+    const rest = pauses.length > pausesShown ? '; run `holdfast pause` to list them all' : ''
+    lines.push(plain(''), title(`PAUSES ${pauses.length}${rest}`))
+    lines.push(...titled(pauseLines(pauses.slice(0, pausesShown), { cellMax })))
+  }
   if (now.locks === null) {
     lines.push(plain(''), plain('Cannot list locks and queues: the cluster is unavailable.'))
     return fit(lines, size)
@@ -93,7 +111,7 @@ function queueCells(summary: LockSummary): readonly Cell[] {
   const [lock, queueLength] = [summary.lock, waiterCount(summary)]
   const [holder] = summary.holders
   const free = summary.severalCount === undefined ? null : 'free, requested by a multi-lock'
-  if (holder === undefined) return [lock, queueLength, null, null, null, free]
+  if (holder === undefined) return [lock, queueLength, null, null, null, withheldText(summary) ?? free]
   return [lock, queueLength, holderText(summary), holder.token, durationText(holder.heldMs), holderState(holder)]
 }
 

@@ -13,7 +13,7 @@ type HeldLock = LockPage['locks'][number]
 type Options = Omit<PauseOptions, 'signal'> &
   OperationOptions & {
     /** Called when the pause is in effect, before its holders are revoked or awaited. */
-    readonly onPaused?: (pause: Pause) => void
+    readonly onPaused?: (pause: Pause) => Promise<void>
   }
 
 interface PauseDeps {
@@ -29,7 +29,7 @@ const revokedPerCall = 2000
 
 export async function pauseScope(deps: PauseDeps, scope: string, options: Options): Promise<PauseResult> {
   const pause = await deps.operations.pause(scope, options)
-  options.onPaused?.(pause)
+  await options.onPaused?.(pause)
   const revoked = options.revoke === true ? await revokeHolders(deps, pause, options) : 0
   if ((options.waitMs ?? 0) > 0) await waitForHolders(deps, pause, options)
   return { ...pause, revoked }
