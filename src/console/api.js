@@ -3,7 +3,7 @@ import { storedKey } from './access-key.js'
 
 const timeoutMs = 10_000
 
-/** A failed API call. `code` is the API's error code, or `unreachable` if no node responded. */
+/** A failed API call. `code` is the API's error code, `unreachable` if no node responded, or `incomplete` if only some calls of an action succeeded. */
 export class ApiError extends Error {
   /** @param {{ code: string, detail: string, reason?: string }} problem */
   constructor({ code, detail, reason }) {

@@ -1,5 +1,5 @@
-// The cluster overview page. Problems come first: warnings, expiring certificates, deadlocks, idle partitions, failed jobs
-// and contended locks.
+// The cluster overview page. Problems come first: warnings, expiring certificates, pauses, deadlocks, idle partitions and
+// failed jobs. The members follow, and then the load.
 import { html } from './preact.js'
 import { badge, bar, Card, definitionList, empty, loaded, Title } from './components.js'
 import { copyable } from './copy-button.js'
@@ -33,16 +33,16 @@ export function ClusterPage({ cluster: live, caller }) {
       (cluster) => html`
         ${warnings(cluster).map((warning) => html`<p class="notice warn">${warning}</p>`)}
         <${ExpiringCertificates} ...${cluster} />
-        <${Totals} ...${cluster} />
         <${Pauses} caller=${caller} />
         <${Deadlocks} />
         <${IdlePartitions} />
         <${FailedJobs} />
+        <${Members} cluster=${cluster} />
+        ${cluster.access.mode !== 'open' && html`<${Quotas} />`}
+        <${Totals} ...${cluster} />
         <${Card} title="Most contended locks" note=${html`<a href=${contendedLink}>View all</a>`}>
           ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
         <//>
-        ${cluster.access.mode !== 'open' && html`<${Quotas} />`}
-        <${Members} cluster=${cluster} />
         ${definitionList({
           Term: number(cluster.term),
           'Commit index': number(cluster.commitIndex),
@@ -126,10 +126,14 @@ function footnote(count, partial) {
   return cut || partial ? html`<p class="more">${[cut, partial].filter(Boolean).join(' ')}</p>` : null
 }
 
-/** Returns warnings about configuration, lag, resources, divergence and pending upgrades. @param {Cluster} cluster */
+/** Returns warnings about a quarantine, configuration, lag, resources, divergence and pending upgrades. @param {Cluster} cluster */
 function warnings(cluster) {
-  const { members, memory, upgrade, digest } = cluster
+  const { members, memory, upgrade, digest, quarantine } = cluster
   const all = []
+  if (quarantine)
+    all.push(
+      `After a recovery, ${quarantine.allLocksMs === 0 ? 'some' : 'all'} locks are in quarantine and are not granted. It ends in ${duration(quarantine.remainingMs)}.`,
+    )
   for (const member of members) {
     const { id, shortOf, slowness, reachable, configErrors = [] } = member
     for (const { source, detail } of configErrors) all.push(`On ${id}, ${source} failed to reload: ${detail}.`)

@@ -23,9 +23,9 @@ export function Title({ text, below, copyLabel, children }) {
     </div>`
 }
 
-/** @param {{ title?: string, note?: View, children: unknown }} props */
-export function Card({ title, note, children }) {
-  return html`<section class="card">
+/** A `tone` makes the card stand out. @param {{ title?: string, note?: View, tone?: Tone, children: unknown }} props */
+export function Card({ title, note, tone, children }) {
+  return html`<section class=${tone ? `card tinted ${tone}` : 'card'}>
     ${
       title &&
       html`<div class="caption">
@@ -79,6 +79,11 @@ export function bar(share) {
  */
 export function Name({ text }) {
   return html`<bdi>${text.split(/(?<=\/)/).map((part, index) => [index === 0 ? null : html`<wbr />`, part])}</bdi>`
+}
+
+/** Run names are often dates, which must not wrap at their hyphens. @param {string} name */
+export function runName(name) {
+  return html`<span class="run"><${Name} text=${name} /></span>`
 }
 
 /** @param {string} name */

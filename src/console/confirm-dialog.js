@@ -9,19 +9,20 @@ import { refresh } from './live.js'
 /**
  * A modal dialog that is open while it is mounted. `action` may throw an ApiError and must be safe to retry,
  * unless it `startsWork`. Such an action takes nothing from a holder, so it needs no reason. `tone` is good for a safe action.
- * @param {{ label: string, startsWork?: boolean, checkFirst?: string, tone?: 'good' | 'bad', children: unknown, action: (reason: string) => Promise<unknown>, onClose: () => void }} props
+ * `fields` are further controls, whose values `action` gets as its second argument.
+ * @param {{ label: string, startsWork?: boolean, checkFirst?: string, tone?: 'good' | 'bad', fields?: unknown, children: unknown, action: (reason: string, form: FormData) => Promise<unknown>, onClose: () => void }} props
  */
 export function ConfirmDialog({
   label,
   startsWork = false,
   checkFirst = 'the runs',
   tone = 'bad',
+  fields,
   children,
   action,
   onClose,
 }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null))
-  const reason = useRef(/** @type {HTMLInputElement | null} */ (null))
   const [failure, fail] = useState(/** @type {ApiError | null} */ (null))
   const [isPending, setPending] = useState(false)
   useLayoutEffect(() => dialog.current?.showModal(), [])
@@ -29,7 +30,8 @@ export function ConfirmDialog({
   const confirm = async (/** @type {Event} */ event) => {
     event.preventDefault()
     setPending(true)
-    await action(reason.current?.value.trim() ?? '').then(close, fail)
+    const form = new FormData(/** @type {HTMLFormElement} */ (event.currentTarget))
+    await action(/** @type {string | null} */ (form.get('reason'))?.trim() ?? '', form).then(close, fail)
     setPending(false)
     refresh()
   }
@@ -38,7 +40,8 @@ export function ConfirmDialog({
     <form onSubmit=${confirm}>
       <h2 id="question">${label}?</h2>
       <div id="consequence">${children}</div>
-      ${startsWork ? null : html`<label>Reason<input required pattern=".*[^ ].*" maxlength="256" autocomplete="off" ref=${reason} /></label>`}
+      ${startsWork ? null : html`<label>Reason<input required pattern=".*[^ ].*" maxlength="256" autocomplete="off" name="reason" /></label>`}
+      ${fields}
       <p role="alert" class="failure">${failure && outcomeOf(failure, startsWork ? checkFirst : null)}</p>
       <div class="choice">
         <button type="button" onClick=${close}>${isSettled ? 'Close' : 'Cancel'}</button>
@@ -53,6 +56,7 @@ export function ConfirmDialog({
  * @param {string | null} checkFirst what to check before a retry; null if a retry is safe
  */
 function outcomeOf({ code, message, reason }, checkFirst) {
+  if (code === 'incomplete') return message
   if (code === 'unreachable' || code === 'outcome_unknown')
     return `The outcome is unknown. ${checkFirst === null ? 'It is safe to retry.' : `Check ${checkFirst} before you try again.`}`
   if (code !== 'token_stale') return `The request was rejected. ${sentence(message)}`

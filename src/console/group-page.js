@@ -2,10 +2,10 @@
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, Name, sessionLink, Title } from './components.js'
 import { duration, number, pluralize } from './format.js'
-import { ownerName } from './holders.js'
+import { ownerName, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
-import { PauseButton, PauseNotice } from './pauses.js'
+import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
 import { collator, table } from './table.js'
 
@@ -24,7 +24,7 @@ const partitionStates = {
   unresponsive: ['bad', 'Its worker does not respond. It moves when the session expires.'],
   hung: ['bad', 'Its work hangs, and no other worker has room. Restart the worker.'],
   unassigned: ['bad', 'No worker holds it. If it stays, add a worker or raise maxPartitions.'],
-  paused: ['warn', 'It starts again when it is resumed.'],
+  paused: ['warn', ''],
 }
 
 /** @type {Record<Group['workers'][number]['state'], [Tone, string]>} */
@@ -43,11 +43,12 @@ export function GroupPage({ query, caller }) {
   /** @type {import('./live.js').Live<Group>} */
   const live = useLive((read) => read(path), [path])
   const isKnown = live.data !== null && live.data.partitionCount > 0
-  const mayPause = isKnown && live.data?.paused !== live.data?.partitionCount
+  const isPaused = live.data?.paused === live.data?.partitionCount
+  const isRunning = live.data?.partitions.some(({ holder }) => holder !== null)
   return html`
     <${Title} text=${name} below="Partitions" copyLabel="group name">
       ${isKnown && live.data ? runningBadge(live.data) : null}
-      ${mayPause ? html`<${PauseButton} scope=${`${name}/partitions/`} caller=${caller} />` : null}
+      ${isKnown ? html`<${PauseButton} scope=${`${name}/partitions/`} caller=${caller} isPaused=${isPaused} isRunning=${isRunning} />` : null}
     <//>
     ${loaded(live, (group) =>
       isKnown
@@ -89,7 +90,7 @@ function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0,
         ? null
         : table({ label: title, rows, keyOf: ({ partition }) => partition, count: affected.length }, [
             { title: 'Partition', cell: (row) => partitionLink(group, row) },
-            { title: 'State', kind: 'unlabeled', cell: ({ state }) => badge(partitionStates[state][0], state) },
+            { title: 'State', kind: 'unlabeled', cell: stateBadge },
             { title: 'Worker', cell: workerName },
             {
               title: 'Explanation',
@@ -103,11 +104,18 @@ function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0,
 }
 
 /** @param {Partition} partition */
-function explanation({ state, cause, holder }) {
+function stateBadge({ state, actualState = 'unassigned' }) {
+  if (actualState === 'running') return pausedBadge(true)
+  return badge(partitionStates[state][0], actualState === 'unassigned' ? state : `${state}, ${actualState}`)
+}
+
+/** @param {Partition} partition */
+function explanation({ state, withheldBy, cause, ...partition }) {
+  const actualState = partition.actualState ?? state
   if (cause !== undefined) return `Its work keeps failing: ${cause}`
-  return state === 'paused' && holder !== null
-    ? 'Its work still runs. To stop it, revoke its lock.'
-    : partitionStates[state][1]
+  if (actualState === 'running') return 'Its work continues until its lock is revoked.'
+  if (actualState === 'unassigned' && withheldBy !== undefined) return `It waits for ${withheldUntil[withheldBy]}.`
+  return partitionStates[actualState][1]
 }
 
 /** @param {Group} group */
@@ -154,11 +162,14 @@ const lastError = {
 }
 
 /** @param {Group} group */
-function Running({ group, partitions, partitionCount }) {
+function Running({ group, partitions, partitionCount, paused }) {
   const running = partitions.filter(({ state }) => state === 'running')
   if (running.length === 0) return null
   const content = { label: 'Running', rows: firstRows(running), count: running.length }
-  return html`<${Card} title="Running" note=${`${number(running.length)} of ${number(partitionCount)}`}>
+  return html`<${Card}
+    title=${paused ? 'Running and not paused' : 'Running'}
+    note=${`${number(running.length)} of ${number(partitionCount)}`}
+  >
     ${table({ ...content, keyOf: ({ partition }) => partition }, [
       { title: 'Partition', cell: (row) => partitionLink(group, row) },
       { title: 'Worker', cell: ({ holder }) => holder && ownerName(holder) },

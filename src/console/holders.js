@@ -70,6 +70,14 @@ export function endText({ expiresInMs, endsInMs = Infinity, neverExpires }) {
   return `in ${duration(expiresInMs)} unless renewed${latest}`
 }
 
+/** For each reason why a lock is withheld, what its waiters wait for. */
+export const withheldUntil = {
+  pause: 'the end of the pause',
+  quarantine: 'the end of the quarantine',
+  cooldown: 'the end of the cooldown',
+  backoff: 'the end of the backoff',
+}
+
 /** For each end reason, the phrase that is displayed after the holder's name. */
 export const endReasons = {
   released: 'released the lock',

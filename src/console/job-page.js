@@ -2,12 +2,12 @@
 import { html, useState } from './preact.js'
 import { mayOperate } from './access-key.js'
 import { call } from './api.js'
-import { badge, Card, definitionList, empty, loaded, Name, Title } from './components.js'
+import { badge, Card, definitionList, empty, loaded, Name, runName, Title } from './components.js'
 import { ConfirmDialog } from './confirm-dialog.js'
 import { duration, pluralize, timestamp } from './format.js'
 import { ownerName } from './holders.js'
 import { useLive } from './live.js'
-import { PauseButton, PauseNotice } from './pauses.js'
+import { PauseButton, PauseNotice, pausedBadge, withheldBadge } from './pauses.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
@@ -19,15 +19,17 @@ export function JobPage({ query, caller }) {
   const name = query.get('name') ?? ''
   /** @type {import('./live.js').Live<Job>} */
   const live = useLive((read) => read(`v1/jobs/${encodeURIComponent(name)}`), [name])
-  const { waiting = 0, schedule, pause } = live.data ?? {}
+  const { waiting = 0, schedule, pause, withheldBy } = live.data ?? {}
+  const isRunning = live.data?.runs[0]?.state === 'running'
   const [chosen, choose] = useState(/** @type {{ run: string | null } | null} */ (null))
   // A cluster that reports no schedule field cannot start runs either.
   /** @type {OnStart} */
   const onStart = mayOperate(caller, name) && schedule !== undefined ? (run) => choose({ run }) : null
   return html`
     <${Title} text=${name} below="Jobs" copyLabel="job name">
-      ${waiting === 0 ? null : badge('warn', pluralize(waiting, 'waiter'))}
-      ${live.data && !pause && html`<${PauseButton} scope=${name} caller=${caller} />`}
+      ${pause ? pausedBadge(isRunning) : withheldBy && withheldBadge(withheldBy)}
+      ${waiting === 0 ? null : badge(withheldBy ? 'plain' : 'warn', pluralize(waiting, 'waiter'))}
+      ${live.data && html`<${PauseButton} scope=${name} caller=${caller} isPaused=${pause !== undefined} isRunning=${isRunning} />`}
     <//>
     <${PauseNotice} pause=${pause} caller=${caller} />
     ${schedule && scheduleCard(schedule, onStart, pause !== undefined)}
@@ -46,7 +48,7 @@ export function JobPage({ query, caller }) {
  */
 function scheduleCard({ dueAt, overdue, requested }, onStart, isPaused) {
   const due = html`${overdue ? 'A run was due at' : 'The next run is due at'} <b>${timestamp(dueAt)}</b>`
-  const names = requested.map((run, index) => [index === 0 ? null : ', ', html`<${Name} text=${run} />`])
+  const names = requested.map((run, index) => [index === 0 ? null : ', ', runName(run)])
   return html`<${Card}>
     <div class="lead">
       <p>${isPaused ? 'After the resume, the latest due run starts. Earlier runs are skipped.' : due}</p>
@@ -110,7 +112,7 @@ function runTable(runs, onStart) {
         : null,
   }
   return table({ label: 'Runs', rows: runs, keyOf: ({ token }) => token }, [
-    { title: 'Run', cell: ({ name }) => html`<b><${Name} text=${name} /></b>` },
+    { title: 'Run', cell: ({ name }) => html`<b>${runName(name)}</b>` },
     runColumns.state,
     { title: 'Attempt', cell: ({ attempt, maxAttempts }) => `${attempt} of ${maxAttempts}` },
     runColumns.owner,
@@ -134,7 +136,7 @@ function failureCard(runs) {
   if (rows.length === 0) return null
   return html`<${Card} title="Failed attempts">
     ${table({ label: 'Failed attempts', rows: rows.slice(0, failuresShown), keyOf: ({ key }) => key }, [
-      { title: 'Run', cell: ({ name }) => html`<b><${Name} text=${name} /></b>` },
+      { title: 'Run', cell: ({ name }) => html`<b>${runName(name)}</b>` },
       { title: 'Attempt', cell: ({ attempt, counted }) => (counted ? `${attempt}` : `${attempt} (not counted)`) },
       { title: 'Owner', cell: ({ owner }) => (owner === null ? null : html`<${Name} text=${owner} />`) },
       { title: 'Ended', kind: 'quiet', cell: ({ endedAt }) => timestamp(endedAt) },

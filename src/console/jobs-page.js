@@ -1,22 +1,22 @@
 // The jobs page: lists locks acquired with `once`, each with its latest run and its schedule.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.js'
+import { badge, Card, empty, loaded, lockLink, runName, Title } from './components.js'
 import { number, timestamp } from './format.js'
 import { hasFailed, overdueBadge, runColumns } from './job-page.js'
 import { pageParams, Pager, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
-import { pausedBadge } from './pauses.js'
+import { pausedBadge, Pauses } from './pauses.js'
 import { table } from './table.js'
 
-/** @import { Jobs, JobSummary, Run } from './responses.d.ts' */
+/** @import { Caller, Jobs, JobSummary, Run } from './responses.d.ts' */
 
 /** The API cannot filter jobs by state, so the console searches this many for each page of failed jobs. */
 export const jobsSearchedMax = 1000
 const failuresPerPage = 100
 const views = { All: { only: null }, Failed: { only: 'failed' } }
 
-/** @param {{ query: URLSearchParams }} props */
-export function JobsPage({ query }) {
+/** @param {{ query: URLSearchParams, caller: Caller }} props */
+export function JobsPage({ query, caller }) {
   const { prefix, cursor, sort } = pageParams(query)
   const onlyFailed = query.get('only') === 'failed'
   const live = useJobs({ prefix, cursor }, { onlyFailed })
@@ -32,6 +32,7 @@ export function JobsPage({ query }) {
       <${Switch} options=${views} current=${onlyFailed ? 'Failed' : 'All'} />
       <${Search} prefix=${prefix} />
     <//>
+    ${onlyFailed && html`<${Pauses} caller=${caller} />`}
     <${Card}>${loaded(live, ({ jobs }) => (jobs.length === 0 ? none : jobTable(jobs, sort)))}<//>
     <${Pager} cursor=${cursor} next=${next} isSorted=${sort !== ''} />
   `
@@ -78,12 +79,12 @@ export function jobTable(jobs, sort) {
   const state = ofLastRun(runColumns.state)
   return table({ label: 'Jobs', rows: jobs, keyOf: ({ job }) => job, sort }, [
     { title: 'Job', cell: ({ job }) => lockLink(job, 'job'), sort: { id: 'name', by: ({ job }) => job } },
-    ofLastRun({ title: 'Last run', cell: ({ name }) => html`<${Name} text=${name} />` }),
+    ofLastRun({ title: 'Last run', cell: ({ name }) => runName(name) }),
     {
       title: state.title,
       cell: (job) =>
         job.pause
-          ? pausedBadge()
+          ? pausedBadge(job.last?.state === 'running')
           : job.schedule?.overdue
             ? overdueBadge()
             : (state.cell(job) ?? badge('plain', 'no runs')),

@@ -8,10 +8,10 @@ import { copyable } from './copy-button.js'
 import { Deadlocks } from './deadlocks.js'
 import { duration, number, pluralize } from './format.js'
 import { History } from './history.js'
-import { endText, livenessBadge, modeText, ownerName } from './holders.js'
+import { endText, livenessBadge, modeText, ownerName, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { waiterCount } from './locks-page.js'
-import { PauseButton, PauseNotice } from './pauses.js'
+import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
@@ -29,7 +29,8 @@ export function LockPage({ query, caller }) {
   const [chosen, choose] = useState(/** @type {HolderAction | null} */ (null))
   return html`
     <${Title} text=${name} below="Locks" copyLabel="lock name">
-      ${live.data && !live.data.pause && html`<${PauseButton} scope=${name} caller=${caller} />`}
+      ${live.data?.pause && pausedBadge()}
+      ${live.data && html`<${PauseButton} scope=${name} caller=${caller} isPaused=${live.data.pause !== undefined} />`}
     <//>
     ${loaded(
       live,
@@ -49,7 +50,8 @@ export function LockPage({ query, caller }) {
 /** @param {{ lock: Lock, onAction: OnAction }} props */
 function HolderCard({ lock, onAction }) {
   const [holder] = lock.holders
-  if (holder === undefined) return html`<${Card}>${empty('This lock is not held.')}<//>`
+  const quarantine = lock.withheldBy === 'quarantine' ? ' It is in quarantine after a recovery.' : ''
+  if (holder === undefined) return html`<${Card}>${empty(`This lock is not held.${quarantine}`)}<//>`
   if (holder.mode === 'shared' || holder.mode === 'permits')
     return html`<${SharedHolders} lock=${lock} onAction=${onAction} />`
   if (holder.mode === 'resting')
@@ -165,13 +167,13 @@ const extendedWaitMs = 86_400_000 - 240_000
 const waitReasons = {
   holder: 'the holder',
   permits: 'free permits',
-  rest: 'a cooldown, backoff or quarantine',
+  rest: 'a pause, cooldown, backoff or quarantine',
   queue: 'earlier waiters',
   other_lock: 'another lock',
 }
 
 /** @param {Lock} lock */
-export function Queue({ queue, queueLength, pause }) {
+export function Queue({ queue, queueLength }) {
   if (queue.length === 0) return null
   const longestMs = Math.max(1, ...queue.map(({ waitedMs }) => waitedMs))
   return html`<${Card} title=${pluralize(queueLength, 'waiter')} note="Granted in queue order">
@@ -180,7 +182,10 @@ export function Queue({ queue, queueLength, pause }) {
       { title: 'Waiter', kind: 'main', cell: (waiter) => html`<b>${ownerName(waiter)}</b>` },
       { title: 'Mode', kind: 'minor quiet', cell: modeText },
       { title: 'Wait time', kind: 'warn', cell: ({ waitedMs }) => [bar(waitedMs / longestMs), duration(waitedMs)] },
-      { title: 'Waiting for', cell: ({ waitsFor }) => (pause ? 'the end of the pause' : waitReasons[waitsFor]) },
+      {
+        title: 'Waiting for',
+        cell: ({ waitsFor, withheldBy }) => (withheldBy ? withheldUntil[withheldBy] : waitReasons[waitsFor]),
+      },
       {
         title: 'Times out',
         kind: 'minor',

@@ -4,7 +4,7 @@ import { badge, Card, empty, loaded, lockLink, Name, Title } from './components.
 import { duration, number, pluralize } from './format.js'
 import { heldFor, heldMs, holderNames, holderText, modeNames } from './holders.js'
 import { pageParams, Pager, Search, Switch, useLocks } from './lists.js'
-import { PauseButton, pausedBadge } from './pauses.js'
+import { PauseButton, withheldBadge } from './pauses.js'
 import { linkWith } from './router.js'
 import { table } from './table.js'
 
@@ -88,7 +88,7 @@ export function lockTable(locks, sort) {
   return table({ label: 'Locks', rows: locks, keyOf: ({ lock }) => lock, sort }, [
     {
       title: 'Lock',
-      cell: ({ lock, pause }) => [lockLink(lock), pause && [' ', pausedBadge()]],
+      cell: ({ lock, withheldBy }) => [lockLink(lock), withheldBy && [' ', withheldBadge(withheldBy)]],
       sort: { id: 'name', by: ({ lock }) => lock },
     },
     { title: 'Holder', cell: holderNames, sort: { id: 'holder', by: holderText } },

@@ -40,9 +40,11 @@ export function IdlePartitions() {
   <//>`
 }
 
-/** @param {Pick<Groups['groups'][number], 'notRunning' | 'workerCount' | 'paused'>} group */
-export function runningBadge({ notRunning, workerCount, paused = 0 }) {
-  if (notRunning === 0 && paused > 0) return badge('warn', `${number(paused)} paused`)
+/** @param {Groups['groups'][number]} group */
+export function runningBadge({ partitionCount, running, notRunning, workerCount, paused = 0 }) {
+  const stillRunning = running - (partitionCount - notRunning - paused)
+  if (notRunning === 0 && paused > 0)
+    return badge('warn', `${number(paused)} paused${stillRunning > 0 ? `, ${number(stillRunning)} still running` : ''}`)
   if (workerCount === 0) return badge('bad', 'no workers')
   return notRunning === 0 ? badge('good', 'all running') : badge('bad', `${number(notRunning)} not running`)
 }

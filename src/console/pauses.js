@@ -1,23 +1,23 @@
 // Pauses in the console: the list on the overview, the notice on the page of a paused lock, and the buttons for both.
 import { html, useState } from './preact.js'
 import { mayOperate } from './access-key.js'
-import { call, withQuery } from './api.js'
+import { ApiError, call, withQuery } from './api.js'
 import { badge, Card, definitionList, lockLink, Name } from './components.js'
 import { ConfirmDialog } from './confirm-dialog.js'
-import { duration, timestamp } from './format.js'
+import { duration, sentence, timestamp } from './format.js'
 import { ownerName } from './holders.js'
 import { useLive } from './live.js'
 import { linkTo } from './router.js'
 import { table } from './table.js'
 
-/** @import { Caller, Pause } from './responses.d.ts' */
+/** @import { Caller, Lock, LockSummary, Locks, Pause } from './responses.d.ts' */
 
 /** Hidden while there is none. @param {{ caller: Caller }} props */
 export function Pauses({ caller }) {
   /** @type {import('./live.js').Live<{ pauses: Pause[] }>} */
   const { data } = useLive((read) => read('v1/pauses'), [], { hasEvents: false })
   if (data === null || data.pauses.length === 0) return null
-  return html`<${Card} title="Paused" note="No new grants are made for these locks">
+  return html`<${Card} tone="warn" title="Paused" note="No new grants are made for these locks">
     ${table({ label: 'Pauses', rows: data.pauses, keyOf: ({ scope }) => scope }, [
       { title: 'Scope', cell: scopeLink },
       { title: 'Reason', cell: ({ reason }) => reason && html`<${Name} text=${reason} />` },
@@ -36,7 +36,7 @@ export function Pauses({ caller }) {
 /** Says who paused a lock, why and until when. @param {{ pause: Pause | undefined, caller: Caller }} props */
 export function PauseNotice({ pause, caller }) {
   if (pause === undefined) return null
-  return html`<${Card}>
+  return html`<${Card} tone="warn">
     <div class="lead">
       <p>${['Paused by ', html`<b>${operatorName(pause)}</b>`]}</p>
       <span class="actions"><${ResumeButton} pause=${pause} caller=${caller} /></span>
@@ -55,23 +55,135 @@ function endText({ endsInMs }) {
   return endsInMs === null ? 'when resumed' : `in ${duration(endsInMs)}`
 }
 
-export function pausedBadge() {
-  return badge('warn', 'paused', 'An operator has stopped new grants')
+/** @param {boolean} [isRunning] whether work that began before the pause still runs */
+export function pausedBadge(isRunning) {
+  return badge('warn', isRunning ? 'paused, still running' : 'paused', 'An operator has stopped new grants')
 }
 
-/** Hidden if the caller may not pause the whole scope. @param {{ scope: string, caller: Caller }} props */
-export function PauseButton({ scope, caller }) {
-  const [isOpen, setOpen] = useState(false)
+/** @param {NonNullable<Lock['withheldBy']>} reason */
+export function withheldBadge(reason) {
+  return reason === 'pause' ? pausedBadge() : badge('warn', `in ${reason}`)
+}
+
+const hour = 3_600_000
+const durations = {
+  '15 minutes': hour / 4,
+  '1 hour': hour,
+  '8 hours': 8 * hour,
+  '1 day': 24 * hour,
+  '1 week': 168 * hour,
+}
+
+/**
+ * Pauses the scope, or stops its work if it is already paused. Hidden if the caller may not operate the whole scope.
+ * @param {{ scope: string, caller: Caller, isPaused?: boolean, isRunning?: boolean }} props
+ */
+export function PauseButton({ scope, caller, isPaused = false, isRunning = false }) {
+  // The dialog stays open when the pause takes effect, because it may still have to revoke the holders.
+  const [dialog, open] = useState(/** @type {'pause' | 'stop' | null} */ (null))
   if (!mayOperateScope(caller, scope)) return null
-  const action = (/** @type {string} */ reason) =>
-    call('v1/pauses', { method: 'POST', body: { scope, reason, owner: 'console' } })
-  return html`<button title="Stop new grants" onClick=${() => setOpen(true)}>Pause</button> ${
-      isOpen &&
-      html`<${ConfirmDialog} label="Pause" tone="good" action=${action} onClose=${() => setOpen(false)}>
-        <p>The cluster makes no new grant for <${Name} text=${scope} /> until it is resumed.</p>
-        <p>Holders keep their locks, and waiters keep their order.</p>
-      <//>`
-    }`
+  const button = isPaused
+    ? isRunning && html`<button onClick=${() => open('stop')}>Stop running work</button>`
+    : html`<button title="Stop new grants" onClick=${() => open('pause')}>Pause</button>`
+  return html`${button}${dialog && html`<${dialog === 'pause' ? PauseDialog : StopDialog} scope=${scope} onClose=${() => open(null)} />`}`
+}
+
+/** @param {{ scope: string, onClose: () => void }} props */
+function PauseDialog({ scope, onClose }) {
+  const action = async (/** @type {string} */ reason, /** @type {FormData} */ form) => {
+    const durationMs = Number(form.get('duration')) || undefined
+    await call('v1/pauses', { method: 'POST', body: { scope, reason, durationMs, owner: 'console' } })
+    if (form.has('stop')) await stopWork(scope, reason)
+  }
+  const fields = html`
+    <label>
+      Duration
+      <select name="duration">
+        <option value="">Until it is resumed</option>
+        ${Object.entries(durations).map(([text, ms]) => html`<option value=${ms}>${text}</option>`)}
+      </select>
+    </label>
+    <label class="option">
+      <input type="checkbox" name="stop" />
+      Stop running work
+      <span class="quiet">Revokes the current holders. Otherwise they keep their locks, and their work continues.</span>
+    </label>
+  `
+  return html`<${ConfirmDialog} label="Pause" tone="good" fields=${fields} action=${action} onClose=${onClose}>
+    <p>The cluster makes no new grant for <${Name} text=${scope} />. Waiters keep their order.</p>
+  <//>`
+}
+
+/** @param {{ scope: string, onClose: () => void }} props */
+function StopDialog({ scope, onClose }) {
+  const action = (/** @type {string} */ reason) => stopWork(scope, reason)
+  return html`<${ConfirmDialog} label="Stop running work" tone="good" action=${action} onClose=${onClose}>
+    <p>The holders of <${Name} text=${scope} /> are told to stop, and can no longer renew their locks.</p>
+  <//>`
+}
+
+/**
+ * Revokes the holders of a paused scope, as `holdfast pause --revoke` does. A holder that cannot be revoked does not
+ * spare the others.
+ * @param {string} scope
+ * @param {string} reason
+ */
+async function stopWork(scope, reason) {
+  /** @type {string[]} */
+  const failures = []
+  const noteFailure =
+    (/** @type {string} */ name) =>
+    (/** @type {ApiError} */ { message }) =>
+      failures.push(`${name}: ${sentence(message)}`)
+  try {
+    for await (const locks of lockPages(scope))
+      await Promise.all(locks.map((lock) => revokeHolders(lock, reason).catch(noteFailure(lock.lock))))
+  } catch (/** @type {any} */ failure) {
+    noteFailure(scope)(failure)
+  }
+  if (failures.length > 0)
+    throw new ApiError({
+      code: 'incomplete',
+      detail: `Some work may still be running. It is safe to retry. ${failures[0]}`,
+    })
+}
+
+/**
+ * @param {string} scope
+ * @returns {AsyncGenerator<readonly (Lock | LockSummary)[]>}
+ */
+async function* lockPages(scope) {
+  if (!isPrefix(scope)) return yield [await call(`v1/locks/${encodeURIComponent(scope)}`)]
+  /** @type {string | null} */
+  let cursor = null
+  do {
+    /** @type {Locks} */
+    const page = await call(withQuery('v1/locks', { prefix: prefixOf(scope), cursor }))
+    yield page.locks
+    cursor = page.cursor
+  } while (cursor !== null)
+}
+
+/** The most grants that one revocation without a token covers. */
+const revokedPerCall = 2000
+
+/**
+ * A token cannot affect a later holder, should the pause end now. But a listing has only the first tokens.
+ * @param {Lock | LockSummary} lock
+ * @param {string} reason
+ */
+async function revokeHolders({ lock, pause, holders, holderCount = holders.length }, reason) {
+  if (pause === undefined) throw new ApiError({ code: 'incomplete', detail: 'its pause has ended' })
+  const tokens =
+    holderCount === holders.length
+      ? holders.filter(({ mode, revoked }) => mode !== 'resting' && !revoked).map(({ token }) => token)
+      : Array.from({ length: Math.ceil(holderCount / revokedPerCall) }, () => undefined)
+  for (const token of tokens)
+    await call(`v1/locks/${encodeURIComponent(lock)}/revoke`, { method: 'POST', body: { token, reason } }).catch(
+      (/** @type {ApiError} */ failure) => {
+        if (failure.code !== 'token_stale') throw failure
+      },
+    )
 }
 
 /** @param {{ pause: Pause, caller: Caller }} props */

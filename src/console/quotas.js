@@ -1,4 +1,4 @@
-// The quotas that are closest to their limit, on the overview page.
+// The quotas that are more than half used, on the overview page.
 import { html } from './preact.js'
 import { bar, Card, loaded } from './components.js'
 import { number, size } from './format.js'
@@ -9,13 +9,14 @@ import { table } from './table.js'
 
 const rowsShown = 10
 
-/** Hidden while no identity uses anything. */
+/** Hidden while there are none. */
 export function Quotas() {
   /** @type {import('./live.js').Live<{ usage: Usage[] }>} */
   const live = useLive((read) => read('/v1/usage'), [], { hasEvents: false })
-  if (live.data === null ? live.failure === null : live.data.usage.length === 0) return null
-  return html`<${Card} title="Quotas" note="Fullest first">
-    ${loaded(live, ({ usage }) => {
+  const usage = live.data?.usage.filter((row) => fractionOf(row) > 0.5) ?? []
+  if (live.data === null ? live.failure === null : usage.length === 0) return null
+  return html`<${Card} title="Quotas" note="More than half used">
+    ${loaded(live, () => {
       const rows = usage.toSorted((a, b) => fractionOf(b) - fractionOf(a)).slice(0, rowsShown)
       return table({ label: 'Quotas', rows, keyOf: (row) => `${row.identity} ${row.resource}`, count: usage.length }, [
         { title: 'Identity', cell: ({ identity }) => identity },

@@ -14,15 +14,32 @@ t.teardown(() => browser.close())
 const { node, take, openAs } = await startKeyedConsole(t, browser)
 await take('billing/a', 'worker')
 
-t.test('the overview shows the quotas of other identities only to a key that reads all locks', async (t) => {
-  const page = await openAs(t, 'billing', '')
-  await page.getByRole('cell', { name: 'memory' }).waitFor()
-  t.ok((await column(page, 'Quotas', 1)).includes('admin'))
-  t.same(await findings(page), [])
-  const ofReader = await openAs(t, 'reader', '')
-  await ofReader.getByRole('heading', { name: 'Quotas' }).waitFor()
-  t.same([...new Set(await column(ofReader, 'Quotas', 1))], ['reader'])
-})
+t.test(
+  'the overview shows quotas above half, and those of other identities only to a key that reads all locks',
+  async (t) => {
+    for (const [user, identities] of [
+      ['billing', /admin/],
+      ['reader', /^reader$/],
+    ] as const) {
+      const page = await openAs(t, user, '')
+      await page.getByRole('heading', { name: 'Members' }).waitFor()
+      // Real quotas are too large to fill, so each resource is reported twice: half used, and just above that.
+      await page.route('**/v1/usage', async (route) => {
+        const { usage } = await (await route.fetch()).json()
+        const rows = usage.flatMap((row: object) => [
+          { ...row, resource: 'half', used: 50, quota: 100 },
+          { ...row, used: 51, quota: 100 },
+        ])
+        await route.fulfill({ json: { usage: rows } })
+      })
+      t.match([...new Set(await column(page, 'Quotas', 1))].join(), identities)
+      t.notOk((await column(page, 'Quotas', 2)).includes('half'))
+      t.same((await page.getByRole('heading', { level: 2 }).allTextContents()).slice(0, 2), ['Members', 'Quotas'])
+      t.same(await findings(page), [])
+      await page.unrouteAll({ behavior: 'ignoreErrors' })
+    }
+  },
+)
 
 t.test('a revoked lock and a revoked session stay with their holder, and are shown as revoked', async (t) => {
   await take('billing/slow', 'hanging')
@@ -97,6 +114,7 @@ t.test('an operator pauses a lock on its page, and resumes it on the overview', 
   await page.getByLabel('Reason').fill('<b>audit</b>')
   await page.keyboard.press('Enter')
   await page.getByText('when resumed').waitFor()
+  t.equal(await page.getByText('revoked', { exact: true }).count(), 0, 'the holder keeps its lock')
   t.match(await page.locator('.card').first().innerText(), /Paused by admin[^]*billing\/paused[^]*<b>audit<\/b>/)
   t.same(await findings(page), [])
 
@@ -104,4 +122,40 @@ t.test('an operator pauses a lock on its page, and resumes it on the overview', 
   await page.getByRole('button', { name: 'Resume billing/paused' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Resume' }).click()
   await page.getByRole('heading', { name: 'Paused', exact: true }).waitFor({ state: 'detached' })
+})
+
+t.test('a pause can have a duration, and can stop the running work of all its locks', async (t) => {
+  const names = ['billing/stop/a', 'billing/stop/b']
+  for (const name of [...names, 'billing/stop-not']) await take(name, 'worker')
+  const page = await openAs(t, 'billing', 'locks?prefix=billing/stop/')
+  await page.getByRole('button', { name: 'Pause', exact: true }).click()
+  await page.getByLabel('Duration').selectOption('8 hours')
+  await page.getByLabel('Stop running work').check()
+  t.same(await findings(page), [])
+  await confirm(page, 'bad deploy')
+  await page.getByRole('dialog').waitFor({ state: 'detached' })
+  for (const name of names) {
+    await visit(page, { place: `lock?name=${name}`, heading: name })
+    t.match(await page.locator('main').innerText(), /Ends\s+in [78]\sh[^]*Revocation reason\s+bad deploy/)
+  }
+  await visit(page, { place: 'lock?name=billing/stop-not', heading: 'billing/stop-not' })
+  t.notMatch(await page.locator('main').innerText(), /revoked/)
+})
+
+t.test('the pause dialog stays open and names a holder that it could not revoke', async (t) => {
+  await using member = await startOneMember()
+  await createKey(member.node, 'report', Infinity)
+  const url = await member.app.listen({ host: '127.0.0.1', port: 0 })
+  const page = await open(t, browser, `${url}/#/lock?name=report`)
+  await page.getByRole('button', { name: 'Pause', exact: true }).click()
+  await page.getByLabel('Stop running work').check()
+  await confirm(page, 'bad deploy')
+  await page.getByText('when resumed').waitFor()
+  await t.resolves(
+    page
+      .getByRole('dialog')
+      .getByText(/Some work may still be running.*report: /)
+      .waitFor(),
+  )
+  await page.close()
 })

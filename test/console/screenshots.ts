@@ -28,6 +28,9 @@ for (const [name, place] of Object.entries(pages)) {
 await visit(page, pages.lock)
 await page.getByRole('button', { name: 'Break this lock' }).click()
 await shoot('question')
+await visit(page, pages.group)
+await page.getByRole('button', { name: 'Pause', exact: true }).click()
+await shoot('pause-question')
 
 await addDeadlock(leaderUrl())
 await visit(page, { place: 'lock?name=accounts/17', heading: 'accounts/17' })
@@ -44,7 +47,7 @@ await shoot('pauses')
 await operator.resume('accounts/')
 for (const [name, scope] of [
   ['job', 'jobs/nightly-report'],
-  ['group', 'orders/partitions/5'],
+  ['group', 'orders/partitions/'],
 ] as const) {
   await operator.pause(scope, { reason: 'incident 4711' })
   await visit(page, pages[name])
@@ -92,7 +95,7 @@ async function withCertificates(route: Route): Promise<void> {
 async function shoot(name: string): Promise<void> {
   for (const [size, viewport] of Object.entries(sizes)) {
     await page.setViewportSize(viewport)
-    await shootLightAndDark(page, `${directory}/${name}-${size}`, { fullPage: name !== 'question' })
+    await shootLightAndDark(page, `${directory}/${name}-${size}`, { fullPage: !name.endsWith('question') })
   }
 }
 
