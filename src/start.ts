@@ -166,7 +166,7 @@ async function assemble(): Promise<Process> {
     ...tlsPorts.map(({ setup }) => setup.credentials.source),
   ]
   const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
-  const node = new HoldfastNode(nodeSetup(config, restored), parts)
+  const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
   const service: Service = new Service(node, {
     log,
     access: accessFile?.access,

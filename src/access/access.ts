@@ -99,6 +99,12 @@ export class Access {
     this.#replacePolicy(cause)
   }
 
+  /** Returns to the access file, because the first revision was not committed after all. */
+  discardReplicated(): void {
+    this.#replicated = null
+    this.#replacePolicy('file')
+  }
+
   #replacePolicy(cause: PolicyChange['cause']): void {
     const { emergencyKey } = this.#file
     const file =

@@ -23,6 +23,7 @@ export type ServedReplica = Pick<
   | 'clusterTime'
   | 'appliedIndex'
   | 'table'
+  | 'identities'
   | 'core'
   | 'calls'
   | 'events'

@@ -8,6 +8,7 @@ import type { NodeId } from '../base/ids.ts'
 import type { RaftOptions } from '../raft/options.ts'
 import type { RandomSource } from './random.ts'
 import { Member } from './member.ts'
+import type { MemberDeps } from './member.ts'
 import { MemoryNetwork } from './memory-network.ts'
 import type { Time } from './time.ts'
 import { newestClusterVersion } from '../lockfsm/state/version.ts'
@@ -23,6 +24,7 @@ export interface MembersOptions {
   readonly keyring?: Keyring | undefined
   readonly tls?: TestCertificate | undefined
   readonly isRealTime?: boolean
+  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite'>
   isCut(a: NodeId, b: NodeId): boolean
 }
 
@@ -61,7 +63,18 @@ export class Members {
     const network = new MemoryNetwork({ isCut: (a, b) => options.isCut(a, b) })
     const ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
     const created = ids.map((id) =>
-      Member.create({ id, members: ids, keyring, tls, raft, time, chance, wallClock, network }),
+      Member.create({
+        id,
+        members: ids,
+        keyring,
+        tls,
+        raft,
+        time,
+        chance,
+        wallClock,
+        network,
+        ...options.depsOf?.(id),
+      }),
     )
     const members = new Members({ network, all: await Promise.all(created), time, keyring })
     for (const member of members.all) member.start()

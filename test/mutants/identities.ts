@@ -58,6 +58,27 @@ export const identityMutants: readonly Mutant[] = [
     '',
   ),
   mutant(
+    'a restarted node forgets the identities in its log',
+    'node/stored-identities',
+    'this.#provisional = logged',
+    'this.#provisional = null',
+    'service/stored-identities',
+  ),
+  mutant(
+    'a node uses identities that are not on its disk',
+    'node/stored-identities',
+    '?? Infinity) <= durableIndex',
+    '?? Infinity) < Infinity',
+    'service/stored-identities',
+  ),
+  mutant(
+    'a hung disk delays a revocation',
+    authorizer,
+    'return this.identities.isChanging(auth)',
+    'return false',
+    'service/stored-identities',
+  ),
+  mutant(
     'a restore drops the identities',
     'node/membership/initial-log',
     'identities !== null)',

@@ -30,7 +30,7 @@ export function withNewKey(entry: IdentityEntry): { readonly key: string; readon
 }
 
 export async function startIdentityCluster(
-  t: Test,
+  t: Pick<Test, 'teardown' | 'fail'>,
   { mode = 'require', replicatesIdentities = false }: { mode?: AccessMode; replicatesIdentities?: boolean } = {},
 ) {
   const time = new VirtualTime()
@@ -38,9 +38,16 @@ export async function startIdentityCluster(
   const partitions = new Partitions<NodeId>()
   const [admin, ann] = [withNewKey({ administer: true }), withNewKey({ hold: ['a/'] })]
   const file: AccessFile = { identities: { admin: admin.entry, ann: ann.entry } }
+  const accesses = new Map<NodeId, Access>()
+  /** The writes that wait for each hung disk. */
+  const hungWrites = new Map<NodeId, (() => void)[]>()
   const members = await Members.bootstrap({
     ...{ nodes: 3, raft: defaultRaftOptions, time, chance: createSeededRandom(1), wallClock: now },
     isCut: (a, b) => partitions.isCut(a, b),
+    depsOf: (id) => ({
+      access: { readsIdentities: true, configSources: () => accesses.get(id)?.jwts.sources ?? [] },
+      delayWrite: (complete) => hungWrites.get(id)?.push(complete) ?? complete(),
+    }),
   })
   const audited: AuditEvent[] = []
   const [leader, follower, other] = members.all
@@ -61,11 +68,13 @@ export async function startIdentityCluster(
     return done
   }
 
-  function createService({ id, node }: Member): Service {
+  function createService({ id, node }: Member, directory = '.'): Service {
     assert(node !== null, 'the member runs')
+    const access = new Access(mode, file, { directory, now, report: () => {} })
+    accesses.set(id, access)
     return new Service(node, {
       ...{ log: createLog(id, 'silent'), wallClock: now, replicatesIdentities },
-      access: new Access(mode, file, { directory: '.', now, report: () => {} }),
+      access,
       audit: (line) => void audited.push(JSON.parse(line)),
       after: (delayMs, fire) => void time.setTimer(delayMs, fire),
     })
@@ -106,11 +115,21 @@ export async function startIdentityCluster(
             ),
           ),
         ),
-      stop: () => (service.close(), member.kill()),
-      /** The node starts with the access file that it had at first. */
-      start: () => {
+      stop: () => (service.close(), hungWrites.delete(member.id), member.kill()),
+      /** Holds back the node's writes. Returns a function that completes them. */
+      hangDisk: () => {
+        const writes = hungWrites.get(member.id) ?? []
+        hungWrites.set(member.id, writes)
+        return () => {
+          if (hungWrites.get(member.id) !== writes) return
+          hungWrites.delete(member.id)
+          for (const complete of writes) complete()
+        }
+      },
+      /** The node starts with the access file that it had at first. Files of signing keys are in `directory`. */
+      start: (directory?: string) => {
         member.start()
-        service = createService(member)
+        service = createService(member, directory)
       },
       /** Cuts the node off from the others. Returns a function that heals the partition. */
       isolate: () => {

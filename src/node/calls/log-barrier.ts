@@ -15,6 +15,8 @@ export interface LogBarrierDeps {
   now(): number
   call(request: CallRequest): void
   read(request: ReadRequest): void
+  /** Whether an ordinary read currently waits for more than the lock table, so that no command can replace it. */
+  needsRead(): boolean
 }
 
 export class LogBarrier {
@@ -48,7 +50,7 @@ export class LogBarrier {
       for (const request of waiting) {
         if (kind !== 'outcome') request.noLeader()
         // The command was submitted after the first read began, so its entry follows every earlier commit.
-        else if (request === waiting[0]) request.ready()
+        else if (request === waiting[0] && !this.#deps.needsRead()) request.ready()
         else this.#deps.read(request)
       }
       return true

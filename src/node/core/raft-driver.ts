@@ -98,7 +98,7 @@ export class RaftDriver {
     // Completions must stay in order, so take the shortcut only if the inbox cannot contain an earlier one.
     if (role.kind === 'follower' && this.#inbox.length === 0) {
       this.step({ kind: 'persisted', writeNumber, now })
-      if (this.#deferredApply.isDue(now)) this.#events.wake()
+      if (this.#deferredApply.isDue(now) || this.#events.isDiskAwaited()) this.#events.wake()
       return
     }
     this.#inbox.push({ kind: 'persisted', writeNumber })

@@ -97,6 +97,9 @@ export class Authorizer {
 
   /** Throws a ProblemError if the call is denied. With `--access report` the denial is only recorded. */
   authorize(caller: Caller, operation: Protected, input: Input): AuthContext {
+    // Until the node has loaded its data, it cannot know whether replicated identities have replaced its access file.
+    const isLoading = this.node.replica === null && this.node.bootstrapRecord !== null
+    if (isLoading && this.isEnforced && operation.requires !== null) throw new NotReady(whyNotReady(this.node))
     this.identities?.refresh()
     const auth = new AuthContext(this, caller, operation, input)
     const denial = auth.denial()
@@ -113,9 +116,10 @@ export class Authorizer {
     return this.mustConfirm(auth) && requires !== null && !this.#revealsNothingNew(auth) && !this.#reads.isPastBarrier
   }
 
-  /** Whether the caller's credential may have been revoked long ago, so that its call must first pass a read barrier. */
-  mustConfirm({ identity }: AuthContext): boolean {
-    if (!this.isEnforced || identity === null || this.identities?.isConfirmed !== false) return false
+  /** Whether the caller's credential may have been revoked, so that its call must first pass a read barrier. */
+  mustConfirm(auth: AuthContext): boolean {
+    if (!this.isEnforced || auth.identity === null || this.identities === null) return false
+    if (this.identities.isConfirmed) return this.identities.isChanging(auth)
     this.identities.confirm()
     return true
   }
@@ -125,6 +129,7 @@ export class Authorizer {
    * the committed entries that are not applied yet.
    */
   #revealsNothingNew(auth: AuthContext): boolean {
+    if (this.identities?.isChanging(auth) === true) return false
     const { replica } = this.node
     const isApplied = replica?.hasState !== true || replica.appliedIndex >= replica.core.raft.commitIndex
     return auth.isLocal && (isApplied || !auth.isOperatorAction)

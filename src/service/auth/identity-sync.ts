@@ -4,8 +4,14 @@
 // good only after a read barrier, so a new key works at every node at once (authorizer.ts). And a call reaches the
 // cluster only if the node has passed a barrier recently, so a node that was cut off or stopped cannot pass on the calls
 // of a revoked key. Both rules also hold before the identities are replicated, which a lagging node cannot know either.
+//
+// The node adopts a revision only once it is on its own disk (node/stored-identities.ts). Until then, the calls of the
+// identities that it changes wait for a read barrier, so a slow disk does not delay a revocation.
 import type { AccessFile } from '../../access/access-file.ts'
-import type { Access } from '../../access/access.ts'
+import type { Access, Credential } from '../../access/access.ts'
+import { changesBetween } from '../../access/policy.ts'
+import type { ChangedNames } from '../../access/policy.ts'
+import type { IdentitiesRecord } from '../../lockfsm/state/identities.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 
@@ -16,6 +22,19 @@ export const confirmedForMs = 5000
 /** A node reports the keys that it has seen this often, unless their recorded use is more recent than `useAccuracyMs`. */
 const reportEveryMs = 10_000
 const useAccuracyMs = 60_000
+/** A change that has waited this long for the disk is overdue. */
+const storingMaxMs = 500
+
+/** A revision that the lock table has, but the disk does not. */
+interface UnstoredChange extends ChangedNames {
+  readonly record: IdentitiesRecord
+  readonly appliedAt: number
+}
+
+interface Caller {
+  readonly identity: string | null
+  readonly credential: Credential
+}
 
 export class IdentitySync {
   readonly #node: ServedNode
@@ -25,6 +44,9 @@ export class IdentitySync {
   #confirmedAt = -Infinity
   #isConfirming = false
   #reportedAt: number
+  /** The revision in use if it may never have been committed, and otherwise null. */
+  #provisional: IdentitiesRecord | null = null
+  #unstored: UnstoredChange | null = null
 
   constructor(node: ServedNode, access: Access, now: () => number) {
     this.#node = node
@@ -38,14 +60,39 @@ export class IdentitySync {
     return this.#elapsedSince(this.#confirmedAt) < confirmedForMs
   }
 
-  /** Adopts the identities in the lock table. A change may end open calls, so do not call this while an entry is applied. */
+  /** Whether a change that concerns this caller is waiting for the disk. */
+  isChanging({ identity, credential }: Caller): boolean {
+    if (this.#unstored === null || identity === null) return false
+    const { identities, issuers } = this.#unstored
+    return identities.includes(identity) || (credential.kind === 'token' && issuers.length > 0)
+  }
+
+  /** Whether a change has been waiting for the disk for so long that the open calls that it concerns must end. */
+  get isOverdue(): boolean {
+    return this.#unstored !== null && this.#elapsedSince(this.#unstored.appliedAt) >= storingMaxMs
+  }
+
+  /** Adopts the node's current revision. A change may end open calls, so do not call this while an entry is applied. */
   refresh(): void {
-    const record = this.#node.replica?.table.identities ?? null
-    if (record === null || record.revision <= this.#access.revision) return
-    // The document was validated before it entered the log.
-    const document: AccessFile = JSON.parse(record.document)
+    if (this.#node.replica === null) return
+    const { current, isProvisional, next } = this.#node.replica.identities
+    const wasLost = this.#provisional !== null && !isProvisional && !isSameRecord(this.#provisional, current)
+    this.#provisional = isProvisional ? current : null
+    if (wasLost || (current?.revision ?? 0) > this.#access.revision) this.#adopt(current)
+    if (next === null) this.#unstored = null
+    else if (next !== this.#unstored?.record)
+      this.#unstored = {
+        record: next,
+        appliedAt: this.#unstored?.appliedAt ?? this.#now(),
+        ...changesBetween(this.#access.document, documentOf(next)),
+      }
+  }
+
+  #adopt(record: IdentitiesRecord | null): void {
+    this.#unstored = null
+    if (record === null) return this.#access.discardReplicated()
     const cause = this.#confirmedAt === -Infinity ? 'startup' : this.isConfirmed ? 'cluster' : 'catchUp'
-    this.#access.adopt(document, record.revision, cause)
+    this.#access.adopt(documentOf(record), record.revision, cause)
   }
 
   /** Starts a read barrier, unless one is in progress. */
@@ -105,4 +152,13 @@ export class IdentitySync {
   #elapsedSince(time: number): number {
     return Math.abs(this.#now() - time)
   }
+}
+
+/** The document was validated before it entered the log. */
+function documentOf({ document }: IdentitiesRecord): AccessFile {
+  return JSON.parse(document)
+}
+
+function isSameRecord(record: IdentitiesRecord, other: IdentitiesRecord | null): boolean {
+  return record.revision === other?.revision && record.document === other.document
 }

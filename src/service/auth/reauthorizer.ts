@@ -8,6 +8,7 @@ import type { ServedNode } from '../../node/node-interface.ts'
 import type { AuthContext, Authorizer } from './authorizer.ts'
 import { closedProblem } from './enforcement.ts'
 import type { Enforcement } from './enforcement.ts'
+import type { IdentitySync } from './identity-sync.ts'
 
 /** A client with another key for its identity retries within this time, and keeps its queue position. */
 const retryGraceMs = 400
@@ -24,6 +25,7 @@ type End = (problem: ProblemDetails) => void
 export class Reauthorizer {
   readonly #node: ServedNode
   readonly #enforcement: Enforcement
+  readonly #identities: IdentitySync | null
   readonly #isEnforced: boolean
   readonly #waits = new TransientMap<AuthContext, End>()
   readonly #streams = new Map<AuthContext, End>()
@@ -31,9 +33,10 @@ export class Reauthorizer {
   readonly #after: After
   #isClosed = false
 
-  constructor({ node, access, enforcement, isEnforced }: Authorizer, after = afterRealTime) {
+  constructor({ node, access, enforcement, identities, isEnforced }: Authorizer, after = afterRealTime) {
     this.#node = node
     this.#enforcement = enforcement
+    this.#identities = identities
     this.#isEnforced = isEnforced
     this.#after = after
     this.#checkPeriodically()
@@ -73,10 +76,18 @@ export class Reauthorizer {
     if (this.#enforcement.isClosed) {
       for (const [auth, end] of [...this.#waits, ...this.#streams]) this.#endIf(closedProblem, auth, end)
     } else if (this.#isEnforced) {
+      this.#endCallsOfOverdueChange()
       this.#checkCredentialsOfWaits()
       this.#checkStreams()
     }
     this.#after(checkEveryMs, () => this.#checkPeriodically())
+  }
+
+  /** The change may be a revocation, which a hung disk must not hold up. Other callers retry at another node. */
+  #endCallsOfOverdueChange(): void {
+    if (this.#identities?.isOverdue !== true) return
+    for (const [auth, end] of [...this.#waits, ...this.#streams])
+      if (this.#identities.isChanging(auth)) this.#endIf(changeOverdue, auth, end)
   }
 
   /** Skips the permissions, which cost more to check and change only with the policy. */
@@ -117,6 +128,11 @@ export class Reauthorizer {
       })
     })
   }
+}
+
+const changeOverdue: ProblemDetails = {
+  code: 'overloaded',
+  detail: "the caller's identity has changed, and this node's disk has not stored that yet: retry at another node",
 }
 
 const permissionsChanged: ProblemDetails = {

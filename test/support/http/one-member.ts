@@ -156,6 +156,7 @@ export async function serveReplica(
     table,
     backups,
     compaction,
+    identities: replica.identities,
     events: replica.events,
     health: replica.health,
     longReads: replica.longReads,
