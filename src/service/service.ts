@@ -103,7 +103,11 @@ export class Service implements Backend {
     const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
     const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
     this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit, wallClock })
-    this.identityEditor = new IdentityEditor(this.authorizer, this.reads, wallClock)
+    this.identityEditor = new IdentityEditor(this.authorizer, {
+      reads: this.reads,
+      now: wallClock,
+      after: after ?? afterRealTime,
+    })
     this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
     this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)

@@ -163,6 +163,40 @@ t.test('concurrent changes at different nodes all take effect', async (t) => {
   t.equal(Object.keys(Object((await administer('readIdentities'))['identities'])).length, 8)
 })
 
+for (const { count, surplusMax } of [
+  { count: 1, surplusMax: 0 },
+  { count: 3, surplusMax: 18 },
+]) {
+  t.test(`36 concurrent changes at ${count} of the nodes submit about one document each`, async (t) => {
+    const { leader, follower, other, admin, until } = await startReplicated(t)
+    const nodes = [follower, leader, other].slice(0, count)
+    const captures = nodes.map(({ member }) =>
+      t.capture(Object(member.node?.replica), 'call', member.node?.replica?.call),
+    )
+    const rotation = { params: { identity: 'ann' }, body: {} }
+    const calls = Array.from({ length: 36 / count }, () =>
+      nodes.map((node) => node.begin(admin.key, 'rotateKey', rotation)),
+    )
+    t.same(new Set((await until(Promise.all(calls.flat()))).map(({ code }) => code)), new Set(['ok']))
+    const commands = captures.flatMap((captured) => captured().map(({ args }) => Object(args)[0].command.kind))
+    const submitted = commands.filter((kind) => kind === 'setIdentities').length
+    t.ok(submitted >= 36 && submitted <= 36 + surplusMax, `${submitted} documents`)
+  })
+}
+
+t.test('without a quorum, queued changes fail together, and later ones succeed', async (t) => {
+  const { follower, admin, time, until } = await startReplicated(t)
+  await time.advance(1000)
+  const heal = follower.isolate()
+  const rotate = () => follower.begin(admin.key, 'rotateKey', { params: { identity: 'ann' }, body: {} })
+  const from = time.now()
+  t.match(await until(Promise.all([rotate(), rotate()])), [{ code: 'no_leader' }, { code: 'no_leader' }])
+  t.ok(time.now() - from < 4000)
+  heal()
+  await time.until(() => follower.member.isReady, 'the node is back')
+  t.has(await until(rotate()), { code: 'ok' })
+})
+
 t.test('of two administrators who revoke each other at once, one remains', async (t) => {
   const { administer, leader, follower, admin, time, until } = await startReplicated(t)
   const second = String((await administer('addKey', { administer: true }, 'second'))['key'])

@@ -1,6 +1,7 @@
 // Changes the replicated identities. Each attempt passes a read barrier, authorizes the caller against the revision that
 // it then finds, computes the next document from that revision, and submits it for a compare-and-set. If another change
-// came first, all of that is repeated.
+// came first, all of that is repeated. An attempt handles the whole document, so a node makes one at a time, and backs off
+// after it has lost to another node.
 import { isDeepStrictEqual } from 'node:util'
 import { AccessFileError } from '../../access/access-file.ts'
 import type { AccessFile } from '../../access/access-file.ts'
@@ -18,6 +19,7 @@ import type { Reads } from '../core/reads.ts'
 import { ProblemError } from '../core/rejections.ts'
 import type { AuditEvent } from './audit.ts'
 import type { AuthContext, Authorizer } from './authorizer.ts'
+import type { After } from './reauthorizer.ts'
 
 export interface Edit {
   /** Null if the node itself makes the change. */
@@ -34,10 +36,23 @@ export interface Edited {
   readonly changed: ChangedNames
 }
 
-type EditDone = (result: Edited | { readonly problem: ProblemDetails }) => void
+type EditResult = Edited | { readonly problem: ProblemDetails }
+type EditDone = (result: EditResult) => void
 
-/** A change is repeated only because another one succeeded, so this many can be made at the same time. */
+interface QueuedEdit extends Edit {
+  readonly done: EditDone
+}
+
+interface EditorDeps {
+  readonly reads: Reads
+  readonly now: () => number
+  readonly after: After
+}
+
+const queuedMax = 1000
+/** A change is repeated only because another node's change succeeded. */
 const attemptsMax = 32
+const backoff = { firstMs: 25, maxMs: 500 }
 
 export const noAccessFile: ProblemDetails = {
   code: 'not_found',
@@ -48,13 +63,17 @@ export class IdentityEditor {
   readonly #authorizer: Authorizer
   readonly #reads: Reads
   readonly #now: () => number
+  readonly #after: After
+  /** The first change is in progress. */
+  readonly #queue: QueuedEdit[] = []
   #isReplicating = false
   #lastWarning: string | null = null
 
-  constructor(authorizer: Authorizer, reads: Reads, now: () => number) {
+  constructor(authorizer: Authorizer, { reads, now, after }: EditorDeps) {
     this.#authorizer = authorizer
     this.#reads = reads
     this.#now = now
+    this.#after = after
   }
 
   change(request: Edit, done: EditDone): void {
@@ -63,7 +82,7 @@ export class IdentityEditor {
       const advice = 'Run `holdfast identity replicate` first, or edit the access file with `holdfast key`'
       throw new ProblemError({ code: 'not_found', detail: `this cluster does not replicate its identities. ${advice}` })
     }
-    this.#attempt({ ...request, edit }, attemptsMax, done)
+    this.#enqueue({ ...request, edit, done })
   }
 
   /** Makes this node's access file the first revision, if the members agree on it. Does nothing if there is one already. */
@@ -75,7 +94,7 @@ export class IdentityEditor {
         if (revision === 0) this.#requireSameFile(access?.digest, statuses)
         return current
       }
-      this.#attempt({ auth, edit }, attemptsMax, done)
+      this.#enqueue({ auth, edit, done })
     })
   }
 
@@ -94,18 +113,37 @@ export class IdentityEditor {
     })
   }
 
-  #attempt(request: Edit, attemptsLeft: number, done: EditDone): void {
+  #enqueue(request: QueuedEdit): void {
+    if (this.#queue.length >= queuedMax)
+      return request.done(overloaded('too many changes of the identities are waiting'))
+    if (this.#queue.push(request) === 1) this.#attempt(request, 0)
+  }
+
+  /** Ends the turn of the change in progress, and starts the next one. */
+  #dequeue(): void {
+    this.#queue.shift()
+    const [next] = this.#queue
+    if (next !== undefined) this.#attempt(next, 0)
+  }
+
+  #finish(request: QueuedEdit, result: EditResult): void {
+    this.#dequeue()
+    request.done(result)
+  }
+
+  #attempt(request: QueuedEdit, losses: number): void {
     const { access, identities } = this.#authorizer
-    if (access === null) return done({ problem: noAccessFile })
-    if (attemptsLeft === 0)
-      return done({ problem: { code: 'overloaded', detail: 'nothing was done: the identities change too often' } })
+    if (access === null) return this.#finish(request, { problem: noAccessFile })
+    if (losses === attemptsMax) return this.#finish(request, overloaded('the identities change too often'))
     this.#reads.awaitBarrier(request.auth ?? unidentified, 'committed', (problem) => {
-      if (problem !== null) return done({ problem })
+      // Without a leader, each of the queued changes would otherwise wait for its own timeout in turn.
+      if (problem?.code === 'no_leader') return this.#queue.splice(0).forEach(({ done }) => done({ problem }))
+      if (problem !== null) return this.#finish(request, { problem })
       identities?.refresh()
       const prepared = this.#prepare(access, request)
-      if ('problem' in prepared) done(prepared)
-      else if (prepared.text === null) done(prepared.edited)
-      else this.#submit(request, prepared.text, prepared.edited, { attemptsLeft, done })
+      if ('problem' in prepared) this.#finish(request, prepared)
+      else if (prepared.text === null) this.#finish(request, prepared.edited)
+      else this.#submit(request, prepared.text, prepared.edited, losses)
     })
   }
 
@@ -134,9 +172,9 @@ export class IdentityEditor {
     }
   }
 
-  #submit(request: Edit, document: string, edited: Edited, rest: { attemptsLeft: number; done: EditDone }): void {
+  #submit(request: QueuedEdit, document: string, edited: Edited, losses: number): void {
     const { node, identities, audit } = this.#authorizer
-    const { attemptsLeft, done } = rest
+    const done: EditDone = (result) => this.#finish(request, result)
     node.replica?.call({
       command: { kind: 'setIdentities', replaces: edited.revision - 1, document },
       waitMs: 0,
@@ -154,7 +192,7 @@ export class IdentityEditor {
           identities?.refresh()
           done(edited)
         } else {
-          this.#attempt(request, attemptsLeft - 1, done)
+          this.#after(Math.min(backoff.maxMs, backoff.firstMs * 2 ** losses), () => this.#attempt(request, losses + 1))
         }
         return true
       },
@@ -185,6 +223,10 @@ export class IdentityEditor {
         `the access file of ${others.join(' and ')} differs from that of ${node.setup.self}. Copy the current file to every node first`,
       )
   }
+}
+
+function overloaded(why: string): EditResult {
+  return { problem: { code: 'overloaded', detail: `nothing was done: ${why}` } }
 }
 
 /** Has the new entry of everything that changed, without the hashes of keys, or null for what was deleted. */
