@@ -119,7 +119,7 @@ function fail(path: string, rule: string): never {
   throw new AccessFileError(`${describePath(path)} ${rule}`, path)
 }
 
-function describePath(path: string): string {
+export function describePath(path: string): string {
   return withoutSecrets(path.slice(1)) || 'it'
 }
 
@@ -223,25 +223,6 @@ function checkReferences({ identities, issuers = {} }: AccessFile): void {
     }
   }
 }
-
-/** Returns a warning for each scope that is valid, but probably matches no lock that its author meant. */
-export function scopeWarnings({ identities }: AccessFile): readonly string[] {
-  return Object.entries(identities).flatMap(([name, identity]) =>
-    scopedPermissions.flatMap((permission) =>
-      (identity[permission] ?? []).flatMap((scope, at) =>
-        scopeMistakes.flatMap(([pattern, why]) =>
-          pattern.test(scope) ? [`${describePath(`.identities.${name}.${permission}[${at}]`)} ${why}`] : [],
-        ),
-      ),
-    ),
-  )
-}
-
-const scopeMistakes: readonly (readonly [RegExp, string])[] = [
-  [/^\s|\s$/, 'starts or ends with white space, which is part of the name'],
-  [/,/, 'contains a comma, which is part of the name: give each scope separately'],
-  [/\ufffd/, 'contains an invalid character: save the file as UTF-8'],
-]
 
 /** Whether a download from this URL cannot be tampered with in transit: https, or http on loopback. */
 export function isSafeUrl(url: string): boolean {

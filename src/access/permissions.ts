@@ -14,6 +14,12 @@ export type ScopesByPermission = Readonly<Partial<Record<Permission, readonly st
 /** One lock, or all locks whose names start with a prefix. */
 export type LockRange = { readonly lock: string } | { readonly prefix: string }
 
+/** The locks in `scope` that are in none of the narrower scopes of `except`. */
+export interface ScopeDifference {
+  readonly scope: string
+  readonly except: readonly string[]
+}
+
 class ScopeSet {
   /** Sorted in byte order, without overlaps. */
   readonly ranges: readonly LockRange[]
@@ -91,6 +97,15 @@ export class Permissions {
     return other.#scopes[permission].ranges.every((range) =>
       'lock' in range ? own.coversLock(range.lock) : own.coversPrefix(range.prefix),
     )
+  }
+
+  /** The locks that the permission covers here, but not in `other`. */
+  beyond(other: Permissions, permission: Permission): readonly ScopeDifference[] {
+    return this.#scopes[permission].ranges.flatMap((range) => {
+      if ('lock' in range) return other.on(permission, range.lock) ? [] : [{ scope: range.lock, except: [] }]
+      if (other.onPrefix(permission, range.prefix)) return []
+      return [{ scope: scopeOf(range), except: other.within(permission, range.prefix).map(scopeOf) }]
+    })
   }
 
   isSameAs(other: Permissions, permission: Permission): boolean {

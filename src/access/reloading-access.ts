@@ -4,12 +4,13 @@ import { readFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { accessSettings, ConfigSource } from '../base/config-source.ts'
-import { AccessFileError, parseAccessFile, scopeWarnings } from './access-file.ts'
+import { AccessFileError, parseAccessFile } from './access-file.ts'
 import type { AccessFile } from './access-file.ts'
 import { Access } from './access.ts'
 import { isValidAt } from './edits.ts'
 import type { AccessFlags } from './flags.ts'
 import type { AccessDeps } from './issuer-keys.ts'
+import { policyWarnings } from './policy-warnings.ts'
 import { replicatedPart } from './replicated-document.ts'
 
 /** Short enough for a key revocation to take full effect within a second. */
@@ -139,7 +140,7 @@ export class ReloadingAccess {
         'warn',
         `the emergency key ${emergencyKey.id} in ${file} is an administrator until ${emergencyKey.expires}`,
       )
-    for (const warning of scopeWarnings(parsed)) report('warn', `in the access file ${file}, ${warning}`)
+    for (const warning of policyWarnings(parsed)) report('warn', `in the access file ${file}, ${warning}`)
     return parsed
   }
 }

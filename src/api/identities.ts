@@ -27,9 +27,37 @@ const keyFields = {
   expires: Type.Optional(Text('when the new key expires: a date, or a time in RFC 3339 format')),
   note: Type.Optional(Text('free text to store with the new key')),
 }
+const Action = Type.String({ description: '`added`, `changed` or `deleted`' })
+const KeyState = orNull(Type.String({ description: '`valid`, `expired` or `revoked`; null if the key does not exist' }))
+const ScopedPermissions = Type.Array(Type.Object({ permission: Type.String(), scope: Type.String(), except: Names }))
+const Subjects = Type.Array(Type.Object({ issuer: Type.String(), audience: Type.String(), subject: Type.String() }))
+const Issuer = orNull(
+  Type.Object({ issuer: Type.String(), audience: Type.String(), keys: Type.Optional(Type.String()) }),
+)
+const IdentityChange = Type.Object({
+  name: Type.String(),
+  action: Action,
+  permissions: Type.Object(
+    { gained: ScopedPermissions, lost: ScopedPermissions },
+    { description: 'each applies to the locks in `scope` that are in no scope of `except`' },
+  ),
+  subjects: Type.Object({ gained: Subjects, lost: Subjects }),
+  keys: Type.Array(
+    Type.Object({ id: Type.String(), before: KeyState, after: KeyState, expires: orNull(Type.String()) }),
+  ),
+  limit: orNull(Type.Object({ before: Type.Integer(), after: Type.Integer() })),
+})
+const Consequences = Type.Object(
+  {
+    identities: Type.Array(IdentityChange),
+    issuers: Type.Array(Type.Object({ name: Type.String(), action: Action, before: Issuer, after: Issuer })),
+  },
+  { description: 'the effect of the change on callers; absent before release 0.6.0' },
+)
 const change = {
   revision: Revision,
   changed: Type.Object({ identities: Names, issuers: Names }, { description: 'what was added, changed or deleted' }),
+  consequences: Type.Optional(Consequences),
   warnings: Warnings,
 }
 

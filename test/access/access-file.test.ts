@@ -2,7 +2,8 @@ import t from 'tap'
 import { rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fc } from '../support/fast-check.ts'
-import { AccessFileError, parseAccessFile, parseExpiry, scopeWarnings } from '../../src/access/access-file.ts'
+import { AccessFileError, parseAccessFile, parseExpiry } from '../../src/access/access-file.ts'
+import { policyWarnings } from '../../src/access/policy-warnings.ts'
 import { JsonSyntaxError, outlineJson } from '../../src/access/json-outline.ts'
 import { ReloadingAccess } from '../../src/access/reloading-access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
@@ -67,7 +68,11 @@ t.test('the syntax check accepts exactly the texts that JSON.parse accepts', asy
 
 t.test('a scope that probably matches nothing is accepted with a warning', async (t) => {
   const file = parseAccessFile(withAnn({ read: ['a b/', 'billing/ '], hold: ['a/,b/', 'b\ufffdro/'] }))
-  t.match(scopeWarnings(file), [/ann.read\[1\] starts or ends with white space/, /hold\[0\] contains a comma/, /UTF-8/])
+  t.match(policyWarnings(file), [
+    /ann.read\[1\] starts or ends with white space/,
+    /hold\[0\] contains a comma/,
+    /UTF-8/,
+  ])
 })
 
 t.test('any field value either is rejected with AccessFileError or yields a policy', async (t) => {

@@ -25,7 +25,27 @@ t.test('an administrator replicates the identities, changes them, and applies an
   const { out: exported } = await identity('export')
   t.notMatch(exported, /sha256/)
   writeFileSync(policy, exported.replace('"c/"', '"d/"'))
-  t.equal((await identity(`apply ${policy}`)).out, 'changed the identity ann\nthe revision is 4\n')
+  t.equal(
+    (await identity(`apply ${policy}`)).out,
+    'changed the identity ann\n  gains read, hold on d/\n  loses read, hold on c/\nthe revision is 4\n',
+  )
+  writeFileSync(policy, exported.replace('"ann"', '"anna"').replace('"holdfast"', '"locks"').replace('"c/"', '"c/+/"'))
+  const { out, err } = await identity(`apply ${policy} --prune --dry-run`)
+  t.same(out.replace(/key \w{12}/, 'key ID').split('\n'), [
+    'would delete the identity ann',
+    '  loses read, hold on d/',
+    '  loses the subject system:a=b (issuer https://k8s.example, audience holdfast)',
+    '  loses the valid key ID permanently',
+    'would add the identity anna',
+    '  gains read, hold on c/+/',
+    '  gains the subject system:a=b (issuer https://k8s.example, audience locks)',
+    '  limit: 100000 -> 7',
+    'would change the issuer k8s',
+    '  audience: holdfast -> locks',
+    'the revision is 4',
+    '',
+  ])
+  t.match(err, /warning: identities.anna.hold\[0\] looks like a pattern/)
   t.has(await ann.lock('acquire', 'd/1', {}), { status: 200 })
   t.match(await identity('revoke admin'), { code: 112, err: /no administrator would have a valid key/ })
   t.match(

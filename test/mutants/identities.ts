@@ -79,6 +79,13 @@ export const identityMutants: readonly Mutant[] = [
     'service/stored-identities',
   ),
   mutant(
+    'the consequences omit the identities of a changed issuer',
+    'access/consequences',
+    '...edited, ...usingIssuers',
+    '...edited',
+    'access/consequences',
+  ),
+  mutant(
     'a restore drops the identities',
     'node/membership/initial-log',
     'identities !== null)',

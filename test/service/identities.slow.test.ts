@@ -262,6 +262,10 @@ t.test('a rotated key has the lifetime of its predecessor, which ends after the 
   t.match(await administer('addKey', {}, 'bob'), { expires: null, warnings: [/never expires/] })
   t.has(await administer('rotateKey', {}, 'constructor'), { code: 'not_found' })
   t.match(await administer('addKey', {}, 'bbo'), { detail: /needs a permission/ })
+  t.match(await administer('setIdentity', { hold: ['b/'] }, 'bbo'), {
+    consequences: { identities: [{ name: 'bbo', action: 'added' }] },
+    warnings: [/new identity bbo has no key/],
+  })
 })
 
 t.test('a policy keeps the keys, and cannot revive a key or delete an identity by accident', async (t) => {

@@ -17,6 +17,7 @@ import { count, duration, withConnection, withExamples } from '../common/flags.t
 import type { ConnectionFlags } from '../common/flags.ts'
 import { validate, warnOfReadableKey, withGrantFlags, withKeyFlags } from '../common/identities.ts'
 import type { KeyFlags } from '../common/identities.ts'
+import { consequenceLines, isConsequences } from '../output/consequences.ts'
 import { endedLines, identityLines } from '../output/identity-tables.ts'
 import { printable } from '../output/table.ts'
 
@@ -28,7 +29,12 @@ type SetFlags = ConnectionFlags &
 type ApplyFlags = ConnectionFlags & { readonly revision?: number; readonly prune?: true; readonly dryRun?: true }
 
 const names = listOf(isString)
-const change = { revision: isCount, changed: shapeOf({ identities: names, issuers: names }), warnings: names }
+const change = {
+  revision: isCount,
+  changed: shapeOf({ identities: names, issuers: names }),
+  consequences: orAbsent(isConsequences),
+  warnings: names,
+}
 const isChange = shapeOf(change)
 const isNewKey = shapeOf({ ...change, identity: isString, id: isString, key: isString, expires: orNull(isString) })
 const isCredentialsChange = shapeOf({
@@ -166,7 +172,7 @@ async function applyPolicy(cluster: Cluster, path: string, flags: ApplyFlags): P
   const { identities, issuers } = validate(`invalid policy ${path}`, () => parseAccessFile(text))
   const { revision, prune, dryRun } = flags
   const response = await post(cluster, '/v1/identities', { identities, issuers, revision, prune, dryRun }, isChange)
-  report(cluster, response, changeLines(response, dryRun ? 'would change' : 'changed'))
+  report(cluster, response, changeLines(response, { isDryRun: dryRun === true }))
 }
 
 async function setFields(cluster: Cluster, name: string, flags: SetFlags): Promise<void> {
@@ -176,7 +182,7 @@ async function setFields(cluster: Cluster, name: string, flags: SetFlags): Promi
   if (Object.values(body).every((value) => value === undefined))
     throw new Failure('usage', 'there is nothing to set. Add a flag such as --hold, --no-hold or --limit')
   const response = await post(cluster, pathOf(name), body, isChange)
-  report(cluster, response, changeLines(response, 'changed'))
+  report(cluster, response, changeLines(response, { isDryRun: false }))
 }
 
 async function createKey(cluster: Cluster, path: string, body: object): Promise<void> {
@@ -196,11 +202,19 @@ async function endCredentials(cluster: Cluster, given: string, how: 'revoke' | '
   report(cluster, response, [...endedLines(response, how), ...(isDeleted ? [`removed the identity ${target}`] : [])])
 }
 
-function changeLines({ revision, changed }: Checked<typeof isChange>, verb: string): readonly string[] {
-  const lines = [
-    ...changed.identities.map((name) => `${verb} the identity ${name}`),
-    ...changed.issuers.map((name) => `${verb} the issuer ${name}`),
-  ]
+function changeLines(
+  { revision, changed, consequences }: Checked<typeof isChange>,
+  { isDryRun }: { readonly isDryRun: boolean },
+): readonly string[] {
+  // A node of 0.5.0 reports only the names.
+  const verb = isDryRun ? 'would add, change or delete' : 'added, changed or deleted'
+  const lines =
+    consequences === undefined
+      ? [
+          ...changed.identities.map((name) => `${verb} the identity ${name}`),
+          ...changed.issuers.map((name) => `${verb} the issuer ${name}`),
+        ]
+      : consequenceLines(consequences, { isDryRun })
   return [...lines, `${lines.length === 0 ? 'nothing differs; ' : ''}the revision is ${revision}`]
 }
 

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path'
 import { Option } from 'commander'
 import type { Command } from 'commander'
-import { checkAccessFile, emergencyMaxMs, parseAccessFile, scopeWarnings } from '../../access/access-file.ts'
+import { checkAccessFile, emergencyMaxMs, parseAccessFile } from '../../access/access-file.ts'
 import type { AccessFile } from '../../access/access-file.ts'
 import { createKey, credentialName } from '../../access/access-keys.ts'
 import {
@@ -15,6 +15,7 @@ import {
   withoutCredentials,
 } from '../../access/edits.ts'
 import type { Credentials, Grants } from '../../access/edits.ts'
+import { policyWarnings } from '../../access/policy-warnings.ts'
 import { emergency } from '../../access/policy.ts'
 import { pathMistake, pathWarning } from '../../base/typed-path.ts'
 import { Failure } from '../common/failures.ts'
@@ -99,7 +100,7 @@ function add(name: string, { file, json, expires, note, ...grants }: FileFlags &
   if (fileWarning !== null) output.remark(`--file: ${fileWarning}`)
   const permanent = permanentKeyWarning(before, name, added)
   if (permanent !== null) output.remark(`warning: ${permanent}`)
-  for (const warning of scopeWarnings(after)) output.remark(warning)
+  for (const warning of policyWarnings(after)) output.remark(warning)
   warnOfReadableKey(output)
 }
 
@@ -143,7 +144,7 @@ function list(flags: FileFlags): void {
   const file = read(flags.file, { mayBeNew: false })
   const output = new Output(flags)
   output.result(file, () => identityLines(file))
-  for (const warning of scopeWarnings(file)) output.remark(warning)
+  for (const warning of policyWarnings(file)) output.remark(warning)
 }
 
 function change(

@@ -6,6 +6,8 @@ import { isDeepStrictEqual } from 'node:util'
 import { AccessFileError } from '../../access/access-file.ts'
 import type { AccessFile } from '../../access/access-file.ts'
 import type { Access } from '../../access/access.ts'
+import { consequencesOf } from '../../access/consequences.ts'
+import type { Consequences } from '../../access/consequences.ts'
 import { identityIn } from '../../access/edits.ts'
 import { changesBetween } from '../../access/policy.ts'
 import type { ChangedNames } from '../../access/policy.ts'
@@ -34,6 +36,7 @@ export interface Edited {
   readonly revision: number
   readonly document: AccessFile
   readonly changed: ChangedNames
+  readonly consequences: Consequences
 }
 
 type EditResult = Edited | { readonly problem: ProblemDetails }
@@ -159,9 +162,10 @@ export class IdentityEditor {
       const after = replicatedPart(edit(current, revision))
       const before = revision === 0 ? null : current
       const changed = changesBetween(before ?? { identities: {} }, after)
-      const edited = { revision, document: after, changed }
-      if (isDeepStrictEqual(before, after)) return { text: null, edited }
-      const text = serializeDocument(after)
+      const text = isDeepStrictEqual(before, after) ? null : serializeDocument(after)
+      const consequences = consequencesOf({ before: current, after }, this.#now())
+      const edited = { revision, document: after, changed, consequences }
+      if (text === null) return { text, edited }
       checkNoLockout({ before, after, caller: auth?.credential ?? null, now: this.#now() })
       return isDryRun ? { text: null, edited } : { text, edited: { ...edited, revision: revision + 1 } }
     } catch (error) {

@@ -1,8 +1,9 @@
 // The operations that read and change the identities. Only replicated identities can be changed this way.
-import { AccessFileError, checkAccessFile, expiryForms, parseExpiry, scopeWarnings } from '../../access/access-file.ts'
+import { AccessFileError, checkAccessFile, expiryForms, parseExpiry } from '../../access/access-file.ts'
 import type { AccessFile, KeyEntry } from '../../access/access-file.ts'
 import { createKey, credentialName } from '../../access/access-keys.ts'
 import * as edits from '../../access/edits.ts'
+import { policyWarnings } from '../../access/policy-warnings.ts'
 import * as api from '../../api/index.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { noAccessFile } from '../auth/identity-editor.ts'
@@ -167,9 +168,15 @@ function change(
   })
 }
 
-function changeView({ revision, changed, document }: Edited) {
-  const entries = Object.entries(document.identities).filter(([name]) => changed.identities.includes(name))
-  return { revision, changed, warnings: scopeWarnings({ identities: Object.fromEntries(entries) }) }
+function changeView({ revision, changed, consequences, document }: Edited) {
+  const entriesOf = <Entry>(all: Readonly<Record<string, Entry>>, names: readonly string[]) =>
+    Object.fromEntries(Object.entries(all).filter(([name]) => names.includes(name)))
+  const identities = entriesOf(document.identities, changed.identities)
+  const unusable = consequences.identities
+    .filter(({ action, keys, subjects }) => action === 'added' && keys.length + subjects.gained.length === 0)
+    .map(({ name }) => `the new identity ${name} has no key or JWT subject, so no caller can use it yet`)
+  const mistakes = policyWarnings({ identities, issuers: entriesOf(document.issuers ?? {}, changed.issuers) })
+  return { revision, changed, consequences, warnings: [...mistakes, ...unusable] }
 }
 
 function createKeyFor(
