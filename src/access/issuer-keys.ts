@@ -10,11 +10,22 @@ import type { JSONWebKeySet, JWK, JWTVerifyGetKey } from 'jose'
 import { ConfigSource } from '../base/config-source.ts'
 import { isSafeUrl } from './access-file.ts'
 import type { IssuerEntry } from './access-file.ts'
+import { describeError, download } from './download.ts'
 
-const fetchTimeoutMs = 3000
 /** `maxAgeMs`: how long keys are used before a refresh. `cooldownMs`: the minimum time between two refreshes. */
 const fileRefreshTimes = { maxAgeMs: 500, cooldownMs: 500 }
 const urlRefreshTimes = { maxAgeMs: 300_000, cooldownMs: 10_000 }
+
+/** Other members, including those of earlier releases, recognize a node without keys by these words. */
+const noKeysText = 'its JWTs cannot be checked'
+
+export interface KeysFailure {
+  readonly why: string
+  /** The issuer has responded, and calls itself by another URL. */
+  readonly isMismatch: boolean
+}
+
+class IssuerMismatch extends Error {}
 
 export interface AccessDeps {
   /** Base directory for relative file names. */
@@ -34,6 +45,8 @@ export class IssuerKeys {
   readonly name: string
   readonly entry: IssuerEntry
   readonly source: ConfigSource
+  /** Whether the other nodes lack the keys too, so that this node is ready without them. */
+  isOutage = false
   readonly #deps: AccessDeps
   /** Path of the JWKS file; null if the keys are downloaded. */
   readonly #file: string | null
@@ -58,7 +71,7 @@ export class IssuerKeys {
       () => this.#obstacle(),
     )
     this.#deps = deps
-    this.#file = entry.keys === undefined || entry.keys.includes('://') ? null : resolve(deps.directory, entry.keys)
+    this.#file = fileOf(entry, deps.directory)
   }
 
   /** The key resolver for jose; null until the keys have been loaded once. */
@@ -94,8 +107,12 @@ export class IssuerKeys {
    * A node that restarts without the keys fails clients that it served before. An issuer that is added later has no
    * clients yet, and a mistake in its entry must not take all nodes out of the load balancer at once.
    */
+  get isMissed(): boolean {
+    return this.#isInitial && this.#set === null
+  }
+
   #obstacle(): string | null {
-    if (!this.#isInitial || this.#set !== null) return null
+    if (!this.isMissed || this.isOutage) return null
     return `this node has not been able to read the keys of the issuer ${this.name}, so it cannot check its JWTs`
   }
 
@@ -108,36 +125,58 @@ export class IssuerKeys {
 
   async #load(): Promise<void> {
     try {
-      const text = await this.#read()
-      if (text !== this.#set?.text) {
-        const set: JSONWebKeySet = JSON.parse(text.replace(/^\ufeff/, ''))
-        const { createLocalJWKSet } = await loadJose()
-        this.#set = {
-          find: createLocalJWKSet(set),
-          text,
-          fingerprints: new Set(set.keys.flatMap(fingerprintsIn)),
-        }
-      }
+      const text = await readKeys(this.entry, this.#file)
+      if (text !== this.#set?.text) this.#set = await parseKeys(text)
       this.source.accept()
       this.#publishDigest()
     } catch (error) {
-      const then = this.#set === null ? 'its JWTs cannot be checked' : 'the old ones stay in use'
+      const then = this.#set === null ? noKeysText : 'the old ones stay in use'
       this.source.reject(`the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`)
     }
   }
+}
 
-  async #read(): Promise<string> {
-    if (this.#file !== null) return readFile(this.#file, 'utf8')
-    const { issuer, keys } = this.entry
-    if (keys !== undefined) return download(keys)
-    const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(
-      await download(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`),
-    )
-    if (found.issuer !== issuer) throw new Error('its discovery document names another issuer')
-    if (typeof found.jwks_uri !== 'string' || !isSafeUrl(found.jwks_uri))
-      throw new Error('its discovery document has no https URL for the keys')
-    return download(found.jwks_uri)
+/** Whether the error of a configuration source says that its node has no keys of that issuer at all. */
+export function meansNoKeys(error: string): boolean {
+  return error.includes(`, and ${noKeysText}: `)
+}
+
+/** Reads the keys of an issuer without trusting them. Resolves to null if they are usable. Never rejects. */
+export async function tryKeys(entry: IssuerEntry, directory: string): Promise<KeysFailure | null> {
+  try {
+    const { fingerprints } = await parseKeys(await readKeys(entry, fileOf(entry, directory)))
+    return fingerprints.size > 0 ? null : { why: 'they contain no public key of a supported type', isMismatch: false }
+  } catch (error) {
+    return { why: describeError(error), isMismatch: error instanceof IssuerMismatch }
   }
+}
+
+function fileOf({ keys }: IssuerEntry, directory: string): string | null {
+  return keys === undefined || keys.includes('://') ? null : resolve(directory, keys)
+}
+
+async function readKeys({ issuer, keys }: IssuerEntry, file: string | null): Promise<string> {
+  if (file !== null) return readFile(file, 'utf8')
+  if (keys !== undefined) return download(keys)
+  const found: { issuer?: unknown; jwks_uri?: unknown } = JSON.parse(
+    await download(`${issuer.replace(/\/$/, '')}/.well-known/openid-configuration`),
+  )
+  if (typeof found.issuer !== 'string') throw new Error('its discovery document names no issuer')
+  if (found.issuer !== issuer) {
+    const named = JSON.stringify(found.issuer.slice(0, 200))
+    throw new IssuerMismatch(
+      `its discovery document names another issuer, ${named}, which \`issuer\` must equal exactly`,
+    )
+  }
+  if (typeof found.jwks_uri !== 'string' || !isSafeUrl(found.jwks_uri))
+    throw new Error('its discovery document has no https URL for the keys')
+  return download(found.jwks_uri)
+}
+
+async function parseKeys(text: string): Promise<KeySet> {
+  const set: JSONWebKeySet = JSON.parse(text.replace(/^\ufeff/, ''))
+  const { createLocalJWKSet } = await loadJose()
+  return { find: createLocalJWKSet(set), text, fingerprints: new Set(set.keys.flatMap(fingerprintsIn)) }
 }
 
 /** Loaded on demand: most clusters have no token issuer, and Jest cannot require this ES module. */
@@ -156,18 +195,4 @@ function fingerprintsIn(key: JWK): readonly string[] {
   } catch {
     return []
   }
-}
-
-async function download(url: string): Promise<string> {
-  const response = await fetch(url, { redirect: 'error', signal: AbortSignal.timeout(fetchTimeoutMs) })
-  const text = await response.text()
-  if (response.status !== 200) throw new Error(`${url} responded with status ${response.status}`)
-  return text
-}
-
-function describeError(error: unknown): string {
-  // The message of a JSON syntax error quotes the input, which may be a private key.
-  if (error instanceof SyntaxError) return 'they are not JSON'
-  if (!(error instanceof Error)) return String(error)
-  return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message
 }

@@ -5,8 +5,8 @@ import { hash, KeyObject } from 'node:crypto'
 import type * as Jose from 'jose'
 import type { ConfigSource } from '../base/config-source.ts'
 import type { IssuerEntry } from './access-file.ts'
-import { fingerprintOf, IssuerKeys, loadJose } from './issuer-keys.ts'
-import type { AccessDeps } from './issuer-keys.ts'
+import { fingerprintOf, IssuerKeys, loadJose, tryKeys } from './issuer-keys.ts'
+import type { AccessDeps, KeysFailure } from './issuer-keys.ts'
 
 /** Only asymmetric signature algorithms are accepted. */
 const algorithms = ['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512', 'ES256', 'ES384', 'ES512', 'EdDSA', 'Ed25519']
@@ -79,8 +79,17 @@ export class JwtVerifier {
     this.#issuers = new Map(kept)
   }
 
+  get issuers(): readonly IssuerKeys[] {
+    return [...this.#issuers.values()]
+  }
+
   get sources(): readonly ConfigSource[] {
-    return [...this.#issuers.values()].map(({ source }) => source)
+    return this.issuers.map(({ source }) => source)
+  }
+
+  /** Resolves to null if this node could use the keys of such an issuer. Never rejects. */
+  tryKeys(entry: IssuerEntry): Promise<KeysFailure | null> {
+    return tryKeys(entry, this.#deps.directory)
   }
 
   /** Reloads the keys of every issuer whose refresh is due. Never rejects. */
@@ -106,7 +115,7 @@ export class JwtVerifier {
     if (claimed === null) return { kind: 'wrong', why: 'the credential is neither an access key (hf_..) nor a JWT' }
     const issuer = this.#issuers.get(claimed)
     if (issuer === undefined)
-      return { kind: 'wrong', why: 'the issuer of the JWT is not in the access file', isUnknown: true }
+      return { kind: 'wrong', why: 'the claim "iss" of the JWT equals none of the trusted issuers', isUnknown: true }
     if (this.#waiting >= waitingMax) return { kind: 'unchecked', why: 'too many JWTs are waiting to be checked' }
     return this.#verifyAndCache(token, digest, issuer)
   }

@@ -18,6 +18,7 @@ import type { Caller } from './auth/authorizer.ts'
 import { Connections } from './auth/connections.ts'
 import { Enforcement } from './auth/enforcement.ts'
 import { IdentityEditor } from './auth/identity-editor.ts'
+import { IssuerOutages } from './auth/issuer-outages.ts'
 import { Quotas } from './auth/quotas.ts'
 import { afterRealTime, Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
@@ -135,7 +136,7 @@ export class Service implements Backend {
     }
     // Creating the meters now exports their series before the first call.
     for (const { metric } of Object.values(operations)) if (metric !== undefined) this.metrics.meter(metric)
-    if (access !== undefined) this.#followIdentities(options)
+    if (access !== undefined) this.#followIdentities(options, new IssuerOutages(node, access.jwts))
   }
 
   /** Runs a call. The responder receives exactly one response, unless the client disconnects first. Never throws. */
@@ -220,13 +221,14 @@ export class Service implements Backend {
     return { table, access: authorizer.access, pools: quotas.pools, connections, disk: space.disk }
   }
 
-  #followIdentities(options: ServiceOptions): void {
+  #followIdentities(options: ServiceOptions, outages: IssuerOutages): void {
     const { after = afterRealTime, replicatesIdentities = false } = options
     after(identitiesCheckMs, () => {
       if (this.#isClosed) return
       this.authorizer.identities?.check()
+      outages.check()
       if (replicatesIdentities) this.identityEditor.replicateOnce((message) => this.log.warn(message))
-      this.#followIdentities(options)
+      this.#followIdentities(options, outages)
     })
   }
 

@@ -53,7 +53,7 @@ t.test(
       [await sign({ exp: undefined }), /no valid claim "exp"/],
       [await sign({ nbf: startS + 60 }), /not valid yet/],
       [await sign({ aud: 'vault' }), /not meant for the audience holdfast/],
-      [await sign({ iss: 'https://other.example' }), /issuer of the JWT is not in the access file/],
+      [await sign({ iss: 'https://other.example' }), /equals none of the trusted issuers/],
       [await sign({ sub: 'billing' }), /no identity has the subject "billing"/],
       [await (await signer('one')).sign(), /not signed by a key of the issuer k8s/],
       [await sign({}, { typ: 'logout+jwt' }), /type logout\+jwt is not a credential/],

@@ -2,7 +2,7 @@
 // systemd, `/readyz`, `can-stop` or `--safe-stop`. Each test depends on the state that the previous one left.
 import t from 'tap'
 import { generateKeyPairSync } from 'node:crypto'
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createKey } from '../../src/access/access-keys.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -88,22 +88,30 @@ t.test('a node that restarts without its access file is not ready, and holds bac
   await canStop(n1)
 })
 
-t.test('an issuer without keys leaves running nodes ready, but not a node that restarts', async (t) => {
-  writeAccessFile('sso')
-  await shows(n1, '/metrics', 'source="issuer_keys:sso"} 0')
-  await n1.ready()
+t.test(
+  'an issuer without keys leaves running nodes ready, but not a node that restarts and alone lacks them',
+  async (t) => {
+    writeAccessFile('sso')
+    await shows(n1, '/metrics', 'source="issuer_keys:sso"} 0')
+    await n1.ready()
 
-  await n1.stop()
-  n1.start(secured)
-  await restartEndsAtN1('the keys of the issuer sso')
-  t.match((await get(n1, '/metrics')).text, /^holdfast_ready 0$/m)
-  t.equal(notifications(n1), 2)
+    const { publicKey } = generateKeyPairSync('ed25519')
+    const writeKeys = () =>
+      writeFileSync(file('sso.json'), JSON.stringify({ keys: [publicKey.export({ format: 'jwk' })] }))
+    writeKeys()
+    for (const node of [n2, n3]) await shows(node, '/metrics', 'setting="issuer_keys:sso"')
+    rmSync(file('sso.json'))
+    await n1.stop()
+    n1.start(secured)
+    await restartEndsAtN1('the keys of the issuer sso')
+    t.match((await get(n1, '/metrics')).text, /^holdfast_ready 0$/m)
+    t.equal(notifications(n1), 2)
 
-  const { publicKey } = generateKeyPairSync('ed25519')
-  writeFileSync(file('sso.json'), JSON.stringify({ keys: [publicKey.export({ format: 'jwk' })] }))
-  await canStop(n2)
-  await until('n1 has notified systemd', async () => notifications(n1) === 3)
-})
+    writeKeys()
+    await canStop(n2)
+    await until('n1 has notified systemd', async () => notifications(n1) === 3)
+  },
+)
 
 t.test('SIGINT stops a node that waits', async (t) => {
   await n1.kill()

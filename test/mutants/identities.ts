@@ -86,6 +86,13 @@ export const identityMutants: readonly Mutant[] = [
     'access/consequences',
   ),
   mutant(
+    'a node takes its own lack of signing keys for an outage of the issuer',
+    'service/auth/issuer-outages',
+    '2 * voters.filter(lacks).length > voters.length',
+    'true',
+    'service/issuers',
+  ),
+  mutant(
     'a restore drops the identities',
     'node/membership/initial-log',
     'identities !== null)',

@@ -21,6 +21,7 @@ import type { Reads } from '../core/reads.ts'
 import { ProblemError } from '../core/rejections.ts'
 import type { AuditEvent } from './audit.ts'
 import type { AuthContext, Authorizer } from './authorizer.ts'
+import { tryIssuers, untriedIssuers } from './issuer-trials.ts'
 import type { After } from './reauthorizer.ts'
 
 export interface Edit {
@@ -37,6 +38,8 @@ export interface Edited {
   readonly document: AccessFile
   readonly changed: ChangedNames
   readonly consequences: Consequences
+  /** The problems with the keys of new or changed issuers. */
+  readonly warnings: readonly string[]
 }
 
 type EditResult = Edited | { readonly problem: ProblemDetails }
@@ -44,6 +47,8 @@ type EditDone = (result: EditResult) => void
 
 interface QueuedEdit extends Edit {
   readonly done: EditDone
+  /** Absent until the issuers have been tried. */
+  readonly warnings?: readonly string[]
 }
 
 interface EditorDeps {
@@ -145,15 +150,25 @@ export class IdentityEditor {
       identities?.refresh()
       const prepared = this.#prepare(access, request)
       if ('problem' in prepared) this.#finish(request, prepared)
+      else if (request.warnings === undefined && untriedIssuers(prepared.edited.consequences).length > 0)
+        this.#tryIssuers(access, request, prepared.edited)
       else if (prepared.text === null) this.#finish(request, prepared.edited)
       else this.#submit(request, prepared.text, prepared.edited, losses)
     })
   }
 
+  /** The change leaves the queue meanwhile, so that a slow issuer delays no revocation. */
+  #tryIssuers({ jwts }: Access, request: QueuedEdit, { consequences }: Edited): void {
+    this.#dequeue()
+    void tryIssuers(untriedIssuers(consequences), jwts, this.#after).then((result) =>
+      'problem' in result ? request.done(result) : this.#enqueue({ ...request, ...result }),
+    )
+  }
+
   /** `text` is null if there is nothing to submit. */
   #prepare(
     { document, revision }: Access,
-    { auth, edit, isDryRun = false }: Edit,
+    { auth, edit, isDryRun = false, warnings = [] }: QueuedEdit,
   ): { readonly text: string | null; readonly edited: Edited } | { readonly problem: ProblemDetails } {
     const problem = auth?.strictDenial() ?? this.#versionProblem()
     if (problem !== null) return { problem }
@@ -164,7 +179,7 @@ export class IdentityEditor {
       const changed = changesBetween(before ?? { identities: {} }, after)
       const text = isDeepStrictEqual(before, after) ? null : serializeDocument(after)
       const consequences = consequencesOf({ before: current, after }, this.#now())
-      const edited = { revision, document: after, changed, consequences }
+      const edited = { revision, document: after, changed, consequences, warnings }
       if (text === null) return { text, edited }
       checkNoLockout({ before, after, caller: auth?.credential ?? null, now: this.#now() })
       return isDryRun ? { text: null, edited } : { text, edited: { ...edited, revision: revision + 1 } }

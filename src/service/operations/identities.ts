@@ -168,7 +168,7 @@ function change(
   })
 }
 
-function changeView({ revision, changed, consequences, document }: Edited) {
+function changeView({ revision, changed, consequences, document, warnings }: Edited) {
   const entriesOf = <Entry>(all: Readonly<Record<string, Entry>>, names: readonly string[]) =>
     Object.fromEntries(Object.entries(all).filter(([name]) => names.includes(name)))
   const identities = entriesOf(document.identities, changed.identities)
@@ -176,7 +176,7 @@ function changeView({ revision, changed, consequences, document }: Edited) {
     .filter(({ action, keys, subjects }) => action === 'added' && keys.length + subjects.gained.length === 0)
     .map(({ name }) => `the new identity ${name} has no key or JWT subject, so no caller can use it yet`)
   const mistakes = policyWarnings({ identities, issuers: entriesOf(document.issuers ?? {}, changed.issuers) })
-  return { revision, changed, consequences, warnings: [...mistakes, ...unusable] }
+  return { revision, changed, consequences, warnings: [...warnings, ...mistakes, ...unusable] }
 }
 
 function createKeyFor(

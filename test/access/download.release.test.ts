@@ -1,0 +1,83 @@
+// Tests downloads from an issuer with TLS through a proxy, both on loopback. The downloads run in a process of their own,
+// because only a new process can be made to trust the test's CA.
+import t from 'tap'
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createServer as createHttpServer } from 'node:http'
+import { createServer as createHttpsServer } from 'node:https'
+import { connect, createServer } from 'node:net'
+import type { Server, Socket } from 'node:net'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { authority, certificate } from '../support/tls/test-certificates.ts'
+
+async function listen(server: Server): Promise<string> {
+  const sockets: Socket[] = []
+  await once(server.on('connection', (socket) => sockets.push(socket)).listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => (server.close(), sockets.forEach((socket) => socket.destroy())))
+  return `127.0.0.1:${Object(server.address()).port}`
+}
+
+const ca = await authority()
+const caFile = join(temporaryDirectory(t), 'ca.pem')
+writeFileSync(caFile, ca.certificate)
+const tlsFor = async (name: string) => certificate(ca, [name]).then(({ certificate: cert, key }) => ({ cert, key }))
+const tls = await tlsFor('127.0.0.1')
+const issuer = await listen(createHttpsServer(tls, (_, response) => response.end('keys')))
+const impostor = await listen(createHttpsServer(await tlsFor('other.test'), (_, response) => response.end('forged')))
+/** Stands for an issuer behind a firewall, which only the proxy reaches. */
+const blocked = await listen(createServer((socket) => socket.destroy()))
+const silent = await listen(createServer((socket) => socket.on('error', () => {})))
+const routes = new Map([
+  [blocked, issuer],
+  [issuer, issuer],
+  [impostor, impostor],
+])
+const tunneled: string[] = []
+
+function proxying(server: Server): Server {
+  return server.on('connect', ({ url, headers }, near: Socket) => {
+    near.on('error', () => {})
+    if (headers['proxy-authorization'] !== `Basic ${btoa('user:s@cret')}`)
+      return near.end('HTTP/1.1 407 Denied\r\n\r\n')
+    tunneled.push(url)
+    const far = connect(Number(routes.get(url)?.split(':')[1]), '127.0.0.1').on('error', () => near.destroy())
+    near.write('HTTP/1.1 200 OK\r\n\r\n')
+    return near.pipe(far).pipe(near)
+  })
+}
+const [proxy, tlsProxy] = [await listen(proxying(createHttpServer())), await listen(proxying(createHttpsServer(tls)))]
+
+/** Downloads from each host with its variables, and returns the texts or the error messages. */
+async function downloads(...cases: readonly (readonly [host: string, variables: object])[]): Promise<string[]> {
+  const script = `import { download } from '${new URL('../../src/access/download.js', import.meta.url).href}'
+    for (const [host, variables] of ${JSON.stringify(cases)}) {
+      Object.assign(process.env, { NO_PROXY: '' }, variables)
+      console.log(await download('https://' + host + '/keys').catch(({ message }) => message.replaceAll('\\n', ' ')))
+    }
+    process.exit()`
+  const env = { NODE_EXTRA_CA_CERTS: caFile }
+  const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], { env })
+  return stdout.trim().split('\n')
+}
+
+t.test('keys come through the proxy, and directly if it is excluded, fails or hangs', async (t) => {
+  const HTTPS_PROXY = `http://user:s%40cret@${proxy}`
+  const wrongPassword = { HTTPS_PROXY: `user:wrong@${proxy}` }
+  const results = await downloads(
+    [blocked, { HTTPS_PROXY }],
+    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${tlsProxy}` }],
+    [issuer, { HTTPS_PROXY, NO_PROXY: 'localhost,127.0.0.0/8' }],
+    [issuer, wrongPassword],
+    [issuer, { HTTPS_PROXY: `http://${silent}` }],
+    [issuer, { HTTPS_PROXY: `socks5://${silent}` }],
+    [blocked, wrongPassword],
+    [impostor, { HTTPS_PROXY }],
+  )
+  t.same(results.slice(0, 6), Array(6).fill('keys'))
+  t.match(results[6], /^through HTTPS_PROXY: the proxy responded with status 407; directly: fetch failed/)
+  t.match(results[7], /^through HTTPS_PROXY: Hostname.IP does not match/)
+  t.same(tunneled, [blocked, blocked, impostor])
+})
