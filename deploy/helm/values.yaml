@@ -44,7 +44,8 @@ access:
   file: ''
   # Files to put beside the access file, by name, such as the public keys of a JWT issuer.
   extraFiles: {}
-  # A secret that contains access.json, instead of the values above. The chart then generates no keys.
+  # A secret that contains access.json, instead of the values above. The chart then generates no keys. With
+  # replicated identities, changing the identities in this secret has no effect.
   existingSecret: ''
 
 redis:

@@ -11,9 +11,6 @@
 {{- /* A cluster with replicated identities no longer reads them from the file, so a change must not seem to succeed. */}}
 {{- $isRunning := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" "readyReplicas" 0 }}
 {{- if and $isRunning (include "holdfast.hasReplicatedIdentities" .) }}
-{{- if eq (toString .Values.access.replicated) "false" }}
-{{- fail "access.replicated cannot be turned off, because the cluster already replicates its identities" }}
-{{- end }}
 {{- $stored := lookup "v1" "Secret" .Release.Namespace (print $name "-access") | dig "data" "access.json" "" | b64dec | default "{}" | fromJson }}
 {{- $_ := set $stored "identities" (omit ($stored.identities | default dict) "helm-admin" "helm-prometheus" "helm-backup") }}
 {{- range $field := list "identities" "issuers" }}

@@ -28,6 +28,20 @@
 {{- end }}
 {{- end }}
 {{- $running := lookup "apps/v1" "StatefulSet" $.Release.Namespace $name }}
+{{- if and (dig "status" "readyReplicas" 0 $running) (include "holdfast.hasReplicatedIdentities" $) }}
+{{- $isRecorded := include "holdfast.hasRecordedReplication" $ }}
+{{- $isMounted := and .access.existingSecret (eq .access.existingSecret (include "holdfast.mountedAccessSecret" $)) }}
+{{- /* The chart of 0.5.0 let an installation switch to such a secret. That one must still upgrade, so the notes warn instead. */}}
+{{- if and (eq (toString .access.replicated) "false") (not (and $isMounted $isRecorded)) }}
+{{- fail "access.replicated cannot be turned off, because the cluster already replicates its identities" }}
+{{- end }}
+{{- if and .access.existingSecret (not $isMounted) (not .access.replicated) }}
+{{- fail "the identities in access.existingSecret would have no effect, because the cluster replicates its identities. Change them with `holdfast identity`. To use the secret only for an emergency key or an issuer's keys, set access.replicated=true" }}
+{{- end }}
+{{- if not (or .access.existingSecret $isRecorded) }}
+{{- fail "the keys that the chart generates would have no effect, because the cluster replicates its identities. Keep access.existingSecret" }}
+{{- end }}
+{{- end }}
 {{- if and (dig "status" "readyReplicas" 0 $running) (not (or .join .restore .maintenance)) (ne (int (dig "spec" "replicas" 0 $running)) (int .members)) }}
 {{- fail "changing members of a running cluster needs join=true, and `holdfast members add` or `remove` for each member" }}
 {{- end }}
