@@ -29,30 +29,46 @@ const keyFields = {
 }
 const Action = Type.String({ description: '`added`, `changed` or `deleted`' })
 const KeyState = orNull(Type.String({ description: '`valid`, `expired` or `revoked`; null if the key does not exist' }))
-const ScopedPermissions = Type.Array(Type.Object({ permission: Type.String(), scope: Type.String(), except: Names }))
-const Subjects = Type.Array(Type.Object({ issuer: Type.String(), audience: Type.String(), subject: Type.String() }))
-const Issuer = orNull(
-  Type.Object({ issuer: Type.String(), audience: Type.String(), keys: Type.Optional(Type.String()) }),
-)
-const IdentityChange = Type.Object({
-  name: Type.String(),
-  action: Action,
-  permissions: Type.Object(
-    { gained: ScopedPermissions, lost: ScopedPermissions },
-    { description: 'each applies to the locks in `scope` that are in no scope of `except`' },
-  ),
-  subjects: Type.Object({ gained: Subjects, lost: Subjects }),
-  keys: Type.Array(
-    Type.Object({ id: Type.String(), before: KeyState, after: KeyState, expires: orNull(Type.String()) }),
-  ),
-  limit: orNull(Type.Object({ before: Type.Integer(), after: Type.Integer() })),
-})
-const Consequences = Type.Object(
+const ScopedPermission = Type.Object(
   {
-    identities: Type.Array(IdentityChange),
-    issuers: Type.Array(Type.Object({ name: Type.String(), action: Action, before: Issuer, after: Issuer })),
+    permission: Type.String(),
+    scope: Type.String(),
+    except: Type.Array(Type.String(), { description: 'the parts of `scope` in which nothing changes' }),
   },
-  { description: 'the effect of the change on callers; absent before release 0.6.0' },
+  { title: 'ScopedPermission' },
+)
+const JwtSubject = Type.Object(
+  { issuer: Type.String(), audience: Type.String(), subject: Type.String() },
+  { title: 'JwtSubject' },
+)
+const Issuer = orNull(
+  Type.Object(
+    { issuer: Type.String(), audience: Type.String(), keys: Type.Optional(Type.String()) },
+    { title: 'Issuer' },
+  ),
+)
+const KeyChange = Type.Object(
+  { id: Type.String(), before: KeyState, after: KeyState, expires: orNull(Type.String()) },
+  { title: 'KeyChange' },
+)
+const IdentityChange = Type.Object(
+  {
+    name: Type.String(),
+    action: Action,
+    permissions: Type.Object({ gained: Type.Array(ScopedPermission), lost: Type.Array(ScopedPermission) }),
+    subjects: Type.Object({ gained: Type.Array(JwtSubject), lost: Type.Array(JwtSubject) }),
+    keys: Type.Array(KeyChange),
+    limit: orNull(Type.Object({ before: Type.Integer(), after: Type.Integer() })),
+  },
+  { title: 'IdentityChange' },
+)
+const IssuerChange = Type.Object(
+  { name: Type.String(), action: Action, before: Issuer, after: Issuer },
+  { title: 'IssuerChange' },
+)
+const Consequences = Type.Object(
+  { identities: Type.Array(IdentityChange), issuers: Type.Array(IssuerChange) },
+  { title: 'Consequences', description: 'the effect of the change on callers; absent before release 0.6.0' },
 )
 const change = {
   revision: Revision,
