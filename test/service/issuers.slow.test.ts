@@ -29,7 +29,9 @@ t.test('the keys of a new or changed issuer are tried before the change is commi
   const { administer, leader, admin, ann, time, until } = await startIdentityCluster(t)
   await administer('replicateIdentities')
   const { jwts } = leader.service().authorizer.access ?? (t.fail('the node has an access file') as never)
-  const trials = t.capture(jwts, 'tryKeys', jwts.tryKeys)
+  const tryKeys = jwts.tryKeys.bind(jwts)
+  let trial: ReturnType<typeof tryKeys> = Promise.resolve(null)
+  jwts.tryKeys = (entry) => (trial = tryKeys(entry))
   const begin = async (entry: Partial<IssuerEntry>, dryRun = false) => {
     const issuers = { k8s: { issuer, audience: 'holdfast', ...entry } }
     const response = leader.begin(admin.key, 'applyIdentities', { body: { identities, issuers, dryRun } })
@@ -39,7 +41,7 @@ t.test('the keys of a new or changed issuer are tried before the change is commi
   /** Virtual time stands still during the real download. */
   const apply: (...args: Parameters<typeof begin>) => ReturnType<typeof administer> = async (...args) => {
     const { response } = await begin(...args)
-    await Promise.all(trials().map(({ returnValue }) => returnValue))
+    await trial
     return until(response)
   }
   const mismatch = new RegExp(`issuer k8s: its discovery document names another issuer, "${issuer}"`)
@@ -74,8 +76,8 @@ t.test('a node without the keys of an issuer is unready, unless no node is bette
     }
     await time.advance(500)
     for (const node of nodes) await node.service().authorizer.access?.jwts.refreshKeys()
-    await time.advance(4000)
-    return nodes.map(({ member }) => member.node?.replica?.obstacle() === null)
+    await time.advance(3000)
+    return nodes.map(({ member }) => member.node?.replica?.fitness.obstacle() === null)
   }
   t.same(await readyAfter('broken', 'broken', 'broken'), [true, true, true], 'the issuer is unavailable')
   t.same(await readyAfter('same', 'same', 'down'), [true, true, false])
@@ -83,5 +85,5 @@ t.test('a node without the keys of an issuer is unready, unless no node is bette
   t.same(await readyAfter('good', 'good', 'same'), [true, true, true])
   t.same(await readyAfter('broken', 'same', 'same'), [false, true, true], 'a rollout stops at its first node')
   t.same(await readyAfter('same', 'down', 'down'), [false, false, false])
-  t.match(leader.member.node?.replica?.obstacle(), { reason: /keys of the issuer k8s/ }, 'silence is no outage')
+  t.match(leader.member.node?.replica?.fitness.obstacle(), { reason: /keys of the issuer k8s/ }, 'silence is no outage')
 })

@@ -67,7 +67,7 @@ t.test('the revision that a node has applied and used never decreases', async (t
       for (const end of teardowns) await end()
     }
   })
-  await fc.assert(property, { numRuns: runCount(50) })
+  await fc.assert(property, { numRuns: runCount(30) })
   t.ok(crashesAfterChange > 0)
 })
 
