@@ -40,7 +40,7 @@ export async function tryIssuers(
     const message = `this node cannot use the keys of the issuer ${issuer.name}: ${failure.why}`
     // The new URL can never work, and the callers of the old one would lose their locks.
     if (failure.isMismatch && replacesWorkingUrl(issuer, jwts))
-      return { problem: { code: 'invalid_request', detail: `nothing was done: ${message}`, field: 'issuers' } }
+      return { problem: { code: 'invalid_request', detail: message, field: 'issuers' } }
     warnings.push(`${message}. JWTs that need these keys fail until you correct that`)
   }
   return { warnings }
