@@ -8,11 +8,10 @@ import { apply } from '../lockfsm/apply.ts'
 import type { NumberedCommand } from '../lockfsm/state/command.ts'
 import type { IdentitiesRecord } from '../lockfsm/state/identities.ts'
 import { createState } from '../lockfsm/state/state.ts'
-import type { Limits, LockState } from '../lockfsm/state/state.ts'
+import type { LockState } from '../lockfsm/state/state.ts'
 import { since } from '../lockfsm/state/version.ts'
-import type { LogStore } from '../storage/log-store.ts'
 import { tableEntry } from './core/table-entry.ts'
-import type { LoadedReplica } from './startup.ts'
+import type { LoadedReplica, StartupDeps } from './startup.ts'
 
 /** The limits of one read of the log. */
 const chunk = { entries: 8192, bytes: 1024 * 1024 }
@@ -83,7 +82,7 @@ export class StoredIdentities {
  * `done` once, unless the node stops.
  */
 export function findLoggedIdentities(
-  { store, limits, isStopped }: { readonly store: LogStore; readonly limits: Limits; isStopped(): boolean },
+  { store, limits, isStopped }: Pick<StartupDeps, 'store' | 'limits' | 'isStopped'>,
   { table, applied, log }: LoadedReplica,
   done: (error: Error | null, logged: LoggedIdentities | null) => void,
 ): void {

@@ -1,7 +1,6 @@
 // Checks that the reported consequences of a change are exactly the difference in what callers may do. A reviewer who
 // knows the old identities and reads the report must be able to predict every decision of the new ones.
 import t from 'tap'
-import fc from 'fast-check'
 import type { AccessFile, IdentityEntry } from '../../src/access/access-file.ts'
 import { createKey } from '../../src/access/access-keys.ts'
 import { Access } from '../../src/access/access.ts'
@@ -9,6 +8,7 @@ import { consequencesOf } from '../../src/access/consequences.ts'
 import type { Consequences } from '../../src/access/consequences.ts'
 import { permissionNames } from '../../src/access/permissions.ts'
 import { Policy } from '../../src/access/policy.ts'
+import { fc } from '../support/fast-check.ts'
 import { runCount } from '../support/run-count.ts'
 
 const now = Date.UTC(2030, 0)

@@ -1,7 +1,7 @@
 // Tests that a node never returns to older identities than it has used, across crashes, hung disks and a loss of quorum.
 import t from 'tap'
 import type { Test } from 'tap'
-import fc from 'fast-check'
+import { fc } from '../support/fast-check.ts'
 import { runCount } from '../support/run-count.ts'
 import { startIdentityCluster } from './identity-cluster.ts'
 
