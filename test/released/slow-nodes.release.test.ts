@@ -22,11 +22,8 @@ Object.defineProperty(Replica.prototype, 'fitness', {
 const [servers, oldServers] = [new SharedServers(), new SharedServers()]
 t.teardown(() => Promise.all([servers.close(), oldServers.close()]))
 
-const faults: readonly Fault[] = [
-  { kind: 'disk', writeMs: 150 },
-  { kind: 'pauses', stoppedMs: 320, runningMs: 80 },
-  { kind: 'latency', roundTripMs: 160 },
-]
+const pauses = { kind: 'pauses', stoppedMs: 320, runningMs: 80 } satisfies Fault
+const faults: readonly Fault[] = [{ kind: 'disk', writeMs: 150 }, pauses, { kind: 'latency', roundTripMs: 160 }]
 
 /** Starts a cluster that n1 leads. `releases` has a digit for each node: 5 for 0.5.0, and 6 for this build. */
 async function start(t: Test, releases: string, { isYoung }: { readonly isYoung: boolean }) {
@@ -100,3 +97,36 @@ for (const releases of ['566', '656', '655'])
       await watch(8000)
       t.not(leaderOf(cluster), n1)
     })
+
+for (const fault of faults)
+  t.test(`65555: a slow leader hands over although a follower is paused: ${fault.kind}`, async (t) => {
+    const { cluster, n1, n2, watch } = await start(t, '65555', { isYoung: false })
+    cluster.inject(n1, fault)
+    cluster.inject(n2, pauses)
+    await watch(10_000)
+    t.notOk([n1, n2].includes(leaderOf(cluster)))
+  })
+
+for (const stoppedMs of [200, 320])
+  t.test(`655: a leader with pauses of ${stoppedMs} ms hands over to a young follower`, async (t) => {
+    const { cluster, n1, watch } = await start(t, '655', { isYoung: true })
+    cluster.inject(n1, { ...pauses, stoppedMs })
+    await watch(10_000)
+    t.not(leaderOf(cluster), n1)
+  })
+
+t.test('56655: two paused followers both become unready', async (t) => {
+  const { cluster, n1, rest, watch } = await start(t, '56655', { isYoung: false })
+  for (const id of cluster.ids.slice(1, 3)) cluster.inject(id, pauses)
+  await watch(10_000)
+  t.same(cluster.ready, [n1, ...rest.slice(1)])
+})
+
+t.test('65555: a busy follower does not make a leader in three regions look slow', async (t) => {
+  const { cluster, n1, n2, rest, term, slow, watch } = await start(t, '65555', { isYoung: false })
+  cluster.separate([n1], cluster.ids.slice(1), 140)
+  cluster.separate(cluster.ids.slice(1, 3), rest.slice(1), 140)
+  cluster.inject(n2, { kind: 'work', workingMs: 150, idleMs: 20 })
+  await watch(12_000)
+  t.same([slow.has(n1), cluster.term], [false, term])
+})

@@ -92,7 +92,8 @@ export class DelayWindow {
     const quorumMs = (cause: SlownessCause): number =>
       cause === 'link' && !isLeader ? ofMajority(longestMs) : Math.min(...longestMs)
     const latest = delaysOf((cause) => {
-      const provenMs = cause === 'link' ? quorumMs(cause) : Math.min(...voters.map(({ delays }) => delays.local))
+      const localsMs = voters.map(({ delays }) => Math.max(delays.local, delays[cause]))
+      const provenMs = cause === 'link' ? quorumMs(cause) : Math.min(...localsMs)
       const than = Math.min(ofMajority(voters.map(({ delays }) => delays[cause])), provenMs)
       return isClearlySlower(own[cause], { than }) ? own[cause] : 0
     })

@@ -6,7 +6,7 @@ import type { SlownessCause } from '../../base/enums.ts'
 import type { NodeId } from '../../base/ids.ts'
 import { stalledAfterMs } from '../../base/timeouts.ts'
 import { healthReportsSince } from '../../codec/health-frame.ts'
-import type { Delays, HealthReport, UsualDelays } from '../../codec/health-frame.ts'
+import type { Delays, HealthReport } from '../../codec/health-frame.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { Host, Timer } from '../host/host.ts'
@@ -34,10 +34,9 @@ const stalledSamples = stalledAfterMs / sampleMs
 const roundTripMaxMs = 1500
 /** The delay from which a slow follower is unready. A distant region or a slower disk may be deliberate. */
 const unreadyFromMs: Delays = { disk: slowWriteMs, cpu: slowMinMs, link: 1000 }
-const allOf = (ms: number): UsualDelays => ({ disk: ms, cpu: ms, link: ms, local: ms })
 const unknownHealth: MemberHealth = {
-  ...{ roundTripMs: Infinity, localMs: Infinity, delayMs: Infinity, delays: allOf(Infinity) },
-  ...{ lagMs: 0, canLead: false, relievedMs: 0 },
+  ...{ roundTripMs: Infinity, localMs: Infinity, delayMs: Infinity, lagMs: 0, canLead: false, relievedMs: 0 },
+  delays: { disk: Infinity, cpu: Infinity, link: Infinity, local: Infinity },
 }
 
 export interface Slowness {
@@ -113,12 +112,16 @@ export class Health {
   of(member: NodeId): MemberHealth {
     const last = this.#received.get(member)
     if (last === undefined) return unknownHealth
-    const { echo, delays } = last.report
-    // Release 0.5.0 reports one delay for all causes, from which it has subtracted the lag of itself and of others.
-    const lagsMs = delays === null ? [...this.#received.values()].map(({ report }) => report.lagMs) : [0]
-    const delayMs = (last.report.delayMs ?? Infinity) + Math.max(...lagsMs)
-    const roundTripMs = echo === null ? Infinity : last.at - echo
-    return { ...last.report, roundTripMs, delayMs, delays: delays ?? allOf(delayMs) }
+    const { echo, delays, lagMs } = last.report
+    const [roundTripMs, ms] = [echo === null ? Infinity : last.at - echo, last.report.delayMs ?? Infinity]
+    if (delays !== null) return { ...last.report, roundTripMs, delayMs: ms, delays }
+    // Release 0.5.0 reports only its longest delay, and has subtracted its lag from writes and round trips. From a round
+    // trip to its quorum it has also subtracted the lag of the other end, which can be any member that is about as fast.
+    const quorumLagsMs = [...this.#received.values()].map(({ report }) =>
+      report.localMs < ms + slowMinMs ? report.lagMs : 0,
+    )
+    const delayMs = ms + Math.max(lagMs, ...quorumLagsMs)
+    return { ...last.report, roundTripMs, delayMs, delays: { disk: ms + lagMs, cpu: ms, link: ms + lagMs, local: ms } }
   }
 
   /** What to add to the timeout for a response from the members: the longest round trip to one of them, up to 1 s. */
