@@ -123,6 +123,18 @@ export const slowNodeMutants: readonly Mutant[] = [
     find: 'leaderCause === last.excess.cause',
     put: 'true',
   }),
+  mutant(
+    'H92',
+    'a voter that has stopped storing entries is the successor',
+    { file: 'src/node/health/fitness.ts', find: 'hasCommitted || behindMs', put: 'true || behindMs' },
+    'node/health/fitness',
+  ),
+  mutant(
+    'H93',
+    'a slow leader hands over to a voter that is slower for another cause',
+    { file: 'src/node/health/fitness.ts', find: ' && delays.local + gainMinMs <= ms', put: '' },
+    'node/health/fitness',
+  ),
   mutant('H93', 'a leader hands over for a delay that has ended', {
     file: 'src/node/health/delays.ts',
     find: 'latest[cause] > 0',

@@ -3,6 +3,7 @@ import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { slowWriteMs } from '../../raft/election.ts'
+import { windowFirst } from '../../raft/log.ts'
 import { isVoter } from '../../raft/voter-disks.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
@@ -12,6 +13,8 @@ import type { Health } from './health.ts'
 
 /** A node that lags by more entries than this is catching up. */
 const entriesBehindMax = 1000
+/** A smaller gain from a handover may be an error of measurement. */
+const gainMinMs = 50
 
 /** Why a node does not serve its clients. */
 export type Obstacle = { readonly kind: 'unavailable'; readonly reason: string } | { readonly kind: 'shortage' }
@@ -32,6 +35,8 @@ export interface FitnessDeps {
 interface Candidate extends MemberHealth {
   readonly voter: NodeId
   readonly isInContact: boolean
+  /** Whether it lacks only entries that may still be on their way. Its reports would show a hung disk much later. */
+  readonly keepsUp: boolean
   readonly hasSpace: boolean
   readonly hasCommitted: boolean
 }
@@ -107,9 +112,9 @@ export class Fitness {
 
   // ---- the successor of this leader. Null means that no voter qualifies.
 
-  /** For a leader that must go. */
+  /** For a leader that must go. Without a successor, the Raft core chooses the voter with the longest log. */
   successor(): NodeId | null {
-    return this.#candidates().find(({ isInContact }) => isInContact)?.voter ?? null
+    return this.#candidates().find(({ isInContact, keepsUp }) => isInContact && keepsUp)?.voter ?? null
   }
 
   successorWithSpace(): NodeId | null {
@@ -120,25 +125,33 @@ export class Fitness {
   fasterSuccessor({ cause, ms }: Excess): NodeId | null {
     const candidates = this.#candidates().filter(({ roundTripMs }) => roundTripMs < Infinity)
     if (candidates.some(({ relievedMs }) => !isClearlySlower(ms, { than: relievedMs }))) return null
-    return (
-      candidates.find(({ canLead, delays }) => canLead && isClearlySlower(ms, { than: delays[cause] }))?.voter ?? null
-    )
+    const isFaster = ({ canLead, delays }: Candidate): boolean =>
+      canLead && isClearlySlower(ms, { than: delays[cause] }) && delays.local + gainMinMs <= ms
+    return candidates.find(isFaster)?.voter ?? null
   }
 
   /** The other voters, the fittest first. */
   #candidates(): readonly Candidate[] {
-    const { role, voters, now, commitIndex, options } = this.#deps.core.raft
+    const { role, voters, now, commitIndex, log, options } = this.#deps.core.raft
     if (role.kind !== 'leader') return []
-    const candidates = [...role.progress].map(([voter, { contactAt, voterMatchIndex }]) => ({
-      ...this.#deps.health().of(voter),
-      voter,
-      isInContact: now - contactAt < options.electionTimeoutMinMs + this.#deps.health().allowanceMs,
-      hasSpace: this.#deps.table.epochs.get(voter)?.shortage === null,
-      hasCommitted: voterMatchIndex >= commitIndex,
-    }))
+    const { allowanceMs } = this.#deps.health()
+    const candidates = [...role.progress].map(([voter, { contactAt, voterMatchIndex }]) => {
+      const health = this.#deps.health().of(voter)
+      const hasCommitted = voterMatchIndex >= commitIndex
+      const behindMs = role.clock.time - (log.window[voterMatchIndex + 1 - windowFirst(log)]?.time ?? -Infinity)
+      return {
+        ...health,
+        voter,
+        isInContact: now - contactAt < options.electionTimeoutMinMs + allowanceMs,
+        // An entry and its acknowledgment may each wait for a heartbeat.
+        keepsUp: hasCommitted || behindMs < 2 * options.heartbeatMs + Math.min(health.roundTripMs, allowanceMs),
+        hasSpace: this.#deps.table.epochs.get(voter)?.shortage === null,
+        hasCommitted,
+      }
+    })
     // An offer over a slow link may time out again and again, however fast the voter would be as the leader.
     const costMs = ({ delayMs, localMs, roundTripMs }: Candidate): number => Math.max(delayMs, localMs) + roundTripMs
-    const merits = ['isInContact', 'hasSpace', 'canLead', 'hasCommitted'] as const
+    const merits = ['isInContact', 'keepsUp', 'hasSpace', 'canLead', 'hasCommitted'] as const
     return candidates
       .filter(({ voter }) => voters.includes(voter))
       .sort((a, b) => {

@@ -5,23 +5,26 @@ import type { Shortage } from '../../../src/base/enums.ts'
 import type { MemberHealth } from '../../../src/node/health/delays.ts'
 import { Fitness } from '../../../src/node/health/fitness.ts'
 import type { FitnessDeps } from '../../../src/node/health/fitness.ts'
-import { becomeLeader, startCore } from '../../support/raft/core.ts'
+import { becomeLeader, roleOf, startCore } from '../../support/raft/core.ts'
 
-type Voter = Partial<MemberHealth & { shortage: Shortage; silentMs: number; isBehind: boolean }>
+type Voter = Partial<MemberHealth & { shortage: Shortage; silentMs: number; lacks: 'latest' | 'old' }>
 
 const delays = { disk: 1, cpu: 0, link: 1, local: 1 }
 const healthy = { roundTripMs: 1, lagMs: 0, localMs: 1, delayMs: 1, delays, canLead: true, relievedMs: 0 }
 const paused = { cause: 'cpu', ms: 400, isCurrent: true, isDispensable: true } as const
 
-/** The fitness of the leader n1, whose followers are n2 and n3. */
+/** The fitness of the leader n1, whose followers are n2 and n3. It has committed an entry a second ago, and one just now. */
 function leaderOf(n2: Voter, n3: Voter, underWayMs = 0): Fitness {
   const core = startCore()
   becomeLeader(core)
-  const raft = Object.assign(core.state, { commitIndex: 1, appliedIndex: 1 })
+  const raft = Object.assign(core.state, { commitIndex: 2, appliedIndex: 2 })
+  Object.assign(raft.log, { lastIndex: 2, window: [{ time: 0 }, { time: 1000 }] })
+  const { clock, progress } = roleOf(core, 'leader')
+  clock.time = 1000
   const voters = new Map([n2, n3].map((voter, at) => [asNodeId(`n${at + 2}`), { ...healthy, ...voter }]))
-  for (const [id, { silentMs = 0, isBehind = false }] of voters) {
-    const progress = raft.role.kind === 'leader' ? raft.role.progress.get(id) : undefined
-    Object.assign(progress ?? {}, { contactAt: raft.now - silentMs, voterMatchIndex: isBehind ? 0 : 1 })
+  for (const [id, { silentMs = 0, lacks }] of voters) {
+    const voterMatchIndex = lacks === undefined ? 2 : { latest: 1, old: 0 }[lacks]
+    Object.assign(progress.get(id) ?? {}, { contactAt: raft.now - silentMs, voterMatchIndex })
   }
   return new Fitness({
     ...{ self: raft.self, core: { raft, disk: { underWayMs } }, space: { shortage: null } },
@@ -34,9 +37,10 @@ function leaderOf(n2: Voter, n3: Voter, underWayMs = 0): Fitness {
 /** Each flaw outweighs those after it. */
 const flaws: readonly Voter[] = [
   { silentMs: 500 },
+  { lacks: 'old' },
   { shortage: 'disk' },
   { canLead: false },
-  { isBehind: true },
+  { lacks: 'latest' },
   { delayMs: 30 },
   { localMs: 20 },
   { roundTripMs: 10 },
@@ -45,15 +49,20 @@ const flaws: readonly Voter[] = [
 
 t.test('the successor is the voter with the lesser flaw', async (t) => {
   for (const [at, worse] of flaws.entries())
-    for (const better of flaws.slice(at + 1))
+    for (const better of flaws.slice(Math.max(at + 1, 2)))
       t.same([leaderOf(worse, better).successor(), leaderOf(better, worse).successor()], ['n3', 'n2'])
+})
+
+t.test('the choice is left to the Raft core if no voter in contact keeps up', async (t) => {
   t.equal(leaderOf({ silentMs: 500 }, { silentMs: 500 }).successor(), null)
+  t.equal(leaderOf({ silentMs: 500 }, { lacks: 'old' }).successor(), null)
+  t.equal(leaderOf({ silentMs: 500 }, { lacks: 'old', roundTripMs: Infinity }).successor(), null)
 })
 
 t.test('a leader with a shortage prefers a healthy voter, but takes a slow one that has space', async (t) => {
   t.equal(leaderOf({ canLead: false }, {}).successorWithSpace(), 'n3')
   t.equal(leaderOf({ canLead: false }, { shortage: 'memory' }).successorWithSpace(), 'n2')
-  for (const flaw of [{ silentMs: 500 }, { isBehind: true }, { shortage: 'disk' }] as const)
+  for (const flaw of [{ silentMs: 500 }, { lacks: 'latest' }, { shortage: 'disk' }] as const)
     t.equal(leaderOf(flaw, flaw).successorWithSpace(), null)
 })
 
@@ -62,6 +71,12 @@ t.test('a slow leader needs a voter that can lead, and whose delay of the same k
   t.equal(choose({ delays: { disk: 300, cpu: 100, link: 300, local: 300 } }), 'n3')
   for (const flaw of [{ delays: { ...delays, cpu: 101 } }, { canLead: false }, { roundTripMs: Infinity }])
     t.equal(choose(flaw), null)
+})
+
+t.test('H93 a slow leader stays if a disk or CPU that its successor depends on is about as slow', async (t) => {
+  const choose = (local: number) =>
+    leaderOf({ canLead: false }, { delays: { ...delays, local } }).fasterSuccessor(paused)
+  t.same([choose(350), choose(351)], ['n3', null])
 })
 
 t.test('H93 a leader stays unless it is clearly slower than its recovered predecessor was', async (t) => {

@@ -268,3 +268,47 @@ t.test('H93 a slow leader stays if it recovers just before a successor is availa
   await time.advance(3000)
   t.equal(cluster.term, 1)
 })
+
+t.test('H93 a leader with a slow disk stays if its followers are paused for longer', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  for (const id of [b, c]) cluster.inject(id, faults.cpu)
+  cluster.inject(a, { kind: 'disk', writeMs: 150 })
+  await time.advance(10_000)
+  t.equal(cluster.term, 1)
+})
+
+t.test('H93 a leader with a slow disk stays if every successor would have to wait for that disk', async (t) => {
+  const { cluster, time, a, b, c } = await start(t)
+  cluster.separate([a], [b, c], 70)
+  cluster.separate([b], [c], 600)
+  cluster.inject(a, { kind: 'disk', writeMs: 150 })
+  await time.advance(10_000)
+  t.equal(cluster.term, 1)
+})
+
+for (const [occasion, afterMs] of [
+  ['a transfer', 200],
+  ['a transfer', 1200],
+  ['a graceful stop', 1200],
+] as const)
+  t.test(`${occasion} chooses a distant voter ${afterMs} ms after the disk of the near one has hung`, async (t) => {
+    const { cluster, time, a, b, c, http } = await start(t)
+    cluster.separate([a, b], [c], 140)
+    await time.advance(6000)
+    cluster.inject(b, { kind: 'disk', writeMs: hungMs })
+    await cluster.finish(writeEntries(cluster, 4))
+    await time.advance(afterMs)
+    if (occasion === 'a transfer') t.match(await http(a, '/v1/cluster/transfer', {}), { status: 200 })
+    else await cluster.finish(new Promise<void>((stopped) => cluster.replicaOf(a)?.stop(stopped)))
+    t.equal(cluster.leader, c)
+  })
+
+t.test('a transfer under load chooses a fit voter, although only an unfit one has the latest entries', async (t) => {
+  const { cluster, time, a, b, c, http } = await start(t)
+  cluster.separate([a, b], [c], 80)
+  Object.defineProperty(cluster.replicaOf(b)?.fitness ?? {}, 'canLead', { value: false })
+  void writeEntries(cluster, 80)
+  await time.advance(1500)
+  t.match(await http(a, '/v1/cluster/transfer', {}), { status: 200 })
+  t.equal(cluster.leader, c)
+})
