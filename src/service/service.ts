@@ -55,6 +55,7 @@ import type {
 
 /** Short enough for a revocation to end open calls within a second. */
 const identitiesCheckMs = 250
+const loadingCheckMs = 50
 
 export interface ServiceOptions {
   readonly log: Log
@@ -92,6 +93,7 @@ export class Service implements Backend {
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
   readonly #keys: KeyContext
+  readonly #after: After
   #isClosed = false
 
   constructor(node: ServedNode, options: ServiceOptions) {
@@ -99,16 +101,13 @@ export class Service implements Backend {
     this.node = node
     this.log = log
     this.wallClock = wallClock
+    this.#after = after ?? afterRealTime
     this.randomBytes = options.randomBytes
     this.reads = new Reads(node, (user, resource) => this.quotas.check(user, resource))
     const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
     const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
     this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit, wallClock })
-    this.identityEditor = new IdentityEditor(this.authorizer, {
-      reads: this.reads,
-      now: wallClock,
-      after: after ?? afterRealTime,
-    })
+    this.identityEditor = new IdentityEditor(this.authorizer, { reads: this.reads, now: wallClock, after: this.#after })
     this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
     this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
@@ -152,6 +151,11 @@ export class Service implements Backend {
         const auth = this.authorizer.authorize(caller, operation, input)
         if (this.authorizer.needsBarrier(auth, operation))
           return this.#afterBarrier(operation, auth, responder, () => this.run(operation, caller, input, responder))
+        // Commands and views fail at once without the data, so that their clients try another node.
+        if ('run' in operation && this.authorizer.needsLoadedData(operation))
+          return this.#after(loadingCheckMs, () => {
+            if (responder.isOpen && !this.#isClosed) this.run(operation, caller, input, responder)
+          })
         const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
         if ('command' in operation) this.#command(operation, call, responder)
         else if ('view' in operation) this.#read(operation, call, responder)
@@ -222,8 +226,8 @@ export class Service implements Backend {
   }
 
   #followIdentities(options: ServiceOptions, outages: IssuerOutages): void {
-    const { after = afterRealTime, replicatesIdentities = false } = options
-    after(identitiesCheckMs, () => {
+    const { replicatesIdentities = false } = options
+    this.#after(identitiesCheckMs, () => {
       if (this.#isClosed) return
       this.authorizer.identities?.check()
       outages.check()

@@ -78,10 +78,26 @@ t.test('a survivor that restarts without a quorum accepts the new key, and never
   await follower.call(key, 'revokeCredentials', { body: { target: admin.id } })
   for (const node of [leader, other, follower]) await node.stop()
   follower.start()
-  t.match(await follower.begin(admin.key, 'readCluster'), { code: 'no_leader', detail: /still starting/ })
+  const duringLoad = follower.begin(admin.key, 'readCluster')
   await time.advance(1000)
+  t.has(await duringLoad, { code: 'no_leader' })
   t.has(await follower.call(key, 'readCluster'), { code: 'ok' })
   t.has(await follower.call(admin.key, 'readCluster'), { code: 'no_leader' })
+})
+
+// `holdfast status` takes a 503 from `/v1/cluster` for a missing access file, and fails.
+t.test('a node that is loading its data delays its status and metrics, and rejects other calls at once', async (t) => {
+  const { follower, ann, time, until } = await startIdentityCluster(t)
+  await follower.stop()
+  const complete = follower.hangDisk()
+  follower.start()
+  const delayed = Promise.all([follower.begin(ann.key, 'readCluster'), follower.begin(ann.key, 'metrics')])
+  t.has(await follower.call(ann.key, 'health'), { code: 'ok' })
+  t.has(await follower.call(null, 'readCluster'), { code: 'unauthenticated' })
+  t.has(await follower.acquire(ann.key, 'a/1'), { code: 'no_leader' })
+  await time.advance(1000)
+  complete()
+  t.match(await until(delayed), [{ code: 'ok' }, { code: 'ok' }])
 })
 
 t.test('a change that lost its compare-and-set does not apply after a restart either', async (t) => {

@@ -97,9 +97,6 @@ export class Authorizer {
 
   /** Throws a ProblemError if the call is denied. With `--access report` the denial is only recorded. */
   authorize(caller: Caller, operation: Protected, input: Input): AuthContext {
-    // Until the node has loaded its data, it cannot know whether replicated identities have replaced its access file.
-    const isLoading = this.node.replica === null && this.node.bootstrapRecord !== null
-    if (isLoading && this.isEnforced && operation.requires !== null) throw new NotReady(whyNotReady(this.node))
     this.identities?.refresh()
     const auth = new AuthContext(this, caller, operation, input)
     const denial = auth.denial()
@@ -114,6 +111,14 @@ export class Authorizer {
   /** Whether an authorized call must pass a read barrier and then be authorized again. */
   needsBarrier(auth: AuthContext, { requires }: Protected): boolean {
     return this.mustConfirm(auth) && requires !== null && !this.#revealsNothingNew(auth) && !this.#reads.isPastBarrier
+  }
+
+  /**
+   * Whether a call that needs no read barrier must wait until the node has loaded its data. Before that, the node cannot
+   * know whether replicated identities have replaced its access file.
+   */
+  needsLoadedData({ requires }: Protected): boolean {
+    return this.node.replica === null && this.node.bootstrapRecord !== null && this.isEnforced && requires !== null
   }
 
   /** Whether the caller's credential may have been revoked, so that its call must first pass a read barrier. */
