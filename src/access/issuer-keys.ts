@@ -72,6 +72,11 @@ export class IssuerKeys {
     )
     this.#deps = deps
     this.#file = fileOf(entry, deps.directory)
+    // An outage lasts until keys arrive, or a change of the entry would make all nodes unready at once.
+    if (origin instanceof IssuerKeys && origin.isMissed && origin.source.error !== null) {
+      this.isOutage = origin.isOutage
+      this.source.reject(origin.source.error)
+    }
   }
 
   /** The key resolver for jose; null until the keys have been loaded once. */

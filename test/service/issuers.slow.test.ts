@@ -64,11 +64,12 @@ t.test('the keys of a new or changed issuer are tried before the change is commi
 
 t.test('a node without the keys of an issuer is unready, unless no node is better off', async (t) => {
   const directory = t.testdir({ good: { 'keys.json': keySet }, broken: {} })
-  const { administer, leader, follower, other, time } = await startIdentityCluster(t)
+  const { administer, leader, follower, other, admin, time } = await startIdentityCluster(t)
   await administer('replicateIdentities')
   const issuers = { k8s: { issuer: 'k8s', audience: 'holdfast', keys: 'keys.json' } }
   await administer('applyIdentities', { identities, issuers })
   const nodes = [leader, follower, other]
+  const readiness = () => nodes.map(({ member }) => member.node?.replica?.fitness.obstacle() === null)
   const readyAfter = async (...configs: readonly ('good' | 'broken' | 'down' | 'same')[]) => {
     for (const [at, node] of nodes.entries()) {
       if (configs[at] !== 'same') await node.stop()
@@ -77,9 +78,13 @@ t.test('a node without the keys of an issuer is unready, unless no node is bette
     await time.advance(500)
     for (const node of nodes) await node.service().authorizer.access?.jwts.refreshKeys()
     await time.advance(3000)
-    return nodes.map(({ member }) => member.node?.replica?.fitness.obstacle() === null)
+    return readiness()
   }
   t.same(await readyAfter('broken', 'broken', 'broken'), [true, true, true], 'the issuer is unavailable')
+  const changed = { k8s: { ...issuers.k8s, audience: 'other' } }
+  t.has(await follower.call(admin.key, 'applyIdentities', { body: { identities, issuers: changed } }), { code: 'ok' })
+  await time.advance(1000)
+  t.same(readiness(), [true, true, true], 'its entry has changed, and no new download has failed yet')
   t.same(await readyAfter('same', 'same', 'down'), [true, true, false])
   t.same(await readyAfter('same', 'same', 'good'), [false, false, true], 'one node serves all callers')
   t.same(await readyAfter('good', 'good', 'same'), [true, true, true])
