@@ -73,6 +73,8 @@ async function downloadThrough(proxy: string, url: URL): Promise<string> {
     )
     const text = await readText(response)
     if (response.statusCode !== 200) throw new Error(`${url.href} responded with status ${response.statusCode}`)
+    // A proxy that inspects TLS may respond with a page of its own, which must not prevent the direct connection.
+    JSON.parse(text)
     return text
   } finally {
     socket.destroy()

@@ -25,8 +25,11 @@ const caFile = join(temporaryDirectory(t), 'ca.pem')
 writeFileSync(caFile, ca.certificate)
 const tlsFor = async (name: string) => certificate(ca, [name]).then(({ certificate: cert, key }) => ({ cert, key }))
 const tls = await tlsFor('127.0.0.1')
-const issuer = await listen(createHttpsServer(tls, (_, response) => response.end('keys')))
+const issuer = await listen(createHttpsServer(tls, (_, response) => response.end('["keys"]')))
 const impostor = await listen(createHttpsServer(await tlsFor('other.test'), (_, response) => response.end('forged')))
+/** A proxy that inspects TLS has a trusted certificate for every host, and serves a page of its own for a denied one. */
+const notice = await listen(createHttpsServer(tls, (_, response) => response.end('<html>This site is blocked</html>')))
+const denied = await listen(createHttpsServer(tls, (_, response) => response.end('["keys"]')))
 /** Stands for an issuer behind a firewall, which only the proxy reaches. */
 const blocked = await listen(createServer((socket) => socket.destroy()))
 const silent = await listen(createServer((socket) => socket.on('error', () => {})))
@@ -34,6 +37,7 @@ const routes = new Map([
   [blocked, issuer],
   [issuer, issuer],
   [impostor, impostor],
+  [denied, notice],
 ])
 const tunneled: string[] = []
 
@@ -63,21 +67,25 @@ async function downloads(...cases: readonly (readonly [host: string, variables: 
   return stdout.trim().split('\n')
 }
 
-t.test('keys come through the proxy, and directly if it is excluded, fails or hangs', async (t) => {
-  const HTTPS_PROXY = `http://user:s%40cret@${proxy}`
-  const wrongPassword = { HTTPS_PROXY: `user:wrong@${proxy}` }
-  const results = await downloads(
-    [blocked, { HTTPS_PROXY }],
-    [blocked, { HTTPS_PROXY: `https://user:s%40cret@${tlsProxy}` }],
-    [issuer, { HTTPS_PROXY, NO_PROXY: 'localhost,127.0.0.0/8' }],
-    [issuer, wrongPassword],
-    [issuer, { HTTPS_PROXY: `http://${silent}` }],
-    [issuer, { HTTPS_PROXY: `socks5://${silent}` }],
-    [blocked, wrongPassword],
-    [impostor, { HTTPS_PROXY }],
-  )
-  t.same(results.slice(0, 6), Array(6).fill('keys'))
-  t.match(results[6], /^through HTTPS_PROXY: the proxy responded with status 407; directly: fetch failed/)
-  t.match(results[7], /^through HTTPS_PROXY: Hostname.IP does not match/)
-  t.same(tunneled, [blocked, blocked, impostor])
-})
+t.test(
+  'keys come through the proxy, and directly if it is excluded, fails, hangs or serves its own page',
+  async (t) => {
+    const HTTPS_PROXY = `http://user:s%40cret@${proxy}`
+    const wrongPassword = { HTTPS_PROXY: `user:wrong@${proxy}` }
+    const results = await downloads(
+      [blocked, { HTTPS_PROXY }],
+      [blocked, { HTTPS_PROXY: `https://user:s%40cret@${tlsProxy}` }],
+      [issuer, { HTTPS_PROXY, NO_PROXY: 'localhost,127.0.0.0/8' }],
+      [issuer, wrongPassword],
+      [issuer, { HTTPS_PROXY: `http://${silent}` }],
+      [issuer, { HTTPS_PROXY: `socks5://${silent}` }],
+      [denied, { HTTPS_PROXY }],
+      [blocked, wrongPassword],
+      [impostor, { HTTPS_PROXY }],
+    )
+    t.same(results.slice(0, 7), Array(7).fill('["keys"]'))
+    t.match(results[7], /^through HTTPS_PROXY: the proxy responded with status 407; directly: fetch failed/)
+    t.match(results[8], /^through HTTPS_PROXY: Hostname.IP does not match/)
+    t.same(tunneled, [blocked, blocked, denied, impostor])
+  },
+)
