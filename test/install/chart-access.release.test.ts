@@ -92,6 +92,14 @@ t.test('an installation whose secret is read only once can be upgraded, with a w
   for (const values of [useOwn, `${useOwn},access.replicated=false`]) t.match(await render(switched, values), warning)
 })
 
+t.test('an installation with generated keys can be upgraded without the record of its replication', async (t) => {
+  const emergencyFile = join(directory, 'emergency.json')
+  writeFileSync(emergencyFile, JSON.stringify({ identities: {} }))
+  const lostKey = { ...generated, hasAdminKey: false }
+  t.match(await render(lostKey, `join=true --set-file access.file='${emergencyFile}'`), /^NOTES:/)
+  t.match(await render(lostKey, 'access.replicated=true'), /^NOTES:/)
+})
+
 t.test('other installations get neither an error nor a warning', async (t) => {
   const quiet = /^NOTES:(?!.*WARNING)/s
   t.match(await render(generated, 'join=true'), quiet)

@@ -38,7 +38,8 @@
 {{- if and .access.existingSecret (not $isMounted) (not .access.replicated) }}
 {{- fail "the identities in access.existingSecret would have no effect, because the cluster replicates its identities. Change them with `holdfast identity`. To use the secret only for an emergency key or an issuer's keys, set access.replicated=true" }}
 {{- end }}
-{{- if not (or .access.existingSecret $isRecorded) }}
+{{- $hasGeneratedKeys := or $isRecorded (eq (include "holdfast.mountedAccessSecret" $) (print $name "-access")) }}
+{{- if not (or .access.existingSecret $hasGeneratedKeys) }}
 {{- fail "the keys that the chart generates would have no effect, because the cluster replicates its identities. Keep access.existingSecret" }}
 {{- end }}
 {{- end }}
