@@ -80,7 +80,10 @@ export class Subscription implements AsyncIterable<Batch> {
     }
   }
 
-  /** Reads whether the watched lock has a holder now. Resolves to false if the cluster does not say so in time. */
+  /**
+   * Reads whether the watched lock has a holder now. Resolves to false if the cluster does not say so in time, and to
+   * true if the subscription has ended, which proves no vacancy.
+   */
   async isHeld(): Promise<boolean> {
     const { watched, signal } = this.#options
     if (typeof watched !== 'string') return false
@@ -88,7 +91,7 @@ export class Subscription implements AsyncIterable<Batch> {
       return (await this.#deps.operations.lock(watched, { signal, timeoutMs: vacancyCheckMs })).holders.length > 0
     } catch (error) {
       if (!isHoldfastError(error)) throw error
-      return false
+      return signal.aborted
     }
   }
 

@@ -78,14 +78,15 @@ const released = eventOf('released', 1, { queueLength: 1, endedBy: 'released' })
 const granted = eventOf('granted', 2, { queueLength: 0 })
 
 /** Returns the tokens that are reported for a lock with one waiter, until that waiter holds it. */
-async function holdersIn(later: readonly string[], lock: SubscriptionDeps['operations']['lock']) {
+async function holdersIn(
+  later: readonly string[],
+  lock: SubscriptionDeps['operations']['lock'],
+  signal = new Stopper(),
+) {
   const chunks = [eventOf('held', 1, { queueLength: 1 }) + synced('c.1.0'), ...later].map((text) => Buffer.from(text))
   const events = async () => new ByteStream({ read: async () => chunks.shift() ?? null, close: () => {} })
   const environment = { random: () => 0, setTimer: () => ({ cancel: () => {} }) }
-  const subscription = new Subscription(
-    { environment, operations: { events, lock } },
-    { watched: 'x', signal: new Stopper() },
-  )
+  const subscription = new Subscription({ environment, operations: { events, lock } }, { watched: 'x', signal })
   const tokens: (number | null)[] = []
   for await (const { holder } of firstHolders(subscription)) {
     tokens.push(holder?.token ?? null)
@@ -106,4 +107,10 @@ t.test('a handover shows no vacancy, and costs a read only if its events arrive 
 t.test('a vacancy with waiters is reported if the lock stays free, or if the cluster cannot tell', async (t) => {
   t.same(await holdersIn([released, granted], lockWith()), [1, null, 2])
   t.same(await holdersIn([released, granted], () => Promise.reject(new HoldfastError('no_leader', ''))), [1, null, 2])
+})
+
+t.test('a watch that is stopped during that read reports no vacancy', async (t) => {
+  const signal = new Stopper()
+  const stopDuringRead = () => (signal.stop(), Promise.reject(new HoldfastError('aborted', '')))
+  t.same(await holdersIn([released, granted], stopDuringRead, signal), [1])
 })
