@@ -24,7 +24,7 @@ export interface MembersOptions {
   readonly keyring?: Keyring | undefined
   readonly tls?: TestCertificate | undefined
   readonly isRealTime?: boolean
-  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite'>
+  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite' | 'restored'>
   isCut(a: NodeId, b: NodeId): boolean
 }
 

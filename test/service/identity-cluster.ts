@@ -7,13 +7,14 @@ import type { AccessMode } from '../../src/access/flags.ts'
 import { assert } from '../../src/base/assert.ts'
 import type { NodeId } from '../../src/base/ids.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
+import type { Restorable } from '../../src/node/membership/restore.ts'
 import { defaultRaftOptions } from '../../src/raft/options.ts'
 import type { AuditEvent } from '../../src/service/auth/audit.ts'
 import type { Input } from '../../src/service/core/responder.ts'
 import * as table from '../../src/service/operations/index.ts'
 import { Service } from '../../src/service/service.ts'
 import { createLog } from '../../src/telemetry/log.ts'
-import type { Member } from '../../src/testing/member.ts'
+import { Member } from '../../src/testing/member.ts'
 import { Members } from '../../src/testing/members.ts'
 import { Partitions } from '../../src/testing/memory-network.ts'
 import { createSeededRandom } from '../../src/testing/random.ts'
@@ -29,26 +30,34 @@ export function withNewKey(entry: IdentityEntry): { readonly key: string; readon
   return { key, id: hashed.id, entry: { ...entry, keys: [hashed] } }
 }
 
+interface IdentityClusterOptions {
+  readonly mode?: AccessMode
+  readonly replicatesIdentities?: boolean
+  /** The identities in the access file of every node. Default: with new keys. */
+  readonly identities?: Readonly<Record<'admin' | 'ann', ReturnType<typeof withNewKey>>>
+  readonly restored?: Restorable | null
+}
+
 export async function startIdentityCluster(
   t: Pick<Test, 'teardown' | 'fail'>,
-  { mode = 'require', replicatesIdentities = false }: { mode?: AccessMode; replicatesIdentities?: boolean } = {},
+  { mode = 'require', replicatesIdentities = false, identities, restored = null }: IdentityClusterOptions = {},
 ) {
   const time = new VirtualTime()
   const now = (): number => Date.UTC(2030, 0) + time.now()
   const partitions = new Partitions<NodeId>()
-  const [admin, ann] = [withNewKey({ administer: true }), withNewKey({ hold: ['a/'] })]
+  const { admin, ann } = identities ?? { admin: withNewKey({ administer: true }), ann: withNewKey({ hold: ['a/'] }) }
   const file: AccessFile = { identities: { admin: admin.entry, ann: ann.entry } }
   const accesses = new Map<NodeId, Access>()
   /** The writes that wait for each hung disk. */
   const hungWrites = new Map<NodeId, (() => void)[]>()
-  const members = await Members.bootstrap({
-    ...{ nodes: 3, raft: defaultRaftOptions, time, chance: createSeededRandom(1), wallClock: now },
-    isCut: (a, b) => partitions.isCut(a, b),
-    depsOf: (id) => ({
-      access: { readsIdentities: true, configSources: () => accesses.get(id)?.jwts.sources ?? [] },
-      delayWrite: (complete) => hungWrites.get(id)?.push(complete) ?? complete(),
-    }),
+  const shared = { raft: defaultRaftOptions, time, chance: createSeededRandom(1), wallClock: now }
+  const depsOf = (id: NodeId) => ({
+    access: { readsIdentities: true, configSources: () => accesses.get(id)?.jwts.sources ?? [] },
+    delayWrite: (complete: () => void) => void (hungWrites.get(id)?.push(complete) ?? complete()),
+    restored,
   })
+  const members = await Members.bootstrap({ ...shared, nodes: 3, isCut: (a, b) => partitions.isCut(a, b), depsOf })
+  const replacements: ReturnType<typeof serve>[] = []
   const audited: AuditEvent[] = []
   const [leader, follower, other] = members.all
     .toSorted((a, b) => Number(b === members.leader) - Number(a === members.leader))
@@ -56,6 +65,7 @@ export async function startIdentityCluster(
   assert(leader !== undefined && follower !== undefined && other !== undefined, 'there are three nodes')
   t.teardown(async () => {
     for (const node of [leader, follower, other]) node.service().close()
+    for (const node of replacements) await node.stop().then(() => node.member.remove())
     await members.remove()
     time.end()
   })
@@ -139,8 +149,18 @@ export async function startIdentityCluster(
     }
   }
 
+  /** Starts a member that was stopped with an empty disk. */
+  async function startWithNewDisk({ id }: Member) {
+    const ids = members.all.map((each) => each.id)
+    const member = await Member.create({ ...shared, ...depsOf(id), id, members: ids, network: members.network })
+    member.start()
+    const node = serve(member)
+    replacements.push(node)
+    return node
+  }
+
   /** Calls an operation as the first administrator. `identity` is its parameter, if it has one. */
   const administer = (name: keyof typeof operations, body?: object, identity?: string): Promise<Response> =>
     leader.call(admin.key, name, { body, params: identity === undefined ? {} : { identity } })
-  return { time, until, now, leader, follower, other, admin, ann, file, audited, administer }
+  return { time, until, now, leader, follower, other, admin, ann, file, audited, administer, startWithNewDisk }
 }
