@@ -33,6 +33,12 @@ export const ValidForMs = count(
   "how long the lease is guaranteed to last, measured on the client's monotonic clock from just before it sent this " +
     'request',
 )
+export const RenewInMs = Type.Optional(
+  count(
+    'when the next renewal is due, measured from the same moment as `validForMs`. Absent for a lock in a session, and ' +
+      'before release 0.6.0',
+  ),
+)
 export const Mode = oneOf(modes)
 export const Permits = Type.Integer({ minimum: 1, maximum: limits.permitsMax })
 export const EndedBy = oneOf(endedByValues)

@@ -14,6 +14,7 @@ import {
   Metadata,
   Mode,
   Permits,
+  RenewInMs,
   RequestId,
   RequestCount,
   Sequence,
@@ -210,6 +211,7 @@ export const Grant = Type.Object(
     sequence: Sequence,
     ttlMs: TtlMs,
     validForMs: ValidForMs,
+    renewInMs: RenewInMs,
     maxValidForMs: Type.Optional(
       count(
         'with `maxHoldMs`: the longest that the lock can be held regardless of renewals, measured from when the ' +
@@ -244,6 +246,7 @@ export const RenewGrantResponse = Type.Object({
   token: Token,
   ttlMs: TtlMs,
   validForMs: ValidForMs,
+  renewInMs: RenewInMs,
 })
 export const DowngradeResponse = Type.Object({ lock: Type.String(), token: Token, mode: Mode, fence: Fence })
 export const RevokeResponse = Type.Object({
@@ -388,6 +391,7 @@ export const MultiLockGrant = Type.Object(
     ...request,
     ttlMs: TtlMs,
     validForMs: ValidForMs,
+    renewInMs: RenewInMs,
     maxValidForMs: Grant.properties.maxValidForMs,
   },
   { title: 'MultiLockGrant' },

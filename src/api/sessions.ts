@@ -9,6 +9,7 @@ import {
   Metadata,
   Mode,
   pageFields,
+  RenewInMs,
   RequestId,
   RequestCount,
   Sequence,
@@ -70,7 +71,12 @@ export const RenewSessionsBody = Type.Object(
   { sessions: Type.Array(SessionId, { maxItems: limits.sessionsPerRenewalMax }) },
   closed,
 )
-export const OpenSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, validForMs: ValidForMs })
+export const OpenSessionResponse = Type.Object({
+  session: SessionId,
+  ttlMs: TtlMs,
+  validForMs: ValidForMs,
+  renewInMs: RenewInMs,
+})
 const LostCount = Type.Optional(
   count(
     'number of locks that the session has lost so far: revoked, broken, ended by `maxHoldMs`, or released by a call ' +
@@ -90,7 +96,13 @@ const TakenGrants = Type.Optional(
     },
   ),
 )
-const renewal = { validForMs: ValidForMs, requests: RequestCount, lost: LostCount, taken: TakenGrants }
+const renewal = {
+  validForMs: ValidForMs,
+  renewInMs: RenewInMs,
+  requests: RequestCount,
+  lost: LostCount,
+  taken: TakenGrants,
+}
 export const RenewSessionResponse = Type.Object({ session: SessionId, ttlMs: TtlMs, ...renewal })
 export const RenewSessionsResponse = Type.Object({
   renewed: Type.Array(Type.Object({ session: SessionId, ...renewal })),

@@ -14,6 +14,7 @@ import { ok } from '../core/responder.ts'
 import { metadataText, requestAddress, requestIdOf, sessionOrNull } from './inputs.ts'
 import { operation } from './operation.ts'
 import type { Backend, Call, VersionGate } from './operation.ts'
+import { firstRenewalMs } from './renewal-times.ts'
 import { resultOf } from './results.ts'
 
 type AcquireCall = Call<unknown, unknown, Static<typeof api.AcquireBody>>
@@ -312,5 +313,6 @@ function grantsBody(first: GrantResult): object {
   const { session, requestId, sequence, ttlMs, maxValidForMs, others = [] } = first
   const locks = [first, ...others]
   const validForMs = Math.min(...locks.map((grant) => grant.validForMs))
-  return { locks, session, requestId, sequence, ttlMs, validForMs, maxValidForMs }
+  const renewInMs = session === null ? firstRenewalMs({ ttlMs, validForMs, maxValidForMs }) : undefined
+  return { locks, session, requestId, sequence, ttlMs, validForMs, renewInMs, maxValidForMs }
 }

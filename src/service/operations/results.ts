@@ -20,12 +20,15 @@ import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'
 import { amountText, limitTable } from '../limits/limit-table.ts'
 import type { Call } from './operation.ts'
+import { firstRenewalMs, nextRenewalMs } from './renewal-times.ts'
 import { endedByFields, showHolders, showPause, showPauseField, showRun } from './views.ts'
 
 export function resultOf(outcome: FinalResult, call: Call): Result {
   switch (outcome.kind) {
     case 'granted':
+      return ok(outcome.session === null ? { renewInMs: firstRenewalMs(outcome), ...outcome } : outcome)
     case 'grantRenewed':
+      return ok({ renewInMs: nextRenewalMs(outcome), ...outcome })
     case 'downgraded':
     case 'proclaimed':
     case 'requestCancelled':
@@ -48,7 +51,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
       return ok({ released: outcome.released, stale })
     }
     case 'sessionOpened':
-      return { status: outcome.repeated ? 'ok' : 'created', body: outcome }
+      return { status: outcome.repeated ? 'ok' : 'created', body: { renewInMs: firstRenewalMs(outcome), ...outcome } }
     case 'stillWaiting':
       // Programs written for 0.1.0 do not know that a request without a session can be polled.
       if (outcome.session === null && !('pollMs' in Object(call.body)))
@@ -76,7 +79,9 @@ function releasedBody({ lock, token, repeated, late }: ReleaseResult): object {
 }
 
 function renewalsBody({ renewals }: SessionsRenewed): object {
-  const renewed = renewals.filter((renewal) => !('rejection' in renewal))
+  const renewed = renewals.flatMap((renewal) =>
+    'rejection' in renewal ? [] : { renewInMs: nextRenewalMs(renewal), ...renewal },
+  )
   const rejected = renewals.filter((renewal) => 'rejection' in renewal)
   const gone = rejected.filter(({ rejection }) => rejection !== 'not_owner').map(({ session }) => session)
   const notOwned = rejected.filter(({ rejection }) => rejection === 'not_owner').map(({ session }) => session)
