@@ -123,6 +123,13 @@ const rows = {
     title: 'Unsupported media type',
     meaning: 'the body must be JSON: send it with `Content-Type: application/json`',
   },
+  wrong_cluster: {
+    status: 421,
+    title: 'Wrong cluster',
+    meaning:
+      'the request names another cluster in `Holdfast-Cluster`; nothing was done. Try another node, or stop the work ' +
+      'if the cluster was replaced',
+  },
   request_mismatch: {
     status: 422,
     title: 'Request mismatch',

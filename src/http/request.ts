@@ -30,14 +30,18 @@ function parse(bytes: Buffer): unknown {
   return body
 }
 
-type Parts = Pick<Input, 'params' | 'query' | 'body'>
+type Parts = Pick<Input, 'params' | 'query' | 'body' | 'cluster'>
 
-/** On a multiplexed connection, the headers are those of the request that opened it. Throws InvalidRequest. */
-export function inputOf({ params, query, body }: Parts, url: string, headers: IncomingHttpHeaders): Input {
+/**
+ * On a multiplexed connection, the headers are those of the request that opened it, and a call can name its own
+ * cluster. Throws InvalidRequest.
+ */
+export function inputOf(parts: Parts, url: string, headers: IncomingHttpHeaders): Input {
   checkQueryEncoding(url)
+  const { params, query, body, cluster = headers['holdfast-cluster']?.toString() } = parts
   const idempotencyKey = headers['idempotency-key']?.toString()
   const lastEventId = headers['last-event-id']?.toString()
-  return { params, query, body, apiVersion: apiVersionOf(headers), idempotencyKey, lastEventId }
+  return { params, query, body, apiVersion: apiVersionOf(headers), cluster, idempotencyKey, lastEventId }
 }
 
 export function apiVersionOf(headers: IncomingHttpHeaders): number {

@@ -23,9 +23,9 @@ import { Quotas } from './auth/quotas.ts'
 import { afterRealTime, Reauthorizer } from './auth/reauthorizer.ts'
 import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
-import { clusterVersion, justBootstrapped } from './core/node-status.ts'
+import { clusterVersion, justBootstrapped, whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
-import { InvalidRequest, NotReady, ProblemError } from './core/rejections.ts'
+import { InvalidRequest, NotReady, ProblemError, shorten } from './core/rejections.ts'
 import { RawBody } from './core/responder.ts'
 import type { Input, Responder } from './core/responder.ts'
 import { validate } from './core/validation.ts'
@@ -142,6 +142,8 @@ export class Service implements Backend {
   run(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
     try {
       const { params, query, apiVersion, idempotencyKey, lastEventId } = input
+      // This comes first, because another cluster may also have other access keys, and a denial would hide the cause.
+      if (input.cluster !== undefined) this.#checkCluster(input.cluster)
       const body = validate(operation, input)
       const chargeTo = () => ({
         meter: this.#unstarted(),
@@ -270,6 +272,16 @@ export class Service implements Backend {
       isLong,
       view: operation.view(call, responder),
     })
+  }
+
+  /** Tokens and session ids are unique only within a cluster, so a call for another one could hit an unrelated holder. */
+  #checkCluster(named: string): void {
+    const own = this.node.bootstrapRecord?.clusterId
+    if (named === own) return
+    // The node may yet join the named cluster, so the client must not conclude that the cluster was replaced.
+    if (own === undefined) throw new NotReady(whyNotReady(this.node))
+    const detail = `nothing was done: the request is for cluster ${JSON.stringify(shorten(named))}, but this node belongs to cluster ${own}`
+    throw new ProblemError({ code: 'wrong_cluster', detail })
   }
 
   #checkVersion({ feature, since: needed }: VersionGate): void {

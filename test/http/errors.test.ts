@@ -24,6 +24,7 @@ t.test('the error codes and their statuses stay the same, because programs rely 
     token_stale: 412,
     too_large: 413,
     unsupported_media_type: 415,
+    wrong_cluster: 421,
     request_mismatch: 422,
     lock_held: 423,
     wait_timeout: 423,

@@ -44,6 +44,7 @@ const handlingByCode: Readonly<Record<ErrorCode, ErrorHandling>> = {
   lock_lost: { ending: 'lost', advice: stopWork },
   token_stale: { ending: 'lost', advice: `${stopWork}. Run \`holdfast show NAME\` to see the current holder` },
   already_released: { ending: 'lost', advice: stopWork },
+  wrong_cluster: { ending: 'lost', advice: `${stopWork}. ${checkEndpoints}` },
   already_done: { ending: 'not_acquired', advice: 'There is nothing to do' },
   attempts_exhausted: { ending: 'refused', advice: 'To allow another attempt, run `holdfast retry-run NAME RUN`' },
   not_runnable: { ending: 'refused', advice: 'Run `holdfast runs NAME` to see the runs of the job' },

@@ -69,6 +69,7 @@ const rows: Readonly<Record<ErrorCode, ErrorRow>> = {
   session_unknown: { category: 'ended', retry: 'final', statusCode: 500 },
   already_released: { category: 'ended', retry: 'final', statusCode: 503 },
   lock_lost: { category: 'ended', retry: 'final', statusCode: 503 },
+  wrong_cluster: { category: 'ended', retry: 'final', statusCode: 503 },
   unauthenticated: { category: 'denied', retry: 'final', statusCode: 503 },
   forbidden: { category: 'denied', retry: 'final', statusCode: 503 },
   not_owner: { category: 'denied', retry: 'final', statusCode: 503 },

@@ -51,6 +51,7 @@ interface Line {
   readonly method: string
   readonly path: string
   readonly body: unknown
+  readonly cluster: unknown
 }
 
 export class MuxConnection implements ResponseChannel, HintedConnection {
@@ -233,7 +234,10 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
       if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
       const { body = {}, path } = line
       if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')
-      service.run(route.operation, this.#caller, inputOf({ params, query, body }, path, this.#headers), responder)
+      const cluster = line.cluster ?? undefined
+      if (cluster !== undefined && typeof cluster !== 'string') throw new InvalidRequest('cluster', 'is not a string')
+      const input = inputOf({ params, query, body, cluster }, path, this.#headers)
+      service.run(route.operation, this.#caller, input, responder)
     } catch (error) {
       if (!(error instanceof ProblemError)) throw error
       service.reject(responder, error.problem)
@@ -318,12 +322,12 @@ function readLine(text: string): Line | number {
     throw new ProtocolError('a line is not JSON')
   }
   if (!isObject(value)) throw new ProtocolError('a line is not a JSON object')
-  const { id, method, path, body, cancel } = value
+  const { id, method, path, body, cluster, cancel } = value
   if (isId(cancel)) return cancel
   if (!isId(id)) throw new ProtocolError('a call has no valid id: it must be a non-negative integer')
   if (typeof method !== 'string' || typeof path !== 'string')
     throw new ProtocolError(`call ${id} has no method or path`)
-  return { id, method, path, body }
+  return { id, method, path, body, cluster }
 }
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {

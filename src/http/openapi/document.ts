@@ -90,6 +90,15 @@ const apiVersionHeader = {
   schema: { type: 'integer', minimum: 1 },
 }
 
+const clusterHeader = {
+  name: 'Holdfast-Cluster',
+  in: 'header',
+  description:
+    'The cluster that the request is meant for; any other rejects it with `wrong_cluster`. In every call about a grant ' +
+    'or session, send the id from the response that created it.',
+  schema: { type: 'string' },
+}
+
 const forGenerators: SwaggerTransformObject = (document) => {
   if (!('openapiObject' in document)) return document.swaggerObject
   const { paths = {}, components = {} } = document.openapiObject
@@ -105,7 +114,7 @@ function completeOperation(operation: DocumentedOperation, schemas: NamedSchemas
   const { operationId, tags, requestBody, responses } = operation
   const name = capitalize(operationId)
   if (!['cluster', 'identities', 'operation'].some((tag) => tags.includes(tag)))
-    (operation.parameters ??= []).push({ ...apiVersionHeader })
+    (operation.parameters ??= []).push({ ...apiVersionHeader }, { ...clusterHeader })
   for (const parameter of operation.parameters ?? []) {
     parameter.schema = schemas.add(parameter.schema, name)
     if (parameter.in === 'path') parameter.example = parameterExamples[parameter.name]

@@ -33,7 +33,7 @@ export function describeRoute(route: Route | undefined): FastifySchema {
 
 function errorCodesOf({ method, operation }: Route): ErrorCode[] {
   const { requires, body, errors = [] } = operation
-  const codes: ErrorCode[] = ['invalid_request', 'internal']
+  const codes: ErrorCode[] = ['invalid_request', 'wrong_cluster', 'internal']
   if (requires !== null) codes.push('unauthenticated', 'forbidden')
   if (requires?.permission === 'hold') codes.push('not_owner')
   if (method !== 'GET') codes.push('foreign_origin')

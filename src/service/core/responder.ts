@@ -12,6 +12,8 @@ export interface Input<Params = unknown, Query = unknown, Body = unknown> {
   readonly body: Body
   /** The cluster version whose enum values the caller knows. */
   readonly apiVersion: number
+  /** The id of the cluster that the call is meant for. Default: any cluster. */
+  readonly cluster?: string | undefined
   /** An alternative to `requestId` in the body. */
   readonly idempotencyKey?: string | undefined
   /** Takes precedence over `after` in the query of an event stream. */

@@ -69,7 +69,7 @@ const titles: Readonly<Record<string, string>> = {
 /** Errors that are not specific to a route, and are listed only once. */
 const commonErrors = [
   ...['invalid_request', 'unauthenticated', 'forbidden', 'foreign_origin', 'too_large', 'unsupported_media_type'],
-  ...['internal', 'no_leader', 'overloaded', 'disk_low', 'outcome_unknown'],
+  ...['wrong_cluster', 'internal', 'no_leader', 'overloaded', 'disk_low', 'outcome_unknown'],
 ]
 
 export function httpApiPage({ openApi, examples }: Recording): string {
@@ -137,7 +137,7 @@ function formatHeaders(routes: readonly Route[]): string {
   ].map(([name = '', where = '', description]) => [code(name), where, sentence(description)])
   return blocks(
     '## Headers',
-    table(['Header', 'In', 'Description'], [...new Map(rows.map((row) => [row[0], row])).values()]),
+    table(['Header', 'In', 'Description'], [...new Map(rows.map((row) => [`${row[0]} ${row[1]}`, row])).values()]),
     `A client that is written against this page should send \`Holdfast-Api: ${clientApiVersion}\`.`,
   )
 }
