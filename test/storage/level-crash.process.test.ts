@@ -79,6 +79,20 @@ t.test(
   },
 )
 
+// A log that is extended in advance could not tell these bytes from a torn write (DESIGN 6).
+t.test('a sector that is lost from the middle of the last acknowledged write is damage', async (t) => {
+  const directory = join(temporaryDirectory(t), 'log')
+  const store = await openLevelLogStore(directory)
+  await fillLog(store, { from: 1, to: 3 })
+  const crashed = copyOf(directory, 'crashed')
+  await store.close()
+  overwrite(newest(crashed, '.log'), (bytes) => {
+    const lastSector = Math.floor((bytes.length - 1) / 512) * 512
+    bytes.fill(0, lastSector - 1024, lastSector - 512)
+  })
+  await t.rejects(openLevelLogStore(crashed), { name: 'DamagedError', message: /checksum mismatch/ })
+})
+
 t.test('a flipped bit in a crashed log is damage at every start, even if hard state and entries agree', async (t) => {
   const directory = join(temporaryDirectory(t), 'log')
   const store = await openLevelLogStore(directory)
