@@ -4,6 +4,8 @@
 //   --rounds N           how often each load is measured
 //   --seconds N          the duration of one load in one round
 //   --only TEXT          run only the loads whose name contains TEXT; with publish, only the section TEXT
+//   --data DIR           where all systems store their data (the system's temporary directory)
+//   --idle-warm-up N     the seconds before idle CPU is measured (180)
 //   --json FILE          where the results are saved (.bench.json)
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
@@ -11,6 +13,8 @@
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, cli, waiting,
 //                        allocations, everyday); repeatable
 //
+import { statSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { measureAccess } from './access.ts'
 import { measureAllocations } from './allocations.ts'
 import { measureBounds } from './bounds.ts'
@@ -122,6 +126,8 @@ const { values: flags, positionals } = readFlags(
     options: {
       ...{ rounds: text, seconds: text, locks: text, sessions: text, minutes: text, rate: text, trials: text },
       'cluster-version': text,
+      'idle-warm-up': text,
+      data: text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
       ...{ compare: text, from: text },
@@ -136,10 +142,17 @@ const { values: flags, positionals } = readFlags(
 whenInterrupted(() => process.exit(1))
 process.setMaxListeners(100)
 
+if (flags.data !== undefined) {
+  const isDirectory = statSync(flags.data, { throwIfNoEntry: false })?.isDirectory() ?? false
+  checkFlag(isDirectory, `--data must name an existing directory, which ${flags.data} is not`)
+  // Every benchmark creates its directories in `os.tmpdir()`, and child processes inherit the variable.
+  process.env['TMPDIR'] = resolve(flags.data)
+}
+
 const [name = 'peers'] = positionals
 const builds = [thisBuild, ...(flags.build ?? []).map(buildIn)]
 if (name === 'publish') {
-  const passedOn = (['rounds', 'seconds', 'trials', 'locks', 'build'] as const).flatMap((flag) =>
+  const passedOn = (['rounds', 'seconds', 'trials', 'locks', 'idle-warm-up', 'build'] as const).flatMap((flag) =>
     [flags[flag] ?? []].flat().map((value) => `--${flag}=${value}`),
   )
   process.exit((await publish({ only: flags.only, isSaved: flags.saved, flags: passedOn })) ? 0 : 1)
@@ -157,6 +170,7 @@ const settings: Settings = {
   builds,
   rounds: numberOf('rounds') ?? defaults.rounds,
   loadSeconds: numberOf('seconds') ?? defaults.loadSeconds,
+  idleWarmUpSeconds: numberOf('idle-warm-up') ?? 180,
   locks: numberOf('locks') ?? defaults.locks,
   sessions: numberOf('sessions') ?? defaults.sessions,
   minutes: numberOf('minutes') ?? defaults.minutes,

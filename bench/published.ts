@@ -1,6 +1,7 @@
 // Defines the generated blocks of bench/README.md. A block stands between `<!-- NAME -->` and `<!-- /NAME -->`.
 import { isOfOtherBuild } from './builds.ts'
 import { pairsPerSecond, relayLoad } from './peers/deployment.ts'
+import { idleWarmUpLoad } from './peers/footprint.ts'
 import { byLockClient } from './peers/holdfast.ts'
 import type { Measurement, Report } from './report.ts'
 import { rounded, tableOf } from './table.ts'
@@ -35,7 +36,8 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { 'slow-leader': block(tableOf(report, ['Leader', 'System'])) }
     case 'footprint': {
       const figures = ['idle CPU', 'memory when empty', 'memory when filled', 'restart', 'memory after restart']
-      return { footprint: block(tableOf(only(report, figures), ['System'])) }
+      const warmUp = `Idle CPU is measured after a warm-up of ${medianOf(report, idleWarmUpLoad, 'warm-up')} s.`
+      return { footprint: block(tableOf(only(report, figures), ['System']), warmUp) }
     }
   }
 }
@@ -73,10 +75,10 @@ function capacityOf(report: Report): string {
   return `At C = 256 through ${byLockClient}, the leader uses ${rounded(micros)} µs per pair, so one core serves about ${pairs} pairs/s.`
 }
 
-function notesOn({ at, machine, node, failures }: Report): readonly string[] {
+function notesOn({ at, machine, node, fileSystem, failures }: Report): readonly string[] {
   const failed = failures.map(({ load, error }) => `- ${load}: \`${error.replaceAll(/[`\s]+/g, ' ')}\``)
   return [
-    `Measured on ${at.slice(0, 10)} with ${machine} and Node.js ${node}.`,
+    `Measured on ${at.slice(0, 10)} with ${machine} and Node.js ${node}, on ${fileSystem}.`,
     ...(failed.length === 0 ? [] : [`These attempts failed and are not in the figures:\n\n${failed.join('\n')}`]),
   ]
 }

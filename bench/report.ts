@@ -1,6 +1,7 @@
 // Prints benchmark results as a table, saves them as JSON, and compares them with an earlier run.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { arch, cpus, totalmem } from 'node:os'
+import { arch, cpus, tmpdir, totalmem } from 'node:os'
+import { describeFileSystem, unknownFileSystem } from './file-system.ts'
 import { spread } from './statistics.ts'
 import type { Spread } from './statistics.ts'
 
@@ -18,6 +19,8 @@ export interface Report {
   readonly at: string
   readonly machine: string
   readonly node: string
+  /** The file system that held the data of all systems. */
+  readonly fileSystem: string
   readonly figures: readonly Measurement[]
   readonly failures: readonly Failure[]
 }
@@ -100,7 +103,8 @@ export class Collector {
     const figures = [...this.#values.values()].map((figure) => ({ ...figure, spread: spread(figure.values) }))
     const [cpu] = cpus()
     const machine = `${cpus().length} x ${cpu?.model ?? arch()}, ${Math.round(totalmem() / 2 ** 30)} GiB`
-    return { at: at.toISOString(), machine, node: process.version, figures, failures: this.#failures }
+    const fileSystem = describeFileSystem(tmpdir())
+    return { at: at.toISOString(), machine, node: process.version, fileSystem, figures, failures: this.#failures }
   }
 }
 
@@ -118,8 +122,8 @@ function describe(thrown: unknown): string {
 }
 
 export function print(report: Report, earlier: Report | null): void {
-  console.log(`${report.at}  ${report.machine}  Node ${report.node}`)
-  if (earlier !== null) console.log(`compared with ${earlier.at}  ${earlier.machine}`)
+  console.log(`${report.at}  ${report.machine}  Node ${report.node}  data on ${report.fileSystem}`)
+  if (earlier !== null) console.log(`compared with ${earlier.at}  ${earlier.machine}  data on ${earlier.fileSystem}`)
   let load = ''
   for (const figure of report.figures) {
     if (figure.load !== load) console.log(`\n${(load = figure.load)}`)
@@ -144,11 +148,11 @@ export function writeReport(file: string, report: Report): void {
 export function readReport(file: string): Report {
   const found: unknown = JSON.parse(readFileSync(file, 'utf8'))
   if (!isReport(found)) throw new Error(`${file} is not a report of \`npm run bench\``)
-  // Reports of earlier releases have no failures.
-  return { ...found, failures: found.failures ?? [] }
+  // Reports of earlier releases have no failures and no file system.
+  return { ...found, failures: found.failures ?? [], fileSystem: found.fileSystem ?? unknownFileSystem }
 }
 
-function isReport(value: unknown): value is Omit<Report, 'failures'> & Partial<Report> {
+function isReport(value: unknown): value is Omit<Report, 'failures' | 'fileSystem'> & Partial<Report> {
   return typeof value === 'object' && value !== null && 'figures' in value && Array.isArray(value.figures)
 }
 

@@ -7,6 +7,8 @@ export interface Settings {
   readonly rounds: number
   /** The duration of one load in one round. */
   readonly loadSeconds: number
+  /** How long the clusters run before their idle CPU is measured. */
+  readonly idleWarmUpSeconds: number
   readonly locks: number
   readonly sessions: number
   readonly minutes: number

@@ -2,12 +2,11 @@
 // and plain HTTP. It also checks the throughput of `LockClient` under load. The methods are those of footprint.ts and
 // peers.ts, and the peers use their thin drivers. Each figure comes with its ratios to the first other build and to a
 // peer. To see the noise, pass a copy of that build as well.
-import { seconds } from '../acquire-release.ts'
 import { print } from '../report.ts'
 import type { Collector, Result } from '../report.ts'
 import type { Settings } from '../settings.ts'
 import { inTurn, replicatedContenders, Running } from './contenders.ts'
-import { fill, measureIdle, measureRestart } from './footprint.ts'
+import { fill, measureIdle, measureRestart, warmUpIdle } from './footprint.ts'
 import { byLockClient, byPlainHttp } from './holdfast.ts'
 import { measureClosedLoop } from './loads.ts'
 import { byThinDriver } from './system.ts'
@@ -21,34 +20,35 @@ interface Comparison {
 }
 
 /** These durations are multiples of one sample, which lasts 0.8 s by default. */
-const samples = { beforeQuiet: 75, quiet: 5, warmUp: 6 }
+const samples = { quiet: 5, warmUp: 12 }
 const quietLocks = 100
 const timeoutSeconds = { fill: 150, restart: 20 }
 
 export async function measureEveryday(settings: Settings, collector: Collector): Promise<void> {
   const contenders = replicatedContenders({ ...settings, isWanted: () => true }).toReversed()
   for (const [name, measure] of Object.entries({ quiet, restart, load })) {
-    if (!settings.isWanted(name)) continue
+    if (measure === load ? wantedLoads(settings).length === 0 : !settings.isWanted(name)) continue
     await measure({ settings, collector, contenders })
     print(collector.report(new Date()), null)
   }
 }
 
 async function quiet(comparison: Comparison): Promise<void> {
-  const { settings, contenders } = comparison
-  // One after the other, so that both are measured at the same age.
-  for (const locks of [0, quietLocks]) {
-    await using running = await Running.start(contenders)
-    const systems = [...running.systems]
-    const filled = locks === 0 ? [] : systems.map(([, system]) => fill(system, locks, { held: 0 }))
-    await Promise.all([seconds(samples.beforeQuiet * settings.loadSeconds), ...filled])
-    for (let round = 0; round < settings.rounds / 3; round++) {
-      const results = systems.map(async ([{ name }, system]) => ({
-        load: `${locks === 0 ? 'quiet' : `quiet with ${locks} locks`}, ${name}`,
+  const { settings, collector, contenders } = comparison
+  await using empty = await Running.start(contenders)
+  await using filled = await Running.start(contenders)
+  await Promise.all([...filled.systems.values()].map((system) => fill(system, quietLocks, { held: 0 })))
+  await warmUpIdle(settings, collector)
+  const measure = ({ systems }: Running<ReplicatedSystem>, state: string): Promise<Result[]> =>
+    Promise.all(
+      [...systems].map(async ([{ name }, system]) => ({
+        load: `${state}, ${name}`,
         figures: await measureIdle(system, samples.quiet * settings.loadSeconds),
-      }))
-      addRound(comparison, await Promise.all(results), { figure: 'idle CPU', peer: 'etcd' })
-    }
+      })),
+    )
+  for (let round = 0; round < settings.rounds / 3; round++) {
+    const groups = await Promise.all([measure(empty, 'quiet'), measure(filled, `quiet with ${quietLocks} locks`)])
+    for (const results of groups) addRound(comparison, results, { figure: 'idle CPU', peer: 'etcd' })
   }
 }
 
@@ -87,16 +87,23 @@ async function load(comparison: Comparison): Promise<void> {
         }),
       ),
     )
-  for (const mode of [byLockClient, byPlainHttp]) await measure(64, mode, 0, samples.warmUp * settings.loadSeconds)
+  const loads = wantedLoads(settings)
+  const modes = new Set(loads.map(([, mode]) => mode))
+  for (const mode of modes) await measure(64, mode, 0, (samples.warmUp * settings.loadSeconds) / modes.size)
+  for (let round = 0; round < settings.rounds; round++)
+    for (const [clients, mode] of loads)
+      addRound(comparison, await measure(clients, mode, round), { figure: 'pairs', peer: 'ZooKeeper' })
+}
+
+/** Returns the numbers of callers and the modes that `--only` selects. */
+function wantedLoads({ isWanted }: Settings): readonly (readonly [clients: number, mode: string])[] {
   const loads = [
     [1, byLockClient],
     [64, byPlainHttp],
     [64, byLockClient],
     [256, byLockClient],
   ] as const
-  for (let round = 0; round < settings.rounds; round++)
-    for (const [clients, mode] of loads)
-      addRound(comparison, await measure(clients, mode, round), { figure: 'pairs', peer: 'ZooKeeper' })
+  return loads.filter(([clients, mode]) => isWanted(`load, C = ${clients}, ${mode}`))
 }
 
 /** Adds `figure` of each result, and its ratios to the first other build and to the peer in the same round. */

@@ -10,8 +10,8 @@ import { inTurn, replicatedContenders, Running } from './contenders.ts'
 import { poll } from './servers.ts'
 import type { ReplicatedSystem, Session, System } from './system.ts'
 
-/** A new process compiles code and collects garbage for a while, so the first intervals are not measured. */
-const settlingIntervals = 4
+export const idleWarmUpLoad = 'before idle CPU'
+
 /** The pause before memory is read. It also keeps one restart from disturbing the next. */
 const settlingSeconds = 2
 const sessions = 250
@@ -29,7 +29,7 @@ export async function measureFootprint(settings: Settings, collector: Collector)
   const { rounds, loadSeconds, locks } = settings
   await using running = await Running.start(replicatedContenders(settings))
   const clusters = [...running.systems].map(([{ name }, system]) => ({ name, system }))
-  await seconds(settlingIntervals * loadSeconds)
+  await warmUpIdle(settings, collector)
   for (let round = 0; round < rounds; round++) {
     const results = clusters.map(async ({ name, system }) => ({
       load: name,
@@ -53,6 +53,13 @@ export async function measureFootprint(settings: Settings, collector: Collector)
     )
     collector.addRound(results, { figure: 'restart', baseline: 'ZooKeeper' })
   }
+}
+
+/** A new process compiles code and collects garbage for minutes. Waits for that, and records the wait in the report. */
+export async function warmUpIdle({ idleWarmUpSeconds }: Settings, collector: Collector): Promise<void> {
+  console.log(`All clusters now run for ${idleWarmUpSeconds} s before their idle CPU is measured.`)
+  await seconds(idleWarmUpSeconds)
+  collector.add(idleWarmUpLoad, { 'warm-up': [idleWarmUpSeconds, 's'] })
 }
 
 export async function measureIdle({ pids }: System, forSeconds: number): Promise<Figures> {

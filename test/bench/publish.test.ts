@@ -2,6 +2,8 @@
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { describeFileSystem } from '../../bench/file-system.ts'
+import { idleWarmUpLoad } from '../../bench/peers/footprint.ts'
 import { blocksOf, publishedPart, withBlocks } from '../../bench/published.ts'
 import { Collector } from '../../bench/report.ts'
 import { root } from '../support/compiled.ts'
@@ -18,10 +20,24 @@ t.test('a sample that fails is taken again, and the page lists the failure', asy
     return { restart: [1.25, 's'] }
   })
   collector.add('etcd', result?.figures ?? {})
+  collector.add(idleWarmUpLoad, { 'warm-up': [180, 's'] })
   const published = withBlocks(page, blocksOf('footprint', collector.report(new Date(0))))
   t.match(published, /\| etcd +\| 1\.25 +\|/)
   t.match(published, '- etcd: `Error: the server closed the connection`')
   t.same(collector.abandoned, [])
+})
+
+t.test('the page states the warm-up and the file system', async (t) => {
+  const collector = new Collector()
+  collector.add('etcd', { 'idle CPU': [3, '%'] })
+  collector.add(idleWarmUpLoad, { 'warm-up': [180, 's'] })
+  const { footprint } = blocksOf('footprint', { ...collector.report(new Date(0)), fileSystem: 'xfs with a journal' })
+  t.match(footprint, /\| etcd +\| 3\.00 +\|\n\n.* warm-up of 180 s\.\n\nMeasured .*, on xfs with a journal\.$/)
+})
+
+t.test('the file system of a directory is named', { skip: process.platform !== 'linux' }, async (t) => {
+  t.equal(describeFileSystem('/dev/shm'), 'tmpfs without a journal')
+  t.equal(describeFileSystem(join(root, 'missing')), 'an unknown file system')
 })
 
 t.test('a load is abandoned after three failed attempts in a row', async (t) => {
