@@ -1,7 +1,7 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { delimiter, dirname, extname, join } from 'node:path'
 import {
   cache,
   canUseApt,
@@ -73,6 +73,20 @@ export function nodejs(major) {
   return conda(`holdfast-node/${major}`, 'node', [`nodejs=${major}`])
 }
 
+const condaGo = conda('holdfast-go', 'go', ['go=1.26'])
+process.env.PATH = `${dirname(condaGo.path)}${delimiter}${process.env.PATH}`
+const hasCurrentGo = () => Number(/^go1\.(\d+)/.exec(String(spawnSync('go', ['env', 'GOVERSION']).stdout))?.[1]) >= 26
+
+/** @type {Need} Go 1.26 or later in PATH. It comes from conda-forge if the machine has none, or an older one. */
+export const go = {
+  obstacle: () => (hasCurrentGo() ? null : condaGo.obstacle()),
+  install: async () => (hasCurrentGo() ? undefined : condaGo.install()),
+}
+
+/** @type {Need} */
+export const java = debian('default-jdk-headless', 'javac')
+const maven = debian('maven', 'mvn')
+
 /** @returns {Need} The same need, for a suite that does less without it. */
 export function optional({ obstacle, install }) {
   return { obstacle: () => null, install: async () => (obstacle() === null ? install() : undefined) }
@@ -104,25 +118,58 @@ export const latestRelease = {
  * @returns {Need}
  */
 export function npmPackages(name, manifest) {
-  const directory = join(cache, name)
-  async function install() {
-    const installed = join(directory, 'installed.json')
-    if (existsSync(installed) && readFileSync(installed).equals(readFileSync(manifest))) return
-    rmSync(directory, { recursive: true, force: true })
-    cpSync(manifest, join(directory, 'package.json'))
-    await run(
-      'npm',
-      'install',
-      '--prefix',
-      directory,
-      '--ignore-scripts',
-      '--prefer-offline',
-      '--no-audit',
-      '--no-fund',
-    )
-    cpSync(manifest, installed)
-  }
+  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
+  const install = () =>
+    installManifest(name, manifest, async (directory) => {
+      cpSync(manifest, join(directory, 'package.json'))
+      await run('npm', 'install', '--prefix', directory, ...flags)
+    })
   return { obstacle: () => null, install }
+}
+
+/**
+ * A JDK, and the dependencies of a pom.xml as jar files in a directory of the cache.
+ * @returns {Need}
+ */
+export function mavenPackages(name, manifest) {
+  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+  async function install() {
+    await java.install()
+    await maven.install()
+    await installManifest(name, manifest, async (directory) => {
+      const pom = join(directory, 'pom.xml')
+      cpSync(manifest, pom)
+      await run('mvn', '--batch-mode', '--quiet', '--file', pom, goal, `-DoutputDirectory=${directory}`)
+    })
+  }
+  return { obstacle: () => java.obstacle() ?? maven.obstacle(), install }
+}
+
+/**
+ * Go, and the modules that the go.mod in a directory requires, in Go's own module cache.
+ * @returns {Need}
+ */
+export function goModules(directory) {
+  async function install() {
+    await go.install()
+    await run('go', '-C', directory, 'mod', 'download')
+  }
+  return { obstacle: go.obstacle, install }
+}
+
+/**
+ * Fills a directory of the cache anew, unless it was filled from the same manifest.
+ * @param {string} name
+ * @param {string} manifest
+ * @param {(directory: string) => Promise<void>} fill
+ */
+async function installManifest(name, manifest, fill) {
+  const directory = join(cache, name)
+  const installed = join(directory, `installed${extname(manifest)}`)
+  if (existsSync(installed) && readFileSync(installed).equals(readFileSync(manifest))) return
+  rmSync(directory, { recursive: true, force: true })
+  await fill(directory)
+  cpSync(manifest, installed)
 }
 
 /** @type {Need} A minimal Debian system in the cache. */
