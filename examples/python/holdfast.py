@@ -1,7 +1,7 @@
 """A small Holdfast client for exclusive locks. It needs only the standard library of Python 3.9 or later.
 
-It follows the rules in docs/guides/writing-a-client.md. The package in clients/python is a superset of this file, so
-prefer that. If you cannot install a package, copy this file into your project:
+It follows the rules in docs/guides/writing-a-client.md, and passes the conformance suite. The package in clients/python
+is a superset of this file, so prefer that. If you cannot install a package, copy this file into your project:
 
     with Client(["http://127.0.0.1:7101"]).lock("report") as lock:
         for row in rows:
@@ -11,10 +11,12 @@ prefer that. If you cannot install a package, copy this file into your project:
 All durations are in seconds.
 """
 
+import collections
 import contextlib
 import http.client
 import itertools
 import json
+import math
 import os
 import random
 import secrets
@@ -29,6 +31,11 @@ import urllib.parse
 POLL = 3.0
 # How long a node may take to respond, in addition to the poll time, before the client tries the next one.
 RESPONSE_TIMEOUT = 2.0
+# The longest sleep between two readings of the clock. Timers do not count the time that the machine is suspended.
+CLOCK_CHECK_INTERVAL = 0.5
+
+# `sent_at` is the time just before the attempt was sent, and `attempts` includes that attempt.
+Response = collections.namedtuple("Response", "body cluster sent_at attempts")
 
 
 class HoldfastError(Exception):
@@ -37,6 +44,7 @@ class HoldfastError(Exception):
     def __init__(self, code, detail):
         super().__init__(f"{code}: {detail}")
         self.code = code
+        self.detail = detail
 
 
 class LockBusy(HoldfastError):
@@ -44,10 +52,11 @@ class LockBusy(HoldfastError):
 
 
 class LockLost(HoldfastError):
-    """The lock is lost, or may be. Stop the work that it protected."""
+    """The lock is lost, or may be. Stop the work. `ended_by` says how the grant ended, if that is known."""
 
-    def __init__(self, detail):
+    def __init__(self, detail, ended_by=None):
         super().__init__("lock_lost", detail)
+        self.ended_by = ended_by
 
 
 def now():
@@ -57,6 +66,11 @@ def now():
     if sys.platform == "darwin":
         return time.clock_gettime(time.CLOCK_MONOTONIC)
     return time.monotonic()
+
+
+def backoff(failures):
+    """Returns an exponential delay with jitter, so that clients that failed together do not retry together."""
+    return min(1.0, 0.05 * 2 ** min(failures, 5)) * random.uniform(0.5, 1)
 
 
 class Client:
@@ -69,148 +83,208 @@ class Client:
         if not self._endpoints or any(url.scheme not in ("http", "https") for url in self._endpoints):
             raise ValueError("endpoints must be a list of URLs, such as ['http://127.0.0.1:7101']")
         self._current = 0
-        self._headers = {} if key is None else {"Authorization": f"Bearer {key}"}
+        self._headers = {"Holdfast-Api": "6"} | ({} if key is None else {"Authorization": f"Bearer {key}"})
         self._tls = ssl.create_default_context(cafile=ca_file)
         self._timeout = timeout
         self._owner = owner
 
     @contextlib.contextmanager
-    def lock(self, name, *, ttl=30.0, wait=60.0):
+    def lock(self, name, *, ttl=30.0, wait=60.0, max_hold=None):
         """Acquires the lock, renews it in a thread, and releases it when the block ends.
 
         Raises LockBusy if the lock is not free within `wait`. Raises LockLost at the end of the block if the lock was
-        lost meanwhile, even if the work completed.
+        lost meanwhile, even if the work completed. With `max_hold`, the lock is lost after that time despite renewals.
         """
         path = "/v1/locks/" + urllib.parse.quote(name, safe="")
-        lock = self._acquire(path, ttl, wait)
+        lock = self._acquire(path, ttl, wait, max_hold)
         try:
             threading.Thread(target=lock._keep_alive, daemon=True).start()
             yield lock
             lock.check()
         finally:
-            was_held = self._release(path, lock)
-        if not was_held:
-            raise LockLost("the lock was taken away before its release")
+            loss = lock._release()
+        if loss:
+            raise loss
 
-    def _acquire(self, path, ttl, wait):
+    def _acquire(self, path, ttl, wait, max_hold):
         request_id = secrets.token_hex(16)
         wait_until = now() + wait
-        owner = self._owner or f"{socket.gethostname()}:{os.getpid()}"
-        options = {"requestId": request_id, "owner": owner, "ttlMs": round(ttl * 1000), "pollMs": int(POLL * 1000)}
+        until = wait_until + self._timeout
+        options = {
+            "requestId": request_id,
+            "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}",
+            "ttlMs": round(ttl * 1000),
+            "maxHoldMs": round((max_hold or 0) * 1000),
+            "pollMs": round(POLL * 1000),
+        }
 
         def body():
-            # Every attempt starts a new `waitMs`, so send only the time that is left.
-            return {**options, "waitMs": round(max(0, wait_until - now()) * 1000)}
+            # Every attempt starts a new `waitMs`, so send only the time that is left. 0 would make a retry a try-lock.
+            left = min(wait_until - now(), 240)
+            return options | {"waitMs": max(1, round(left * 1000)) if wait else 0}
 
         try:
-            until = wait_until + self._timeout
-            grant, sent_at = self._call("POST", f"{path}/acquire", body, until, POLL + RESPONSE_TIMEOUT)
-            lock = Lock(self, path, grant["token"], ttl, sent_at + grant["validForMs"] / 1000)
-            # A grant that arrived late has little time left, so renew it before the work starts.
-            if lock._renewal_in() <= 0:
-                lock._renew(until)
+            lock = Lock(self, path, ttl, self._call("POST", f"{path}/acquire", body, until, poll=POLL))
+            # A grant that arrived late may have expired, so renew it before the work starts.
+            if now() >= lock._renew_at:
+                lock._extend(lock._call("renew", until))
+            lock.check()
             return lock
         except BaseException:
-            # An attempt may still be queued or in flight, also after Ctrl-C. Withdraw it, or it could get the lock.
+            # An attempt may be queued, granted or in flight, even if a later one was rejected. Withdraw it.
             with contextlib.suppress(HoldfastError):
                 self._call("DELETE", f"{path}/requests/{request_id}", None, now() + self._timeout)
             raise
 
-    def _release(self, path, lock):
-        """Returns False if the cluster reports that the grant had already ended."""
-        lock._stop("the lock was released")
-        try:
-            self._call("POST", f"{path}/release", lambda: {"token": lock.token}, now() + self._timeout)
-        except HoldfastError as error:
-            # After any other error the lock expires at the end of its TTL.
-            return error.code != "token_stale"
-        return True
+    def _call(self, method, path, body, until, *, cluster=None, poll=0.0, timeout=RESPONSE_TIMEOUT):
+        """Retries an idempotent request until it succeeds, a node rejects it, or the time `until` has passed.
 
-    def _call(self, method, path, body, until, timeout=RESPONSE_TIMEOUT):
-        """Retries an idempotent request until it succeeds, is rejected, or the time `until` has passed.
-
-        `body` is None, or a function that returns the body of an attempt. Returns the response and the time just
-        before the successful attempt was sent.
+        `body` is None, or a function that returns the body of an attempt. `cluster` is the ID of the only cluster in
+        which the call may take effect.
         """
-        for attempt in itertools.count():
-            index = self._current
-            sent_at = now()
+        failures = denials = 0
+        for attempts in itertools.count(1):
+            index, sent_at = self._current, now()
             try:
-                status, response = self._send(self._endpoints[index], method, path, body, timeout)
+                status, response, responder = self._send(index, method, path, body, cluster, poll + timeout)
             except (OSError, http.client.HTTPException, ValueError) as error:
                 status, response = None, {"detail": f"{self._endpoints[index].geturl()}: {error}"}
+                # All nodes may be slow, so the next attempt waits longer.
+                if isinstance(error, socket.timeout):
+                    timeout = min(3 * timeout, 10.0)
             if status == 200:
-                return response, sent_at
+                return Response(response, responder, sent_at, attempts)
             code, detail = response.get("code", "unreachable"), response.get("detail", f"status {status}")
-            if status is not None and 400 <= status < 500:
+            if code == "token_stale":
+                raise LockLost(f"{code}: {detail}", response.get("endedBy"))
+            if code in ("unauthenticated", "forbidden"):
+                # This node may have an old access file, so ask others too.
+                denials += 1
+                if denials > len(self._endpoints) / 2:
+                    raise HoldfastError(code, detail)
+            elif status is not None and 400 <= status < 500:
                 raise (LockBusy if status == 423 else HoldfastError)(code, detail)
             if now() >= until:
                 raise HoldfastError(code, detail)
             # 202 means "still queued": poll the same node again at once.
             if status != 202:
                 self._current = (index + 1) % len(self._endpoints)
-                time.sleep(random.uniform(0, min(1.0, 0.05 * 2 ** min(attempt, 5))))
+                time.sleep(backoff(failures))
+                failures += 1
 
-    def _send(self, url, method, path, body, timeout):
+    def _send(self, index, method, path, body, cluster, timeout):
+        """Makes one attempt on a new connection. Raises ValueError if the response is not from the right cluster."""
+        url = self._endpoints[index]
         if url.scheme == "https":
             connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
         else:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
+        headers = self._headers | ({"Holdfast-Cluster": cluster} if cluster else {})
         with contextlib.closing(connection):
             if body is None:
-                connection.request(method, path, headers=self._headers)
+                connection.request(method, path, headers=headers)
             else:
-                headers = {**self._headers, "Content-Type": "application/json"}
+                headers["Content-Type"] = "application/json"
                 connection.request(method, path, json.dumps(body()).encode(), headers)
-            response = connection.getresponse()
-            return response.status, json.load(response)
+            reply = connection.getresponse()
+            status, responder, response = reply.status, reply.getheader("Holdfast-Cluster"), json.load(reply)
+        is_problem = isinstance(response, dict) and str(response.get("type")).startswith("urn:holdfast:error:")
+        if not (is_problem or (isinstance(response, dict) and status in (200, 202))):
+            raise ValueError(f"the response with status {status} is not from a Holdfast node")
+        # Nodes before release 0.6.0 ignore the request header, and some proxies strip the response header.
+        if response.get("code") == "wrong_cluster" or (cluster and responder and responder != cluster):
+            raise ValueError(f"it belongs to another cluster than {cluster}")
+        return status, response, responder
 
 
 class Lock:
     """A held lock. Send `token` with every write to the protected resource."""
 
-    def __init__(self, client, path, token, ttl, deadline):
-        self.token = token
+    def __init__(self, client, path, ttl, grant):
+        self.token = grant.body["token"]
+        self.lost = LostEvent(self)
         self._client = client
         self._path = path
         self._ttl = ttl
-        self._deadline = deadline
-        self._margin = min(1.0, ttl / 20)
+        self._cluster = grant.cluster
+        self._margin = min(1.0, max(0.05, ttl / 20))
+        self._hold_limit = grant.sent_at + grant.body.get("maxValidForMs", math.inf) / 1000
         self._stopped = threading.Event()
-        self._reason = None
+        self._loss = None
+        self._extend(grant)
 
     def remaining(self):
         """Returns how much longer the lock is certainly held, minus a safety margin. Once it is 0, it stays 0."""
-        # Read the clock here. The renewal thread cannot report a loss while other code holds the GIL.
+        # Read the clock here. The renewal thread cannot report a loss while it is blocked or starved.
         left = self._deadline - self._margin - now()
-        if left <= 0:
-            self._stop("the lease was not renewed before its deadline")
+        if left <= 0 and self._hold_limit - self._deadline < self._margin:
+            self._stop(LockLost("the lock reached its maximum hold time", "max_hold"))
+        elif left <= 0:
+            self._stop(LockLost("the lease was not renewed before its deadline"))
         return 0.0 if self._stopped.is_set() else left
 
     def check(self):
         """Raises LockLost unless the lock is still held. Call it before each step of the work."""
         if self.remaining() == 0:
-            raise LockLost(self._reason)
+            raise LockLost(self._loss.detail, self._loss.ended_by)
 
-    def _stop(self, reason):
-        self._reason = self._reason or reason
+    def _stop(self, loss):
+        self._loss = self._loss or loss
         self._stopped.set()
 
-    def _renewal_in(self):
-        """A renewal is due when two thirds of the TTL are left."""
-        return self._deadline - self._ttl * 2 / 3 - now()
-
-    def _renew(self, until):
+    def _call(self, action, until):
+        path, body = f"{self._path}/{action}", {"token": self.token}
         timeout = min(RESPONSE_TIMEOUT, self._ttl / 6)
-        body = {"token": self.token}
-        renewal, sent_at = self._client._call("POST", f"{self._path}/renew", lambda: body, until, timeout)
-        self._deadline = max(self._deadline, sent_at + renewal["validForMs"] / 1000)
+        return self._client._call("POST", path, lambda: body, until, cluster=self._cluster, timeout=timeout)
+
+    def _extend(self, response):
+        self._deadline = min(self._hold_limit, response.sent_at + response.body["validForMs"] / 1000)
+        self._renew_at = response.sent_at + response.body.get("renewInMs", self._ttl * 1000 / 3) / 1000
 
     def _keep_alive(self):
-        # Wake up at least once a second, because timeouts do not count the time that the machine is suspended.
-        while not self._stopped.wait(min(1.0, max(0.0, self._renewal_in()))):
+        failures = 0
+        while not self.lost.wait(max(0.0, self._renew_at - now())):
             try:
-                if self._renewal_in() <= 0 and self.remaining() > 0:
-                    self._renew(until=self._deadline)
-            except HoldfastError as error:
-                self._stop(f"the renewal failed with {error}")
+                renewal = self._call("renew", self._deadline - self._margin)
+                # A response that arrives after the deadline must not revive the lock.
+                self.check()
+                self._extend(renewal)
+                failures = 0
+            except LockLost as loss:
+                self._stop(loss)
+            except HoldfastError:
+                # Only `token_stale` ends the lease early. Even a denied key may be accepted again in time.
+                self._renew_at = now() + backoff(failures)
+                failures += 1
+
+    def _release(self):
+        """Returns a LockLost if the release shows that the lock was taken away while the work ran."""
+        self._stop(LockLost("the lock was released", "released"))
+        try:
+            response = self._call("release", now() + self._client._timeout)
+        except LockLost as loss:
+            # A lease that ran out while its release was on the way has protected all the work.
+            return None if loss.ended_by in ("expired", "max_hold", None) and now() >= self._deadline else loss
+        except HoldfastError:
+            # The lock expires at the end of its TTL.
+            return None
+        if response.body.get("repeated") and response.attempts == 1:
+            return LockLost("another client released the lock", "released")
+        return None
+
+
+class LostEvent:
+    """Like a `threading.Event` that is set when the work must stop. Wait for it to interrupt work that cannot check."""
+
+    def __init__(self, lock):
+        self._lock = lock
+
+    def is_set(self):
+        return self._lock.remaining() == 0
+
+    def wait(self, timeout=None):
+        """Returns True as soon as the event is set, or False after the timeout."""
+        until = math.inf if timeout is None else now() + timeout
+        while (left := min(self._lock.remaining(), until - now())) > 0:
+            self._lock._stopped.wait(min(left, CLOCK_CHECK_INTERVAL))
+        return self.is_set()
