@@ -3,8 +3,14 @@ import { join } from 'node:path'
 import { pythonEnvironment, pythons } from '../../python/python.ts'
 import { compiled, root } from '../../support/compiled.ts'
 
-/** `source` is the directory that contains the package. */
-export function pythonAdapter(kind: 'blocking' | 'asyncio', source = pythonEnvironment.PYTHONPATH): string[] {
+/** The directories from which Python imports each client. */
+export const pythonSources = {
+  blocking: pythonEnvironment.PYTHONPATH,
+  asyncio: pythonEnvironment.PYTHONPATH,
+  example: join(root, 'examples/python'),
+}
+
+export function pythonAdapter(kind: keyof typeof pythonSources, source = pythonSources[kind]): string[] {
   const variables = Object.entries({ ...pythonEnvironment, PYTHONPATH: source }).map((entry) => entry.join('='))
   return ['env', ...variables, pythons.oldest, join(root, 'test/conformance/external/python_adapter.py'), kind]
 }

@@ -1,6 +1,7 @@
 // One cell of the matrix while it runs: a client in the adapter, the links through which it reaches the node, and a
 // rival that waits for its lock. The steps throw if the client or the lock does not behave as they expect.
 import assert from 'node:assert/strict'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import { call, lockUrl, tokenIn } from '../../support/processes/http-client.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import type { Fate } from '../matrix.ts'
@@ -26,10 +27,12 @@ interface CellParts {
   readonly lock: string
   readonly adapter: Adapter
   readonly links: readonly [Link, ...Link[]]
+  /** The name of the cell in the adapter's protocol. The default is the name of the lock. */
+  readonly name?: string
 }
 
 interface LockView {
-  readonly holders: readonly { readonly token: number; readonly heldMs: number }[]
+  readonly holders: readonly { readonly token: number; readonly heldMs: number; readonly metadata?: unknown }[]
   readonly queueLength: number
   readonly queue: readonly { readonly waitedMs: number }[]
 }
@@ -37,6 +40,13 @@ interface LockView {
 interface RunView {
   readonly state: string
   readonly failures?: readonly { readonly counted: boolean }[]
+}
+
+interface Stop {
+  /** The default is null, for a loss that no node can have explained. */
+  readonly endedBy?: string | null
+  /** A time of `performance.now()`. By default, the work must be told before the rival gets the lock. */
+  readonly before?: number
 }
 
 export class Cell {
@@ -47,16 +57,19 @@ export class Cell {
   /** One link for each endpoint of the client, and the first of them. */
   readonly links: CellParts['links']
   readonly link: Link
+  readonly #parts: CellParts
   readonly #row: Row
   readonly #lock: string
   readonly #tokens: number[] = []
   /** Resolves with the rival's token when the lock has passed to it. */
   rival: Promise<number> = Promise.resolve(0)
 
-  constructor({ testbed, row, lock, adapter, links }: CellParts) {
+  constructor(parts: CellParts) {
+    const { testbed, row, lock, adapter, links, name = lock } = parts
+    this.#parts = parts
     this.recipe = row.recipe
     this.testbed = testbed
-    this.channel = adapter.channel(lock)
+    this.channel = adapter.channel(name)
     this.adapter = adapter
     this.links = links
     this.link = links[0]
@@ -71,8 +84,12 @@ export class Cell {
 
   /** Returns a cell for another lock of the same client. */
   neighbor(name: string): Cell {
-    const { testbed, adapter, links } = this
-    return new Cell({ testbed, adapter, links, row: this.#row, lock: `${this.#lock}/${name}` })
+    return new Cell({ ...this.#parts, lock: `${this.#lock}/${name}` })
+  }
+
+  /** Returns a cell for another caller of the same lock. In the same adapter, it also has the same client. */
+  contender(adapter = this.adapter): Cell {
+    return new Cell({ ...this.#parts, adapter, name: `${this.#lock} (contender)` })
   }
 
   start(options: Partial<Start> = {}): void {
@@ -113,10 +130,16 @@ export class Cell {
 
   /** Waits until the grant is older than this, or has ended. */
   async heldFor(ms: number): Promise<void> {
-    await this.until(
-      `the lock is held for ${ms} ms`,
-      ({ holders: [holder] }) => holder?.token !== this.token || holder.heldMs > ms,
-    )
+    for (;;) {
+      const [holder] = (await this.inspect()).holders
+      if (holder?.token !== this.token || holder.heldMs > ms) return
+      await setTimeout(Math.max(50, ms - holder.heldMs))
+    }
+  }
+
+  /** Waits until the grant has grown older by this much, or has ended. */
+  async heldForAnother(ms: number): Promise<void> {
+    await this.heldFor(((await this.inspect()).holders[0]?.heldMs ?? 0) + ms)
   }
 
   /** Checks that the client still holds the lock after so long, and lets the work succeed. */
@@ -134,19 +157,33 @@ export class Cell {
     await this.assertRun({ isDone: true, failures: 0 })
   }
 
-  /** Checks that the client considers the lock lost, although no node has said so. It sends `check` synchronously. */
-  async expectLoss(): Promise<void> {
+  /** Checks that the client tells the work to stop in time, without being asked. */
+  async expectStop({ endedBy = null, before }: Stop = {}): Promise<void> {
+    const late = before === undefined ? this.rival : reach(before)
+    const report = await Promise.race([this.channel.next(), late.then(() => null)])
+    const limit = before === undefined ? 'the rival gets the lock' : 'its deadline, less any safety margin'
+    assert(report !== null, `the work must be told to stop before ${limit}`)
+    assert.deepEqual(report, { ...report, report: 'stopped', code: 'lock_lost', endedBy })
+  }
+
+  /** Like `expectStop`, and then asks the client whether the lock is held. */
+  async expectLoss(stop?: Stop): Promise<void> {
+    await this.expectStop(stop)
+    await this.expectNotHeld()
+  }
+
+  async expectNotHeld(): Promise<void> {
     this.channel.send({ command: 'check' })
-    const expected = [
-      { report: 'checked', held: false },
-      { report: 'stopped', code: 'lock_lost', endedBy: null },
-    ]
-    const first = await this.channel.next()
-    assert.notDeepEqual(first, { report: 'checked', held: true }, 'the client must no longer rely on the lock')
-    const reports = [first, await this.channel.next()]
-    assert.deepEqual(
-      reports.toSorted((a, b) => a.report.localeCompare(b.report)),
-      expected,
+    await this.expect({ report: 'checked', held: false })
+  }
+
+  /** Checks that the call ends with one of these codes. */
+  async expectSettled(...codes: (string | null)[]): Promise<void> {
+    const report = await this.channel.next()
+    const isExpected = report.report === 'settled' && codes.includes(report.code)
+    assert(
+      isExpected,
+      `expected the call to end with one of ${JSON.stringify(codes)}, but got ${JSON.stringify(report)}`,
     )
   }
 
@@ -198,4 +235,10 @@ export class Cell {
   #headers(): Record<string, string> {
     return { authorization: `Bearer ${this.testbed.keys.allowed}` }
   }
+}
+
+/** Resolves at a time of `performance.now()`, but only after this process has read the reports that came before it. */
+async function reach(time: number): Promise<void> {
+  await setTimeout(Math.max(0, time - performance.now()))
+  await setImmediate()
 }

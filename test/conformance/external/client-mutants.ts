@@ -1,10 +1,13 @@
-// Deliberate defects in the Python client, each with the conformance cell that must find it.
+// Deliberate defects in the Python client and in examples/python, each with the conformance cell that must find it.
 import type { Edit } from '../../mutants/mutant.ts'
+import type { events } from './events.ts'
 import type { faults } from './faults.ts'
 
-interface ClientMutant {
+export interface ClientMutant {
   readonly name: string
-  readonly fault: keyof typeof faults
+  readonly fault: keyof typeof faults | keyof typeof events
+  /** The files of the edits are relative to the source of this client. */
+  readonly client: 'blocking' | 'example'
   readonly edits: readonly Edit[]
 }
 
@@ -15,11 +18,32 @@ const mutant = (
 ): ClientMutant => ({
   name,
   fault,
-  edits: edits.map(([file, find, put]) => ({ file, find, put })),
+  client: 'blocking',
+  edits: edits.map(([file, find, put]) => ({ file: `holdfast/${file}`, find, put })),
+})
+
+const ofExample = (
+  name: string,
+  fault: ClientMutant['fault'],
+  ...edits: [find: string, put: string][]
+): ClientMutant => ({
+  name,
+  fault,
+  client: 'example',
+  edits: edits.map(([find, put]) => ({ file: 'holdfast.py', find, put })),
 })
 
 const [request, transport, routing, clock] = ['_request.py', '_transport.py', '_routing.py', '_clock.py']
 const clockBody = '    if sys.platform == "linux":'
+
+const waitForLoss = '        until = math.inf if timeout is None else now() + timeout\n'
+/** Only the adapter waits without a timeout. */
+const onWaitForLoss = (python: string): [string, string] => [
+  waitForLoss,
+  `        if timeout is None:\n            ${python}\n${waitForLoss}`,
+]
+const isRejection = 'elif status is not None and 400 <= status < 500:'
+const readsRenewIn = 'response.body.get("renewInMs", self._ttl * 1000 / 3)'
 
 export const clientMutants: readonly ClientMutant[] = [
   mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
@@ -89,5 +113,98 @@ export const clientMutants: readonly ClientMutant[] = [
     request,
     'self._cluster = self._transport.router.cluster',
     'pass',
+  ]),
+  mutant('releases the lock of running work when it closes', 'closed', [
+    request,
+    'if self.holder is None or not self.is_taken:',
+    'if True:',
+  ]),
+  mutant('publishes the value of a leader under another name', 'value of a leader', [
+    '_options.py',
+    '| {"value": value}',
+    '| {"leader": value}',
+  ]),
+  ofExample(
+    'stops the work at the deadline only if it asks',
+    'outage longer than the TTL',
+    onWaitForLoss('return self._lock._stopped.wait()'),
+    ['renewal = self._call("renew", self._deadline - self._margin)', 'renewal = self._call("renew", math.inf)'],
+  ),
+  ofExample(
+    'stops the work ten seconds late',
+    'late response before an outage',
+    onWaitForLoss('return self.wait(3600) and not time.sleep(10)'),
+  ),
+  ofExample('has no safety margin', 'safety margin', ['min(1.0, max(0.05, ttl / 20))', '0.0']),
+  ofExample(
+    'lets a late renewal revive the lock',
+    'renewal that arrives after the deadline',
+    ['renewal = self._call("renew", self._deadline - self._margin)', 'renewal = self._call("renew", math.inf)'],
+    ['                self.check()\n', '                self._stopped.clear()\n'],
+  ),
+  ofExample('renews whenever less than two thirds of the TTL are left', 'renewals under a maximum hold time', [
+    `response.sent_at + ${readsRenewIn} / 1000`,
+    'max(self._deadline - self._ttl * 2 / 3, now() + 0.05)',
+  ]),
+  ofExample(
+    'starts the work without looking at the age of its grant',
+    'grant that expires while the client is paused',
+    ['if now() >= lock._renew_at:', 'if False:'],
+    ['            lock.check()\n            return lock', '            return lock'],
+  ),
+  ofExample('gives every attempt the same short timeout', 'slow cluster', ['min(3 * timeout, 10.0)', 'timeout']),
+  ofExample('never retries a 5xx', '503 responses', [isRejection, 'elif status is not None and status >= 400:']),
+  ofExample("takes a gateway's 4xx for a rejection", "a gateway's own errors", [
+    'if not (is_problem or (isinstance(response, dict) and status in (200, 202))):',
+    'if False:',
+  ]),
+  ofExample('retries without a backoff', 'renewals without a leader', [
+    'time.sleep(backoff(failures))',
+    'time.sleep(0.02)',
+  ]),
+  ofExample('gives up its lock when a renewal is denied', 'renewals with a rejected key', [
+    'self._renew_at = now() + backoff(failures)',
+    'self._stop(LockLost("denied"))',
+  ]),
+  ofExample(
+    'cancels a request only if its last attempt had no response',
+    'rejected retry of an acquire that took effect',
+    [
+      '        except BaseException:\n',
+      '        except BaseException as error:\n            if getattr(error, "code", "unreachable") != "unreachable":\n                raise\n',
+    ],
+  ),
+  ofExample('ignores that its first release was a repeated one', 'lock released by another caller', [
+    'response.attempts == 1',
+    'False',
+  ]),
+  ofExample('truncates tokens to 32 bits', 'tokens above 32 bits', [
+    'grant.body["token"]',
+    'grant.body["token"] % 2**32',
+  ]),
+  ofExample('needs a field that older nodes omit', 'node of another release', [
+    readsRenewIn,
+    'response.body["renewInMs"]',
+  ]),
+  ofExample('ignores the cluster of a response', 'replaced cluster', [
+    ' or (cluster and responder and responder != cluster)',
+    '',
+  ]),
+  ofExample('gives up its lock when one node belongs to another cluster', 'one of two nodes moves to another cluster', [
+    'raise ValueError(f"it belongs to',
+    'raise LockLost(f"it belongs to',
+  ]),
+  ofExample('makes request IDs from the name of the lock and a counter', 'two processes', [
+    'secrets.token_hex(16)',
+    'f"{sum(path.encode()):016}-{next(vars(Client._acquire).setdefault(path, itertools.count()))}"',
+  ]),
+  ofExample('has one request ID for each process and lock', 'two callers of one client', [
+    'secrets.token_hex(16)',
+    'vars(Client._acquire).setdefault(path, secrets.token_hex(16))',
+  ]),
+  ofExample('sends no owner', 'default owner', ['self._owner or f"{socket.gethostname()}:{os.getpid()}"', 'None']),
+  ofExample('does not encode a percent sign', 'reserved characters in a name', [
+    'quote(name, safe="")',
+    'quote(name, safe="%")',
   ]),
 ]

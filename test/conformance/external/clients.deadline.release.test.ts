@@ -1,6 +1,7 @@
-// Runs the Node.js client and both interfaces of the Python client through every cell.
+// Runs the Node.js client and both interfaces of the Python client through every cell, and the example client
+// through every cell of its one recipe.
 import t from 'tap'
-import { adapters } from './adapters.ts'
+import { adapters, pythonAdapter } from './adapters.ts'
 import { runMatrix, startTestbed } from './driver.ts'
 import { features, recipes } from './protocol.ts'
 
@@ -8,9 +9,12 @@ t.setTimeout(600_000)
 
 t.test('the clients behave alike', async (t) => {
   const testbed = await startTestbed(t)
-  t.jobs = Object.keys(adapters).length
+  t.jobs = Object.keys(adapters).length + 1
   for (const [name, command] of Object.entries(adapters))
     void t.test(name, async (t) => {
       t.has(await runMatrix(t, testbed, { name, command }), { recipes, features }, 'no cell is left out')
     })
+  void t.test('examples/python', async (t) => {
+    await runMatrix(t, testbed, { name: 'example', command: pythonAdapter('example'), lacks: ['modes', 'close'] })
+  })
 })

@@ -1,42 +1,49 @@
-// Runs each event and each fault once for every implementation that handles it. All these cells run at the same time, so
+// Runs each event and each fault with one recipe. All these cells run at the same time, so
 // they take little longer than one lease. clients.deadline.release.test.ts runs the whole matrix.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { edited } from '../../mutants/mutant.ts'
-import { pythonEnvironment } from '../../python/python.ts'
-import { adapters } from './adapters.ts'
+import { adapters, pythonSources } from './adapters.ts'
 import { clientMutants } from './client-mutants.ts'
 import { runMatrix, startTestbed } from './driver.ts'
 import type { Plan } from './driver.ts'
-import { faults } from './faults.ts'
+import { faults, outages } from './faults.ts'
+import { testMutant } from './mutant-test.ts'
 
 t.setTimeout(600_000)
 
 const isFault = ({ event }: Plan) => event in faults
 const eachFault = (plans: readonly Plan[]) =>
   plans.filter((plan) => isFault(plan) && plan === plans.find(({ event }) => event === plan.event))
+const eachOutage = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => event in outages)
+const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
   plans.filter((plan) => !isFault(plan) && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')
 
-// The Python interfaces share the code that handles faults, and ../node.slow.test.ts has the events for Node.js.
+// The Python interfaces share the code that handles faults. For Node.js, ../node.slow.test.ts has the events, and
+// test/client the responses.
 const subjects = [
-  { name: 'faults with Node.js', command: adapters['Node.js'], select: eachFault },
-  { name: 'faults with Python', command: adapters['blocking Python'], select: eachFault },
+  { name: 'outages with Node.js', command: adapters['Node.js'], select: eachOutage },
+  { name: 'outages with Python', command: adapters['blocking Python'], select: eachOutage },
+  { name: 'other faults with Python', command: adapters['blocking Python'], select: eachOtherFault },
   { name: 'events with blocking Python', command: adapters['blocking Python'], select: eachEvent },
   { name: 'events with asyncio', command: adapters.asyncio, select: eachEvent },
 ]
 
+const cheapMutants = clientMutants.filter(({ fault }) => fault === 'two processes')
+
 t.test('the clients handle every event and fault', async (t) => {
   const testbed = await startTestbed(t)
-  t.jobs = subjects.length
+  t.jobs = subjects.length + cheapMutants.length
   for (const subject of subjects) void t.test(subject.name, (t) => runMatrix(t, testbed, subject))
+  for (const mutant of cheapMutants) testMutant(t, testbed, mutant)
 })
 
 t.test('every fault has a client mutant, and every mutant still applies', async (t) => {
-  t.same(new Set(clientMutants.map(({ fault }) => fault)), new Set(Object.keys(faults)))
-  for (const edit of clientMutants.flatMap(({ edits }) => edits))
-    t.doesNotThrow(() =>
-      edited(readFileSync(join(pythonEnvironment.PYTHONPATH, 'holdfast', edit.file), 'utf8'), [edit]),
-    )
+  const withoutMutant = Object.keys(faults).filter((name) => !clientMutants.some(({ fault }) => fault === name))
+  t.same(withoutMutant, [])
+  for (const { client, edits } of clientMutants)
+    for (const edit of edits)
+      t.doesNotThrow(() => edited(readFileSync(join(pythonSources[client], edit.file), 'utf8'), [edit]))
 })

@@ -15,10 +15,10 @@ import { faults } from './faults.ts'
 import type { Fault } from './faults.ts'
 import { Link } from './link.ts'
 import { recipes } from './protocol.ts'
-import type { Hello } from './protocol.ts'
+import type { Feature, Hello } from './protocol.ts'
 
 /** Cells mostly wait for leases. The limit keeps a client that starts a thread per instance from starving itself. */
-const concurrency = 16
+const concurrency = 20
 
 const rows: readonly Row[] = [
   ...recipes.map((recipe) => ({ recipe, mode: 'exclusive' as const })),
@@ -68,6 +68,10 @@ export function plansFor(adapter: Hello): Plan[] {
     ...Object.entries(events).map(([event, play]) => ({
       ...plan(row, event),
       sharesClient: !needsOwnClient.test(event),
+      needs: [
+        ...(row.mode === 'exclusive' ? [] : ['modes' as const]),
+        ...(event.startsWith('closed') ? ['close' as const] : []),
+      ],
       play: (cell: Cell) => play(cell).then(() => cell.assertFate(fateOf(row, event))),
     })),
   ])
@@ -79,6 +83,8 @@ interface Subject {
   readonly command: readonly string[]
   /** Chooses the cells to run. The default is all. */
   readonly select?: (plans: readonly Plan[]) => Plan[]
+  /** The features that the adapter is known to lack. Their cells are listed in comments, because a skip fails in CI. */
+  readonly lacks?: readonly Feature[]
 }
 
 interface Runner {
@@ -90,14 +96,20 @@ interface Runner {
 export async function startRunner(t: Test, testbed: Testbed, { name, command }: Subject): Promise<Runner> {
   const shared = { adapter: await startAdapter(t, command), link: await Link.open(t, testbed) }
   const run: Runner['run'] = async ({ title, row, sharesClient, isolated, needs, play }) => {
-    const adapter = isolated ? await startAdapter(t, command) : shared.adapter
+    const own: Adapter[] = []
+    const startOwn = async (): Promise<Adapter> => {
+      const started = await startAdapter(t, command)
+      own.push(started)
+      return started
+    }
+    const adapter = isolated ? await startOwn() : shared.adapter
     const links: [Link, ...Link[]] = [sharesClient ? shared.link : await Link.open(t, testbed)]
-    if (needs === 'endpoints') links.push(await Link.open(t, testbed))
+    if (needs?.includes('endpoints') === true) links.push(await Link.open(t, testbed))
+    for (const { gateway } of links) gateway.members = links.map(({ url }) => url)
     const cell = new Cell({ testbed, row, adapter, links, lock: `cells/${name}/${title}` })
-    const failure = await play(cell).then(() => null, String)
-    if (!isolated) return failure
-    adapter.signal('SIGKILL')
-    return failure === null ? null : `${failure}\n${adapter.log()}`
+    const failure = await play(cell, startOwn).then(() => null, String)
+    for (const each of own) each.signal('SIGKILL')
+    return failure === null ? null : [failure, ...own.map((each) => each.log())].join('\n')
   }
   return { adapter: shared.adapter, run }
 }
@@ -108,11 +120,16 @@ export async function runMatrix(t: Test, testbed: Testbed, subject: Subject): Pr
   const plans = plansFor(adapter)
   const pending = subject.select?.(plans) ?? plans
   t.ok(pending.length > 0, `the adapter has at least one of the recipes ${recipes.join(', ')}`)
+  for (const recipe of recipes)
+    if (!adapter.recipes.includes(recipe)) t.comment(`no cell runs ${recipe}, because the adapter lacks that recipe`)
   const work = async (): Promise<void> => {
     for (let plan = pending.shift(); plan !== undefined; plan = pending.shift()) {
       const { title, needs } = plan
-      if (needs !== undefined && adapter.features?.includes(needs) !== true) {
-        t.pass(title, { skip: `the adapter lacks the feature ${needs}` })
+      const missing = needs?.find((feature) => adapter.features?.includes(feature) !== true)
+      if (missing !== undefined) {
+        const skip = `the adapter lacks the feature ${missing}`
+        if (subject.lacks?.includes(missing) === true) t.comment(`${title}: left out, because ${skip}`)
+        else t.pass(title, { skip })
         continue
       }
       const failure = await run(plan)

@@ -1,20 +1,24 @@
-// Faults of the network, the process and the clock. They test the protocol that all recipes share, so most of them run
-// with only one recipe. client-mutants.ts has the defects that each of them finds.
+// Faults of the network, the process and the clock, the responses of nodes and gateways, and contention. They test the
+// protocol that all recipes share, so most of them run with only one recipe. client-mutants.ts has the defects that each
+// of them finds.
 import assert from 'node:assert/strict'
 import { tokenIn } from '../../support/processes/http-client.ts'
+import type { Adapter } from './adapter-process.ts'
 import { ttlMs } from './cell.ts'
 import type { Cell } from './cell.ts'
+import { problem } from './gateway.ts'
+import type { Gateway, Reply } from './gateway.ts'
 import type { Link } from './link.ts'
-import type { Feature, Recipe } from './protocol.ts'
+import type { Feature, Recipe, Report } from './protocol.ts'
 
 export interface Fault {
   /** The recipes to run. The default is the adapter's first. */
   readonly recipes?: readonly Recipe[]
   /** With `endpoints`, the client has two. */
-  readonly needs?: Feature
+  readonly needs?: readonly Feature[]
   /** The fault affects a whole process, so the cell gets an adapter of its own. */
   readonly isolated?: true
-  readonly play: (cell: Cell) => Promise<void>
+  readonly play: (cell: Cell, startAdapter: () => Promise<Adapter>) => Promise<void>
 }
 
 /** Every response that grants or renews a lease has this field, and only a grant has the second. */
@@ -22,8 +26,21 @@ const [lease, grant] = ['"validForMs"', '"token"']
 /** Too short for a client that needs ten seconds to give up a connection. */
 const shortTtlMs = 14_000
 const hourMs = 3_600_000
+/** A quarter of the safety margin of one second. The rest allows for a late timer. */
+const leastMarginMs = 250
 
-export const faults = {
+const deadlines = {
+  'safety margin': {
+    async play(cell) {
+      await cell.hold()
+      // The outage follows a renewal. A client's first call can be slow to arrive, which would pass for a margin.
+      cell.link.before('response', lease, () => queueMicrotask(() => (cell.link.state = 'silent')))
+      await cell.heldFor(ttlMs / 2)
+      await cell.until('the lock is renewed', () => cell.link.hasTriggered)
+      await cell.expectLoss({ before: cell.link.gateway.deadline - leastMarginMs })
+    },
+  },
+
   'late response before an outage': {
     async play(cell) {
       await cell.hold()
@@ -31,11 +48,81 @@ export const faults = {
         cell.link.responseDelayMs = ttlMs / 3
         queueMicrotask(() => (cell.link.state = 'silent'))
       })
-      await cell.rival
       await cell.expectLoss()
     },
   },
 
+  'renewal that arrives after the deadline': {
+    async play(cell) {
+      await cell.hold()
+      const resume = cell.link.holdResponses()
+      await cell.expectLoss({ before: cell.link.gateway.deadline })
+      resume()
+      await cell.heldForAnother(1000)
+      await cell.expectNotHeld()
+    },
+  },
+
+  'renewals under a maximum hold time': {
+    async play(cell) {
+      await cell.hold({ maxHoldMs: ttlMs })
+      await cell.expectLoss({ endedBy: 'max_hold' })
+      const { length } = cell.link.gateway.callsTo('renew')
+      assert(length <= 10, `the client sent ${length} renewals that could not extend the lock`)
+    },
+  },
+
+  'paused client': {
+    isolated: true,
+    async play(cell) {
+      await cell.hold()
+      cell.adapter.signal('SIGSTOP')
+      await cell.rival
+      cell.link.state = 'silent'
+      // The question is waiting when the client wakes up, so it can overtake the client's timers.
+      cell.channel.send({ command: 'check' })
+      cell.adapter.signal('SIGCONT')
+      const first = await cell.channel.next()
+      assert.notDeepEqual(first, { report: 'checked', held: true }, 'the client must no longer rely on the lock')
+      const reports = [first, await cell.channel.next()].toSorted((a, b) => a.report.localeCompare(b.report))
+      assert.deepEqual(reports, [
+        { report: 'checked', held: false },
+        { report: 'stopped', code: 'lock_lost', endedBy: null },
+      ])
+    },
+  },
+
+  'grant that expires while the client is paused': {
+    isolated: true,
+    async play(cell) {
+      const release = await queueBehindHolder(cell, 5000)
+      cell.link.before('response', grant, () => cell.adapter.signal('SIGSTOP'))
+      await release()
+      await cell.rival
+      cell.adapter.signal('SIGCONT')
+      let report: Report | undefined
+      cell.channel.next().then((first) => (report = first), String)
+      await cell.until('the client fails or waits again', ({ queueLength }) => report !== undefined || queueLength > 0)
+      assert.notEqual(report?.report, 'started', 'the work must not start while the rival holds the lock')
+    },
+  },
+
+  'wall clock jumps': {
+    needs: ['shiftClock'],
+    isolated: true,
+    async play(cell) {
+      await cell.hold()
+      cell.channel.send({ command: 'shiftClock', byMs: hourMs })
+      cell.channel.send({ command: 'check' })
+      await cell.expect({ report: 'checked', held: true })
+      cell.link.state = 'silent'
+      cell.channel.send({ command: 'shiftClock', byMs: -2 * hourMs })
+      await cell.expectLoss()
+    },
+  },
+} satisfies Record<string, Fault>
+
+const network = {
   'slow cluster': {
     async play(cell) {
       await cell.hold()
@@ -106,9 +193,12 @@ export const faults = {
     },
   },
 
-  'one of two nodes is down': { needs: 'endpoints', play: (cell) => failOver(cell, 'cut') },
+  'one of two nodes is down': { needs: ['endpoints'], play: (cell) => failOver(cell, (link) => (link.state = 'cut')) },
 
-  'one of two nodes is silent': { needs: 'endpoints', play: (cell) => failOver(cell, 'silent') },
+  'one of two nodes is silent': {
+    needs: ['endpoints'],
+    play: (cell) => failOver(cell, (link) => (link.state = 'silent')),
+  },
 
   'hung node behind a balancer, while holding': {
     async play(cell) {
@@ -128,39 +218,147 @@ export const faults = {
       await cell.succeed()
     },
   },
+} satisfies Record<string, Fault>
 
-  'paused client': {
-    isolated: true,
+const responses = {
+  '503 responses': {
     async play(cell) {
-      await cell.hold()
-      cell.adapter.signal('SIGSTOP')
-      await cell.rival
-      cell.link.state = 'silent'
-      const checked = cell.expectLoss()
-      cell.adapter.signal('SIGCONT')
-      await checked
+      await failEachCall(cell, [problem(503, 'no_leader'), problem(503, 'outcome_unknown')])
+      const ids = new Set(cell.link.gateway.callsTo('acquire').map(({ body }) => body['requestId']))
+      assert.equal(ids.size, 1, 'all attempts have the same request ID')
     },
   },
 
-  'wall clock jumps': {
-    needs: 'shiftClock',
-    isolated: true,
+  "a gateway's own errors": {
     async play(cell) {
-      await cell.hold()
-      cell.channel.send({ command: 'shiftClock', byMs: hourMs })
-      cell.channel.send({ command: 'check' })
-      await cell.expect({ report: 'checked', held: true })
-      cell.link.state = 'silent'
-      cell.channel.send({ command: 'shiftClock', byMs: -2 * hourMs })
-      await cell.rival
-      await cell.expectLoss()
+      cell.link.gateway.allowsMultiplexing = false
+      await failEachCall(cell, [
+        { status: 429, body: { code: 'too_many_requests', message: 'Too Many Requests' } },
+        { status: 403, body: '<h1>Forbidden</h1>' },
+        { status: 502, body: '<h1>Bad Gateway</h1>' },
+      ])
     },
   },
 
+  'renewals without a leader': { play: (cell) => rejectRenewals(cell, problem(503, 'no_leader')) },
+
+  'renewals with a rejected key': { play: (cell) => rejectRenewals(cell, problem(401, 'unauthenticated')) },
+
+  'rejected retry of an acquire that took effect': {
+    async play(cell) {
+      const { gateway } = cell.link
+      const replyTo = (attempt: number) =>
+        attempt === 1 ? problem(503, 'outcome_unknown') : problem(429, 'quota_exceeded')
+      gateway.intercept = ({ verb }) => (verb === 'acquire' ? replyTo(gateway.callsTo(verb).length) : undefined)
+      cell.start({ ttlMs: 600_000 })
+      await cell.expectSettled('quota_exceeded')
+      assert.equal((await cell.operate('acquire', { waitMs: ttlMs })).status, 200, 'the client cancels its request')
+    },
+  },
+
+  'lock released by another caller': {
+    recipes: ['withLock'],
+    async play(cell) {
+      await cell.hold({ ttlMs: 600_000 })
+      await cell.operate('release', { token: cell.token })
+      cell.channel.send({ command: 'return' })
+      let report = await cell.channel.next()
+      if (report.report === 'stopped') report = await cell.channel.next()
+      // A client that had to retry its release cannot tell who released the lock.
+      const wasRetried = cell.link.gateway.callsTo('release').length > 1
+      assert.deepEqual(report, { report: 'settled', code: 'lock_lost', ...(wasRetried && report) })
+    },
+  },
+
+  'tokens above 32 bits': {
+    async play(cell) {
+      const { gateway } = cell.link
+      const offset = 2 ** 52 + 2 ** 31
+      const shift = (by: number) => (key: string, value: unknown) =>
+        (key === 'token' || key === 'fence') && typeof value === 'number' ? value + by : value
+      gateway.editResponse = shift(offset)
+      gateway.editRequest = shift(-offset)
+      cell.start({ ttlMs: shortTtlMs })
+      await cell.started()
+      await cell.until('the lock is renewed', () => gateway.callsTo('renew').length > 0)
+      const [holder] = (await cell.inspect()).holders
+      assert.equal(cell.token - offset, holder?.token, 'the work gets the exact token')
+      await cell.succeed()
+      assert.deepEqual((await cell.inspect()).holders, [])
+      for (const { body } of gateway.callsTo('renew')) assert.equal(body['token'], holder?.token)
+    },
+  },
+
+  'node of another release': {
+    async play(cell) {
+      cell.link.gateway.editResponse = (key, value) => {
+        if (key === 'renewInMs') return undefined
+        return typeof value === 'object' && value !== null && 'token' in value ? { addedLater: [{}], ...value } : value
+      }
+      await cell.hold({ ttlMs: shortTtlMs })
+      await cell.keepFor(shortTtlMs + 1000)
+    },
+  },
+} satisfies Record<string, Fault>
+
+const clusters = {
   'replaced cluster': { play: moveToForeignCluster },
 
-  'one of two nodes belongs to another cluster': { needs: 'endpoints', play: moveToForeignCluster },
+  'one of two nodes belongs to another cluster': { needs: ['endpoints'], play: moveToForeignCluster },
+
+  'one of two nodes moves to another cluster': {
+    needs: ['endpoints'],
+    play(cell) {
+      // A multiplexed connection cannot change its cluster, and closing it would make the client fail over anyway.
+      for (const { gateway } of cell.links) gateway.allowsMultiplexing = false
+      return failOver(cell, ({ gateway }) => (gateway.identity = 'foreign'))
+    },
+  },
 } satisfies Record<string, Fault>
+
+const requests = {
+  // Both processes are new, so request IDs from a counter or a fixed seed collide.
+  'two processes': {
+    isolated: true,
+    play: async (cell, startAdapter) => contend(cell, cell.contender(await startAdapter())),
+  },
+
+  'two callers of one client': { play: (cell) => contend(cell, cell.contender()) },
+
+  'default owner': {
+    async play(cell) {
+      cell.start()
+      await cell.started()
+      const hasOwner = cell.link.gateway.calls.some(({ body: { owner } }) => typeof owner === 'string' && owner !== '')
+      assert(hasOwner, 'the client sends an owner, so that an operator can find the holder')
+      await cell.succeed()
+    },
+  },
+
+  'reserved characters in a name': {
+    async play(cell) {
+      const named = cell.neighbor('a b+c%2Fd?e#é')
+      named.start()
+      await named.started()
+      await named.assertHeld('the client holds the lock with exactly this name')
+      await named.succeed()
+    },
+  },
+
+  'value of a leader': {
+    recipes: ['lead'],
+    async play(cell) {
+      cell.start({ value: 'host-7:8080' })
+      await cell.started()
+      assert.deepEqual((await cell.inspect()).holders[0]?.metadata, { value: 'host-7:8080' })
+      await cell.succeed()
+    },
+  },
+} satisfies Record<string, Fault>
+
+/** The faults that mostly wait for a lease to run out. They come first, so that they start first. */
+export const outages = { ...deadlines, ...network, ...clusters }
+export const faults = { ...outages, ...responses, ...requests }
 
 /** Queues the client, and then the rival, behind a holder. Returns a function that releases that holder's lock. */
 async function queueBehindHolder(cell: Cell, ttl = ttlMs): Promise<() => Promise<unknown>> {
@@ -178,11 +376,13 @@ async function expectNextGrant(cell: Cell, release: () => Promise<unknown>): Pro
 }
 
 /** Fails the endpoint that gets the first renewal. */
-async function failOver(cell: Cell, state: Link['state']): Promise<void> {
+async function failOver(cell: Cell, fail: (link: Link) => void): Promise<void> {
   await cell.hold()
+  let hasFailed = false
   for (const link of cell.links)
     link.before('request', '/renew', () => {
-      if (cell.links.every((each) => each.state === 'up')) link.state = state
+      if (!hasFailed) fail(link)
+      hasFailed = true
     })
   await cell.keepFor(ttlMs + 1000)
 }
@@ -200,10 +400,53 @@ async function fillPool(cell: Cell): Promise<void> {
 async function moveToForeignCluster(cell: Cell): Promise<void> {
   await cell.hold()
   for (const other of cell.links.slice(1)) other.state = 'cut'
-  cell.link.isForeign = true
-  cell.link.closeConnections()
-  // On a slow machine, the client may have renewed the lock before the move.
-  const heldMs = (await cell.inspect()).holders[0]?.heldMs ?? 0
-  await cell.heldFor(heldMs + ttlMs + 1000)
-  await cell.expectLoss()
+  moveTo(cell.link, 'foreign and old')
+  await cell.expectLoss({ before: Math.max(...cell.links.map(({ gateway }) => gateway.deadline)) })
+}
+
+function moveTo(link: Link, identity: Gateway['identity']): void {
+  link.gateway.identity = identity
+  link.closeConnections()
+}
+
+/** Gives these replies to the first attempts to acquire, to renew and to release. The client must notice none. */
+async function failEachCall(cell: Cell, replies: readonly Reply[]): Promise<void> {
+  const { gateway } = cell.link
+  gateway.intercept = ({ verb }) =>
+    ['acquire', 'renew', 'release'].includes(verb) ? replies[gateway.callsTo(verb).length - 1] : undefined
+  await cell.hold({ ttlMs: shortTtlMs })
+  await cell.keepFor(shortTtlMs + 1000)
+  await cell.assertFate('released')
+}
+
+/** Rejects all renewals for three seconds. */
+async function rejectRenewals(cell: Cell, reply: Reply): Promise<void> {
+  const { gateway } = cell.link
+  let rejected = 0
+  gateway.intercept = ({ verb, receivedAt }) => {
+    if (verb !== 'renew' || receivedAt > (gateway.callsTo(verb)[0]?.receivedAt ?? 0) + 3000) return undefined
+    rejected++
+    return reply
+  }
+  await cell.hold({ ttlMs: shortTtlMs })
+  await cell.keepFor(shortTtlMs + 1000)
+  assert(rejected <= 30, `the client sent ${rejected} renewals in three seconds, and must back off`)
+}
+
+/** Checks that the second caller waits until the work of the first has ended. */
+async function contend(first: Cell, second: Cell): Promise<void> {
+  first.start()
+  await first.started()
+  second.start()
+  let hasReported = false
+  const started = second.started().finally(() => (hasReported = true))
+  started.catch(() => {})
+  await first.until('the second caller is queued', ({ queueLength }) => queueLength > 0 || hasReported)
+  assert(!hasReported, 'the second caller must wait while the first holds the lock')
+  await first.succeed()
+  // A job has only one run here, and the first caller has completed it.
+  if (first.recipe === 'once') return
+  await started
+  assert(second.token > first.token, 'each grant has a higher token')
+  await second.succeed()
 }

@@ -1,10 +1,12 @@
 // The network between a client and the node, as one endpoint. Several links look like several nodes, and a link whose
-// connections fail separately looks like a load balancer.
+// connections fail separately looks like a load balancer. The link moves bytes, and its gateway handles whole calls.
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { setTimeout } from 'node:timers/promises'
 import type { Test } from 'tap'
+import { Gateway } from './gateway.ts'
+import type { Upstream } from './gateway.ts'
 
 type Direction = 'request' | 'response'
 
@@ -13,23 +15,22 @@ export class Link {
   /** `cut` closes each connection that carries data. `silent` accepts connections and data, and delivers nothing. */
   state: 'up' | 'cut' | 'silent' = 'up'
   responseDelayMs = 0
-  /** Whether responses have the ID of another cluster, in which the same tokens happen to hold the same locks. */
-  isForeign = false
   /** How many connections the client has opened. */
   connections = 0
-  readonly #cluster: string
+  readonly gateway: Gateway
   readonly #sockets = new Set<Socket>()
   readonly #hung = new WeakSet<Socket>()
+  #resumed: Promise<void> | null = null
   #trigger: { direction: Direction; text: string; act: () => void } | null = null
 
-  private constructor(cluster: string) {
-    this.#cluster = cluster
+  private constructor(gateway: Gateway) {
+    this.gateway = gateway
   }
 
-  static async open(t: Test, node: { readonly url: string; readonly cluster: string }): Promise<Link> {
-    const link = new Link(node.cluster)
+  static async open(t: Test, node: Upstream): Promise<Link> {
+    const link = new Link(await Gateway.open(t, node))
     const server = createServer({ noDelay: true }, (near) => {
-      const far = connect({ host: '127.0.0.1', port: Number(new URL(node.url).port), noDelay: true })
+      const far = connect({ host: '127.0.0.1', port: link.gateway.port, noDelay: true })
       link.connections++
       link.#forward('request', { from: near, to: far })
       link.#forward('response', { from: far, to: near })
@@ -40,6 +41,7 @@ export class Link {
       link.closeConnections()
     })
     link.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    link.gateway.members = [link.url]
     return link
   }
 
@@ -50,6 +52,13 @@ export class Link {
 
   get hasTriggered(): boolean {
     return this.#trigger === null
+  }
+
+  /** Holds back all responses until the returned function is called. */
+  holdResponses(): () => void {
+    let resume = (): void => {}
+    this.#resumed = new Promise((resolve) => (resume = resolve))
+    return resume
   }
 
   /** Silences the open connections for good. New ones work. */
@@ -78,9 +87,9 @@ export class Link {
       if (this.state === 'silent') this.#hung.add(from).add(to)
       if (this.state === 'cut') from.destroy()
       if (from.destroyed || this.#hung.has(from)) return
-      const text = this.isForeign ? data.replaceAll(this.#cluster, 'f'.repeat(this.#cluster.length)) : data
       const delay = direction === 'response' && this.responseDelayMs > 0 ? setTimeout(this.responseDelayMs) : null
-      delivered = Promise.all([delivered, delay]).then(() => to.write(text, 'latin1'))
+      const resumed = direction === 'response' ? this.#resumed : null
+      delivered = Promise.all([delivered, delay, resumed]).then(() => to.write(data, 'latin1'))
     })
   }
 }

@@ -12,7 +12,7 @@ const codeOf = (error: unknown): string =>
 const clients = new Map<string, LockClient>()
 
 function clientFor({ endpoint, endpoints, key }: Start): LockClient {
-  const client = clients.get(endpoint) ?? new LockClient({ endpoints, key, followLeader: false })
+  const client = clients.get(endpoint) ?? new LockClient({ endpoints, key })
   clients.set(endpoint, client)
   return client
 }
@@ -44,7 +44,7 @@ class Cell {
     }
   }
 
-  async #run({ recipe, lock: name, ttlMs, maxHoldMs, mode, limit }: Start): Promise<unknown> {
+  async #run({ recipe, lock: name, ttlMs, maxHoldMs, mode, limit, value }: Start): Promise<unknown> {
     const client = this.#client
     const options = { ttlMs, maxHoldMs }
     const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold(lock)
@@ -63,7 +63,7 @@ class Cell {
       case 'once':
         return client.once(name, 'only', work, options)
       case 'lead':
-        return client.lead(name, work, { onError, ...options })
+        return client.lead(name, work, { value, onError, ...options })
     }
   }
 

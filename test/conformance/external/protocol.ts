@@ -4,7 +4,7 @@ export const recipes = ['acquire', 'withLock', 'once', 'lead'] as const
 export type Recipe = (typeof recipes)[number]
 
 /** The optional parts of the protocol. The driver skips the cells that need one that the adapter lacks. */
-export const features = ['endpoints', 'shiftClock'] as const
+export const features = ['endpoints', 'modes', 'close', 'shiftClock'] as const
 export type Feature = (typeof features)[number]
 
 export interface Start {
@@ -18,6 +18,8 @@ export interface Start {
   readonly mode: 'exclusive' | 'shared' | 'permits'
   readonly limit?: number
   readonly maxHoldMs?: number
+  /** The value that `lead` publishes. */
+  readonly value?: string
 }
 
 export type Command =

@@ -1,4 +1,7 @@
-"""The adapter for the Python client. Its argument is `blocking` or `asyncio`. README.md describes the protocol."""
+"""The adapter for the Python clients. README.md describes the protocol.
+
+Its argument is `blocking` or `asyncio` for an interface of clients/python, or `example` for examples/python.
+"""
 
 import asyncio
 import contextlib
@@ -30,15 +33,18 @@ def shift_clock(seconds):
 
 
 class Cell:
-    """What both interfaces share. A subclass has `run` and `close`, and `spawn` to start either of them."""
+    """What both interfaces share. A subclass has `connect`, `run`, `close`, and `spawn` to start the last two."""
 
     clients = {}
+    recipes = ("acquire", "withLock", "once", "lead")
+    features = ("endpoints", "modes", "close", "shiftClock")
 
     def __init__(self, start):
         self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
-        self.client = self.clients.setdefault(start["endpoint"], self.Client(start["endpoints"], key=start["key"]))
+        self.client = self.clients.setdefault(start["endpoint"], self.connect(start))
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
-        self.mode = {"shared": start["mode"] == "shared", "limit": start.get("limit")}
+        self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
+        self.value = start.get("value")
         self.lock = None
         self.spawn(self.run)
 
@@ -76,8 +82,10 @@ class Cell:
 
 
 class BlockingCell(Cell):
-    Client = holdfast.Client
     spawn = staticmethod(in_thread)
+
+    def connect(self, start):
+        return holdfast.Client(start["endpoints"], key=start["key"])
 
     def run(self):
         with self.settling():
@@ -93,7 +101,7 @@ class BlockingCell(Cell):
             elif self.recipe == "once":
                 self.client.once(self.name, "only", self.work, **self.options)
             else:
-                self.client.lead(self.name, self.work, on_error=self.report_error, **self.options)
+                self.client.lead(self.name, self.work, value=self.value, on_error=self.report_error, **self.options)
 
     def work(self, lock):
         inbox = queue.SimpleQueue()
@@ -111,9 +119,16 @@ class BlockingCell(Cell):
         self.report("closed")
 
 
+class ExampleCell(BlockingCell):
+    recipes = ("withLock",)
+    features = ("endpoints", "shiftClock")
+
+
 class AsyncCell(Cell):
-    Client = holdfast.AsyncClient
     loop = asyncio.new_event_loop()
+
+    def connect(self, start):
+        return holdfast.AsyncClient(start["endpoints"], key=start["key"])
 
     def spawn(self, function):
         # The event loop keeps only weak references to its tasks.
@@ -135,7 +150,7 @@ class AsyncCell(Cell):
             elif self.recipe == "once":
                 await self.client.once(self.name, "only", self.work, **self.options)
             else:
-                await self.client.lead(self.name, self.work, on_error=self.report_error, **self.options)
+                await self.client.lead(self.name, self.work, value=self.value, on_error=self.report_error, **self.options)
 
     async def watch(self, lock):
         await lock.lost.wait()
@@ -158,10 +173,10 @@ class AsyncCell(Cell):
         self.report("closed")
 
 
-kind = {"blocking": BlockingCell, "asyncio": AsyncCell}[sys.argv[1]]
+kind = {"blocking": BlockingCell, "asyncio": AsyncCell, "example": ExampleCell}[sys.argv[1]]
 in_thread(AsyncCell.loop.run_forever)
 cells = {}
-write(recipes=["acquire", "withLock", "once", "lead"], features=["endpoints", "shiftClock"])
+write(recipes=kind.recipes, features=kind.features)
 for line in map(json.loads, sys.stdin):
     if line["command"] == "start":
         cells[line["cell"]] = kind(line)
