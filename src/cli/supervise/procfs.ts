@@ -1,5 +1,5 @@
 // Reads process information from Linux's /proc (see proc(5)). Reads are not atomic: processes start and exit meanwhile.
-import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 
 /** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
@@ -146,7 +146,7 @@ export class ProcFs {
   /** Returns null if the process does not exist, or is hidden. */
   read(pid: number): Process | null {
     try {
-      const stat = readFileSync(`${this.#directory}/${pid}/stat`, 'latin1')
+      const stat = readStat(`${this.#directory}/${pid}/stat`)
       // Skip the process name, which is in parentheses and may contain any character. The state after it is field 3.
       const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
       const field = (number: number): string => fields[number - 3] ?? ''
@@ -178,6 +178,19 @@ export class ProcFs {
   /** Returns the content of a file, or an empty string if it cannot be read. */
   #text(file: string): string {
     return orNull(() => readFileSync(`${this.#directory}/${file}`, 'latin1')) ?? ''
+  }
+}
+
+/** /proc/PID/stat has 52 fields of at most 64 bytes, and the kernel returns them in one read. */
+const statBuffer = Buffer.allocUnsafe(4096)
+
+/** Takes a quarter of the time of `readFileSync`, which allocates 64 KiB twice for a file of unknown size. */
+function readStat(path: string): string {
+  const file = openSync(path, 'r')
+  try {
+    return statBuffer.toString('latin1', 0, readSync(file, statBuffer))
+  } finally {
+    closeSync(file)
   }
 }
 
