@@ -14,7 +14,7 @@ LABEL org.opencontainers.image.title="Holdfast" \
       org.opencontainers.image.licenses="MIT"
 COPY --from=build /opt/holdfast /opt/holdfast
 RUN apt-get update && apt-get install -y --no-install-recommends tini && rm -rf /var/lib/apt/lists/* \
- && ln -s /opt/holdfast/build/src/cli/main.js /usr/local/bin/holdfast \
+ && ln -s /opt/holdfast/build/bundled/cli/main.js /usr/local/bin/holdfast \
  && install -d -o 1000 -g 1000 -m 700 /var/lib/holdfast
 # By number, so that Kubernetes can tell that it is not root.
 USER 1000:1000

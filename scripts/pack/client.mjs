@@ -34,9 +34,12 @@ const { status } = spawnSync('npm', ['pack', `./${directory}`, '--loglevel=warn'
 process.exit(status ?? 1)
 
 function manifest() {
-  const { exports, typesVersions, peerDependencies, peerDependenciesMeta, ...whole } = JSON.parse(
-    readFileSync('package.json', 'utf8'),
+  // This package bundles the libraries in its own way, and has their entry points beside their types.
+  const text = readFileSync('package.json', 'utf8').replaceAll(
+    /build\/bundled\/lib\/(\w+)\.mjs/g,
+    'build/src/$1/index.js',
   )
+  const { exports, typesVersions, peerDependencies, peerDependenciesMeta, ...whole } = JSON.parse(text)
   const { version, license, type, engines, preferUnplugged, bin, main, types } = whole
   const { './testing': _kit, ...ours } = exports
   const { testing: _types, ...untilTypeScript5 } = typesVersions['*']

@@ -8,7 +8,7 @@ import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
 const copy = 'build/cjs'
-const libraries = ['client', 'guard', 'otel', 'testing']
+export const libraries = ['client', 'guard', 'otel', 'testing']
 /** The renewal worker is started as a thread and never imported, so it needs its own entry point. */
 const renewalWorker = 'client/renewal/renewal-worker.js'
 

@@ -3,11 +3,14 @@
 import { chmodSync, cpSync, existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { cliDirectory, writeCodeCaches } from './program-bundles.mjs'
 
 const own = ['package.json', 'LICENSE', 'build/src', 'build/bundled', 'src/console']
 const unneeded = [
   /\.(map|[cm]?ts|cc|gyp)$/,
-  /^build\/src\/testing$/,
+  /^build\/(src\/testing|bundled\/lib\/testing\.mjs)$/,
+  // These may be for another Node.js.
+  /^build\/bundled\/cli\/.*\.cache$/,
   // This page is for contributors, and its links need the source tree.
   /^src\/console\/README\.md$/,
   new RegExp(`/prebuilds/(?!${process.platform}-${process.arch})`),
@@ -22,12 +25,14 @@ const unneeded = [
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) copyProgram(process.argv[2])
 
-export function copyProgram(directory) {
+/** `node` is the Node.js binary that will run the copy. */
+export function copyProgram(directory, node = process.execPath) {
   const { packages } = JSON.parse(readFileSync('package-lock.json', 'utf8'))
   const dependencies = Object.entries(packages)
     .filter(([path, { dev, optional }]) => path !== '' && !dev && (!optional || existsSync(path)))
     .map(([path]) => path)
   const filter = (path) => !unneeded.some((pattern) => pattern.test(path))
   for (const path of [...own, ...dependencies]) cpSync(path, join(directory, path), { recursive: true, filter })
-  chmodSync(join(directory, 'build/src/cli/main.js'), 0o755)
+  for (const cli of ['build/src/cli', cliDirectory]) chmodSync(join(directory, cli, 'main.js'), 0o755)
+  writeCodeCaches(directory, node)
 }

@@ -43,7 +43,7 @@ function pack({ node, revision, maintainer, compression, into }) {
   if (!/^[^<>\n]+ <[^<>@\s]+@[^<>@\s]+>$/.test(maintainer)) throw new Error('--maintainer must be NAME <ADDRESS>')
   const version = `${ownRelease}-${revision}`
   const architecture = shell('dpkg --print-architecture').trim()
-  copyProgram(join(tree, 'usr/lib/holdfast'))
+  copyProgram(join(tree, 'usr/lib/holdfast'), runtime.path)
   copyRuntime(runtime, join(tree, 'usr/lib/holdfast/node'))
   // Only Node.js is executed. It loads the scripts and libraries.
   shell('find usr/lib/holdfast -type f ! -path usr/lib/holdfast/node/bin/node -exec chmod a-x {} +')

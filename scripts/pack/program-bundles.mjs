@@ -1,15 +1,26 @@
-// Bundles the node and the CLI, so that they start quickly. Node.js 20 takes over a millisecond for each ES module, and
-// an `import` of a built-in module also loads all of its lazy parts. The bundles are therefore CommonJS. They are at the
-// depth of the compiled modules, so the relative path of package.json holds. The inputs are the sources, because the
-// compiler repeats its support code for `using` in every module.
+// Bundles the node, the CLI and the libraries, so that they start quickly. Node.js 20 takes over a millisecond for each ES
+// module, and an `import` of a built-in module also loads all of its lazy parts. The programs are therefore CommonJS. All
+// bundles are at the depth of the compiled modules, so the relative path of package.json holds. The inputs are the
+// sources, because the compiler repeats its support code for `using` in every module.
 //
 // Packages that a node needs only a few files of are bundled or copied here too, so that users do not install them.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { asCommonJs } from './commonjs.mjs'
+import { asCommonJs, libraries } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
+import { workerTextModule, workerTextOf } from './worker-text.mjs'
 
 export const cliDirectory = 'build/bundled/cli'
+const librariesDirectory = 'build/bundled/lib'
+
+/** The CLI's bundles that src/cli/code-cache.ts loads. The last two hold state from before start.js is loaded. */
+const cachedBundles = {
+  start: 'src/cli/start.ts',
+  client: 'src/client/internal.ts',
+  'watchdog-process': 'src/cli/supervise/watchdog-process.ts',
+  inheritance: 'src/cli/supervise/inheritance.ts',
+}
 
 /** Options of esbuild. Identifiers are not minified, and lines are kept short, for readable stack traces. */
 export const bundling = {
@@ -23,21 +34,60 @@ export const bundling = {
 }
 
 export async function bundlePrograms() {
-  await Promise.all([bundleNode(), bundleCli(), bundleConsolePackages()])
+  await Promise.all([bundleNode(), bundleCli(), bundleLibraries(), bundleConsolePackages()])
+  writeCodeCaches('.')
   copySwaggerUi()
   copyLua()
 }
 
 /** Returns the input files. */
-export function bundleCli() {
+export async function bundleCli() {
   // The code finds the watchdog and the renewal worker by these names, beside its own file.
   const entryPoints = {
-    start: 'src/cli/start.ts',
-    client: 'src/client/internal.ts',
+    ...cachedBundles,
+    main: 'src/cli/main.ts',
+    'code-cache': 'src/cli/code-cache.ts',
     watchdog: 'src/cli/supervise/watchdog.ts',
     'renewal-worker': 'src/client/renewal/renewal-worker.ts',
   }
-  return bundleProgram(cliDirectory, { entryPoints }, loadOnDemand)
+  // A cached bundle cannot use `import()`, so its loader passes it a replacement.
+  const rewrite = (text) => text.replaceAll(/\bimport\((?=\s*")/g, 'importModule(')
+  const inputs = await bundleProgram(cliDirectory, { entryPoints, rewrite }, loadOnDemand)
+  chmodSync(join(cliDirectory, 'main.js'), 0o755)
+  return inputs
+}
+
+/** Writes the CLI's code caches in the package at `root`, for the Node.js binary `node`. */
+export function writeCodeCaches(root, node = process.execPath) {
+  const script = `for (const name of process.argv.slice(1)) require('./code-cache.js').updateCache(path.resolve(name))`
+  const names = Object.keys(cachedBundles).map((name) => `${name}.js`)
+  const { NODE_OPTIONS: _flags, ...env } = process.env
+  execFileSync(node, ['-e', script, ...names], { cwd: join(root, cliDirectory), env })
+}
+
+/**
+ * The libraries are ES modules that share chunks, so that each class exists once. They embed the renewal worker, because
+ * an application's bundler may omit its file.
+ */
+async function bundleLibraries() {
+  const worker = await workerTextOf('src/client/renewal/renewal-worker.ts')
+  const embedWorker = (bundler) =>
+    bundler.onLoad({ filter: /renewal.worker-text\.ts$/ }, () => ({ contents: workerTextModule(worker) }))
+  const { outputs } = await bundle(librariesDirectory, {
+    entryPoints: Object.fromEntries(libraries.map((name) => [name, `src/${name}/index.ts`])),
+    format: 'esm',
+    splitting: true,
+    outExtension: { '.js': '.mjs' },
+    packages: 'external',
+    sourcemap: true,
+    sourcesContent: false,
+    plugins: [{ name: embedWorker.name, setup: embedWorker }],
+  })
+  update(join(librariesDirectory, 'renewal-worker.js'), worker)
+  markAsCommonJs(librariesDirectory)
+  // The name of a chunk changes with its content.
+  for (const name of readdirSync(librariesDirectory))
+    if (name.startsWith('chunk-') && !outputs.includes(name)) rmSync(join(librariesDirectory, name))
 }
 
 function bundleNode() {
@@ -77,12 +127,21 @@ function copy(outdir, { from, files, notice = '' }) {
 }
 
 async function bundleProgram(outdir, options, plugin) {
-  const inputs = await bundle(outdir, { ...asCommonJs, ...options, plugins: [{ name: plugin.name, setup: plugin }] })
-  update(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
+  const { inputs } = await bundle(outdir, {
+    ...asCommonJs,
+    ...options,
+    plugins: [{ name: plugin.name, setup: plugin }],
+  })
+  markAsCommonJs(outdir)
   return inputs
 }
 
-async function bundle(outdir, options) {
+function markAsCommonJs(directory) {
+  update(join(directory, 'package.json'), '{ "type": "commonjs" }\n')
+}
+
+/** Returns the paths of the inputs and the names of the outputs. */
+async function bundle(outdir, { rewrite = (text) => text, ...options }) {
   const { build } = await import('esbuild')
   const { outputFiles, metafile } = await build({
     ...bundling,
@@ -92,18 +151,22 @@ async function bundle(outdir, options) {
     metafile: true,
   })
   mkdirSync(outdir, { recursive: true })
-  for (const { path, text } of outputFiles) update(path, text)
+  for (const { path, text } of outputFiles) update(path, rewrite(text))
   const inputs = Object.keys(metafile.inputs)
-  update(join(outdir, 'LICENSES.txt'), licensesOf(inputs))
-  return inputs
+  const licenses = licensesOf(inputs)
+  if (licenses !== '') update(join(outdir, 'LICENSES.txt'), licenses)
+  return { inputs, outputs: outputFiles.map(({ path }) => basename(path)) }
 }
 
 /**
  * An esbuild plugin that keeps the client and the server out of the CLI's start.js, because not every command needs
- * them. A command says what to install if the server is missing.
+ * them. A command says what to install if the server is missing. It also leaves out the other `cachedBundles`.
  */
 function loadOnDemand(bundler) {
   bundler.onResolve({ filter: /^\.\.\/.*\/client\/internal\.ts$/ }, () => ({ path: './client.js', external: true }))
+  bundler.onResolve({ filter: /^\..*\/(watchdog-process|inheritance)\.ts$/ }, ({ kind, path }) =>
+    kind === 'entry-point' ? undefined : { path: `./${basename(path, '.ts')}.js`, external: true },
+  )
   bundler.onResolve({ filter: /^\.\.\/\.\.\// }, ({ kind, path }) =>
     kind === 'dynamic-import'
       ? { path: path.replace(/^\.\.\/\.\.\/(.*)\.ts$/, '../../src/$1.js'), external: true }

@@ -4,9 +4,20 @@ import { join } from 'node:path'
 
 /** `client` is the compiled directory of src/client. */
 export async function writeWorkerText(client) {
+  const text = await workerTextOf(join(client, 'renewal/renewal-worker.js'))
+  writeFileSync(join(client, 'renewal/worker-text.js'), workerTextModule(text))
+}
+
+/** Returns the module that replaces src/client/renewal/worker-text.ts. */
+export function workerTextModule(text) {
+  return `export const workerText = ${JSON.stringify(text)}\n`
+}
+
+/** Bundles the worker as CommonJS, so that its thread need not start a loader of ES modules. */
+export async function workerTextOf(entryPoint) {
   const { build } = await import('esbuild')
   const { outputFiles } = await build({
-    entryPoints: [join(client, 'renewal/renewal-worker.js')],
+    entryPoints: [entryPoint],
     bundle: true,
     write: false,
     format: 'cjs',
@@ -15,6 +26,5 @@ export async function writeWorkerText(client) {
     minify: true,
     logLevel: 'warning',
   })
-  const text = JSON.stringify(outputFiles[0].text)
-  writeFileSync(join(client, 'renewal/worker-text.js'), `export const workerText = ${text}\n`)
+  return outputFiles[0].text
 }

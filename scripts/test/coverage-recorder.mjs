@@ -23,14 +23,23 @@ if (directory !== undefined && isMainThread) {
       writeFileSync(join(directory, `coverage-${randomUUID()}.json`), JSON.stringify({ result }))
     })
   })
-  await replaceBundle('src/main.js', 'bundled/node/start.js')
-  await replaceBundle('src/cli/main.js', 'bundled/cli/start.js')
+  // A node and the CLI must use the separate modules, because the report cannot merge a bundle with them.
+  if (isRunning('src/main.js')) replaceBundle('bundled/node/start.js', await import(urlOf('src/start.js').href))
+  if (isRunning('src/cli/main.js') || isRunning('bundled/cli/main.js')) {
+    const cli = await import(urlOf('src/cli/start.js').href)
+    const watchdog = await import(urlOf('src/cli/supervise/watchdog-process.js').href)
+    replaceBundle('bundled/cli/code-cache.js', { requireBundle: () => ({ ...cli, ...watchdog }) })
+  }
 }
 
-/** If this process runs `main`, makes it use the separate modules, because the report cannot merge a bundle with them. */
-async function replaceBundle(main, bundle) {
-  const urlOf = (file) => new URL(`../../build/${file}`, import.meta.url)
-  if (process.argv[1] !== fileURLToPath(urlOf(main))) return
-  const exports = await import(new URL('start.js', urlOf(main)).href)
+function urlOf(file) {
+  return new URL(`../../build/${file}`, import.meta.url)
+}
+
+function isRunning(main) {
+  return process.argv[1] === fileURLToPath(urlOf(main))
+}
+
+function replaceBundle(bundle, exports) {
   createRequire(import.meta.url).cache[fileURLToPath(urlOf(bundle))] = { exports, loaded: true }
 }

@@ -80,8 +80,15 @@ t.test('--version prints the version of the package', async (t) => {
 })
 
 t.test('the compiled program is executable', (t) => {
-  accessSync(compiled('src/cli/main.js'), constants.X_OK)
+  for (const file of ['src/cli/main.js', 'bundled/cli/main.js']) accessSync(compiled(file), constants.X_OK)
   t.end()
+})
+
+t.test('a command that runs out of work before it ends does not exit with 0', async (t) => {
+  const stuck = `require('./code-cache.js')
+    require.cache[require.resolve('./code-cache.js')].exports = { requireBundle: () => ({ start: () => new Promise(() => {}) }) }
+    require('./main.js')`
+  t.equal(spawnSync(process.execPath, ['-e', stuck], { cwd: compiled('bundled/cli'), env: {} }).status, 13)
 })
 
 t.test('the help of every command starts with an example', async (t) => {

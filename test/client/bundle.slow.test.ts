@@ -1,18 +1,18 @@
-// Checks that the renewal thread still works when a bundler has put the application into one file.
+// Checks the bundles that the package exports, also after a bundler has put them into one file with an application.
 import t from 'tap'
 import { buildSync } from 'esbuild'
 import { execFile } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
-import { root } from '../support/compiled.ts'
-import { copyClient } from './deployed.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import { build, root } from '../support/compiled.ts'
+
+build()
+const { TestCluster } = await import('holdfast/testing')
 
 /** Blocks its event loop until its lock is renewed or lost. */
 const program = `
-import { LockClient } from './src/client/index.js'
+import { LockClient } from 'holdfast/client'
 const client = new LockClient({ endpoints: [process.argv[2]], ttlMs: 18_000 })
 client.acquire(process.argv[1]).then(async (lock) => {
   let [leastMs, leftMs] = [Infinity, Infinity]
@@ -26,18 +26,24 @@ client.acquire(process.argv[1]).then(async (lock) => {
 })
 `
 
+t.test('all entry points share one client, whether they are imported or required', async (t) => {
+  const { HoldfastError, LockClient } = await import('holdfast/client')
+  const require = createRequire(import.meta.url)
+  t.equal(require('holdfast').LockClient, LockClient)
+  await using cluster = await TestCluster.start({ nodes: 1 })
+  t.ok(cluster.client() instanceof LockClient)
+  await t.rejects(cluster.client().acquire(''), HoldfastError)
+  for (const name of ['client', 'guard', 'otel', 'testing'])
+    t.same(Object.keys(require(`holdfast/${name}`)), Object.keys(await import(`../../src/${name}/index.js`)), name)
+})
+
 t.test('a bundled application renews its locks while its event loop is blocked', async (t) => {
   const directory = t.testdir()
-  copyClient(join(directory, 'src'))
-  writeFileSync(join(directory, 'package.json'), '{"type":"module"}')
-  writeFileSync(join(directory, 'program.js'), program)
-  const packing = await import(pathToFileURL(join(root, 'scripts/pack/worker-text.mjs')).href)
-  await packing.writeWorkerText(join(directory, 'src/client'))
   await using cluster = await TestCluster.start({ nodes: 1 })
   const run = async (format: 'cjs' | 'esm', file: string) => {
     const outfile = join(directory, file)
-    const entryPoints = [join(directory, 'program.js')]
-    buildSync({ entryPoints, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
+    const stdin = { contents: program, resolveDir: root }
+    buildSync({ stdin, outfile, bundle: true, format, platform: 'node', logLevel: 'error' })
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [outfile, cluster.endpoints[0] ?? ''])
     t.same([stdout.trim(), stderr], ['renewed', ''], format)
   }

@@ -73,7 +73,7 @@ export class ContainerNetwork {
     const directory = temporaryDirectory(t)
     writeFileSync(join(directory, 'hosts'), '127.0.0.1 localhost\n')
     await hostShell(`node scripts/pack/copy-program.mjs '${directory}/program'; cp -rL deploy compose.yaml '${directory}'
-      mkdir '${directory}/bin'; ln -s ../program/build/src/cli/main.js '${directory}/bin/holdfast'`)
+      mkdir '${directory}/bin'; ln -s ../program/build/bundled/cli/main.js '${directory}/bin/holdfast'`)
     const setup = `mount -t tmpfs tmpfs /run; mount --bind '${directory}/hosts' /etc/hosts; ip link set lo up
       ip link add switch up type bridge; ip address add 192.0.2.254/24 dev switch; exec sleep infinity`
     const keeper = spawnForTest('unshare', ['--net', '--mount', 'sh', '-ec', setup], { stdio: ['ignore', 2, 2] })
@@ -144,7 +144,7 @@ function commandToEnter(ip: string, { variables, mounts }: ContainerOptions): re
     ...['nsenter', `--net=/run/netns/${ip}`, 'bwrap', '--unshare-pid', '--as-pid-1'],
     ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],
     ...['--tmpfs', '/usr/local/bin', '--ro-bind', process.execPath, '/usr/local/bin/node'],
-    ...['--symlink', '/opt/holdfast/build/src/cli/main.js', '/usr/local/bin/holdfast'],
+    ...['--symlink', '/opt/holdfast/build/bundled/cli/main.js', '/usr/local/bin/holdfast'],
     ...mounts.flatMap(({ source, target, readOnly }) => [readOnly ? '--ro-bind' : '--bind', source, target]),
     ...['--remount-ro', '/', 'setpriv', `--reuid=${user}`, `--regid=${group}`, '--clear-groups'],
     ...[...cleanEnvironment, ...instructions('ENV'), ...Object.entries(variables).map((pair) => pair.join('='))],

@@ -29,10 +29,12 @@ async function rejectedFlags(command: readonly string[], flags: readonly string[
 function typeAssertions(release: Build): string {
   const declarations = filesOf(release, '.d.ts').map(({ text }) => text)
   const lines = ['type Keys<T> = T extends string ? T : T extends object ? keyof T & string : never']
-  for (const [number, [entry, path]] of [...entryPoints(release)].entries()) {
+  const modulesOf = (build: Build) =>
+    new Map([...entryPoints(build, 'types')].map(([entry, path]) => [entry, path.replace(/\.d\.ts$/, '.js')]))
+  for (const [number, [entry, path]] of [...modulesOf(release)].entries()) {
     if (!path.endsWith('.js')) continue
     lines.push(`import type * as old${number} from ${JSON.stringify(path)}`)
-    lines.push(`import type * as now${number} from ${JSON.stringify(entryPoints(current).get(entry))}`)
+    lines.push(`import type * as now${number} from ${JSON.stringify(modulesOf(current).get(entry))}`)
     const index = readFileSync(path.replace(/\.js$/, '.d.ts'), 'utf8')
     for (const name of index.match(/(?<=^export type \{[^}]*)\w+/gm) ?? []) {
       const generic = new RegExp(`^export (?:interface|type) ${name}<([^>]*)>`, 'm')

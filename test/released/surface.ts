@@ -43,12 +43,17 @@ export function filesOf(build: Build, extension: string) {
     .map((name) => ({ path: fileOf(build, name), text: readFileSync(fileOf(build, name), 'utf8') }))
 }
 
-type ExportTarget = string | { readonly import?: ExportTarget; readonly default: ExportTarget }
+type ExportTarget =
+  | string
+  | { readonly types?: ExportTarget; readonly import?: ExportTarget; readonly default: ExportTarget }
 
-/** The entry points of the package, each with the path of its file. */
-export function entryPoints({ directory }: Build): ReadonlyMap<string, string> {
+/** The entry points of the package, each with the path of its code or of its type declarations. */
+export function entryPoints(
+  { directory }: Build,
+  condition: 'import' | 'types' = 'import',
+): ReadonlyMap<string, string> {
   const pathOf = (target: ExportTarget): string =>
-    typeof target === 'string' ? join(directory, target) : pathOf(target.import ?? target.default)
+    typeof target === 'string' ? join(directory, target) : pathOf(target[condition] ?? target.import ?? target.default)
   return new Map(
     Object.entries<ExportTarget>(readJson(directory, 'package.json').exports).map(([name, to]) => [name, pathOf(to)]),
   )
@@ -62,7 +67,7 @@ async function exportNames(build: Build): Promise<readonly string[]> {
   const names: string[] = []
   for (const [entry, path] of entryPoints(build)) {
     names.push(`entry ${entry}`)
-    if (!path.endsWith('.js')) continue
+    if (!/\.m?js$/.test(path)) continue
     for (const [name, value] of Object.entries<{ prototype?: object }>(await import(path)))
       names.push(
         `export ${entry} ${name}`,

@@ -1,23 +1,15 @@
 // Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early or stops responding, a new
 // one is started and the messages are replayed, so the command is unguarded only until then.
-import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { backoffMs } from '../../client/shared/backoff.ts'
 import { monitorLiveness } from '../../client/shared/liveness.ts'
 import type { Deadline } from './deadline.ts'
-import { environmentWithoutKey, markVariable } from './process-tree.ts'
 import type { Leader } from './process-tree.ts'
 import { killReport, writeMessage } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
+import { takeWatchdog } from './watchdog-process.ts'
 
-const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
-/**
- * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
- * A V8 flag, such as a heap limit, would invalidate the code cache of Node.js and slow the start by a quarter.
- */
-const flags = ['--v8-pool-size=0']
 const restartBackoff = { firstMs: 200, maxMs: 5000 }
 
 export class WatchdogLink {
@@ -86,19 +78,7 @@ export class WatchdogLink {
   }
 
   #start(): ChildProcess {
-    // Node.js 20 parses the extra CA certificates at startup, which can take longer than the rest of the start.
-    const {
-      NODE_OPTIONS: _ours,
-      NODE_EXTRA_CA_CERTS: _unused,
-      [markVariable]: _outer,
-      ...env
-    } = environmentWithoutKey()
-    const started = spawn(process.execPath, [...flags, program], {
-      stdio: ['pipe', 'pipe', 'ignore'],
-      detached: true,
-      cwd: '/',
-      env,
-    })
+    const started = takeWatchdog()
     this.#monitor(started)
     // Ignore pipe errors: the `exit` event already reports that the watchdog has died.
     started.stdin.on('error', () => {})
