@@ -19,7 +19,7 @@ const clientProgram = compiled('test/chaos/clients/main.js')
 const pythonProgram = join(root, 'test/chaos/clients/python_client.py')
 const redisProgram = compiled('test/chaos/clients/redis-clients.js')
 const jobProgram = compiled('test/chaos/clients/job.js')
-const holdfast = compiled('src/cli/main.js')
+const holdfast = compiled('bundled/cli/main.js')
 
 /** Shared by all clients except the jobs, which have a lock of their own. */
 const locks = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h']

@@ -302,6 +302,33 @@ t.test('the watchdog ends together with run', async (t) => {
   await deathOf([watchdog ?? 0])
 })
 
+/** Returns an environment in which the function `first` handles the first `spawn`, which is that of the early watchdog. */
+function withFirstSpawn(t: Test, first: string): Record<string, string> {
+  const preload = join(temporaryDirectory(t), 'spawn.cjs')
+  writeFileSync(
+    preload,
+    `const children = require('node:child_process')
+    const { spawn } = children
+    const use = (spawn) => (Object.assign(children, { spawn }), require('node:module').syncBuiltinESMExports())
+    use((...args) => (use(spawn), (${first})(...args)))`,
+  )
+  return { ...here, NODE_OPTIONS: `${here.NODE_OPTIONS} --require="${preload}"` }
+}
+
+t.test('after a usage error, run leaves no watchdog behind, even one that hangs', async (t) => {
+  const hang = `(...args) => { const child = spawn(...args); child.kill('SIGSTOP'); console.log(child.pid); return child }`
+  const { code, out } = await holdfast(t, ['run', '--ttl', 'soon', 'early', '--', 'true'], withFirstSpawn(t, hang))
+  t.match({ code, out }, { code: 112, out: /^\d+\n$/ })
+  await deathOf([Number(out)])
+})
+
+t.test('if the early watchdog cannot be spawned, run spawns another', async (t) => {
+  for (const fail of [`() => { throw new Error('ENOMEM') }`, `(_, ...rest) => spawn('/no/such/node', ...rest)`]) {
+    const { code, out, err } = await holdfast(t, ['run', 'early', '--', 'echo', 'ran'], withFirstSpawn(t, fail))
+    t.same([code, out, err], [0, 'ran\n', ''])
+  }
+})
+
 t.test('if no node responds, run fails after --timeout and starts nothing', async (t) => {
   const { code, out, err } = await holdfast(
     t,

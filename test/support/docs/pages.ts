@@ -69,7 +69,7 @@ export function writeProgram({ page, line, text }: Block, directory: string): st
 export function pathWithCli(directory: string): string {
   const bin = join(directory, 'bin')
   mkdirSync(bin, { recursive: true })
-  const script = `#!/bin/sh\nexec '${process.execPath}' '${compiled('src/cli/main.js')}' "$@"\n`
+  const script = `#!/bin/sh\nexec '${process.execPath}' '${compiled('bundled/cli/main.js')}' "$@"\n`
   writeFileSync(join(bin, 'holdfast'), script, { mode: 0o755 })
   return `${bin}${delimiter}${process.env['PATH'] ?? ''}`
 }

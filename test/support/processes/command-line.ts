@@ -1,14 +1,14 @@
 // Helpers that run the CLI as a real process and inspect its output, exit code and leftover processes.
 import type { ChildProcess } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
+import { join } from 'node:path'
 import type { Test } from 'tap'
 import { spawnForTest } from './end-with-test.ts'
-import { compiled } from '../compiled.ts'
+import { compiled, root } from '../compiled.ts'
 import { call, lockUrl } from './http-client.ts'
 import { until } from './process-cluster.ts'
 
-export const program = compiled('src/cli/main.js')
+export const program = compiled('bundled/cli/main.js')
 
 export interface ExitResult {
   readonly code: number | null
@@ -60,10 +60,10 @@ export function exitOf(child: ChildProcess): Promise<Pick<ExitResult, 'code' | '
 
 /** The environment that points the CLI at these nodes, and keeps a stall from expiring its short timeouts. */
 export function environmentFor(...endpoints: readonly string[]): Record<'HOLDFAST_ENDPOINTS' | 'NODE_OPTIONS', string> {
-  const preload = pathToFileURL(compiled('test/support/processes/stall-tolerance.js')).href
+  const preload = join(root, 'test/support/processes/stall-tolerance.cjs')
   return {
     HOLDFAST_ENDPOINTS: endpoints.join(),
-    NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --import=${preload}`,
+    NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require=${JSON.stringify(preload)}`,
   }
 }
 

@@ -1,8 +1,9 @@
 // Preloaded into the CLI, whose short timeouts would otherwise expire during a stall of the whole machine, before the node
-// could respond. A short timer that becomes due during a stall, or just after it, starts again.
-import { syncBuiltinESMExports } from 'node:module'
-import timers from 'node:timers'
-import { isMainThread } from 'node:worker_threads'
+// could respond. A short timer that becomes due during a stall, or just after it, starts again. It is CommonJS,
+// because an ES module would slow every command by starting their loader.
+const { syncBuiltinESMExports } = require('node:module')
+const timers = require('node:timers')
+const { isMainThread } = require('node:worker_threads')
 
 const stallMinMs = 1000
 /** The time that a node gets to respond after a stall. */
@@ -13,7 +14,7 @@ const shortMaxMs = 4000
 let checkedAt = performance.now()
 let resumedAt = -Infinity
 
-function hasJustResumed(): boolean {
+function hasJustResumed() {
   const now = performance.now()
   if (now - checkedAt >= stallMinMs) resumedAt = now
   checkedAt = now
@@ -22,7 +23,7 @@ function hasJustResumed(): boolean {
 
 const { setTimeout } = timers
 
-function setTolerantTimeout(fire: (...args: unknown[]) => void, ms = 0, ...args: unknown[]): NodeJS.Timeout {
+function setTolerantTimeout(fire, ms = 0, ...args) {
   const timer = setTimeout(() => (ms <= shortMaxMs && hasJustResumed() ? timer.refresh() : fire(...args)), ms)
   return timer
 }
