@@ -10,7 +10,7 @@
 //   --compare FILE       show the change from the results of an earlier run
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
-//   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, cli, waiting,
+//   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
 //                        allocations, everyday); repeatable
 //
 import { statSync } from 'node:fs'
@@ -19,7 +19,6 @@ import { measureAccess } from './access.ts'
 import { measureAllocations } from './allocations.ts'
 import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
-import { measureCli } from './cli.ts'
 import { measureFailover } from './failover.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
@@ -35,6 +34,7 @@ import type { Report } from './report.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
+import { measureStartup } from './startup.ts'
 import { tableOf } from './table.ts'
 import { measureWaiting } from './waiting.ts'
 import { newestClusterVersion } from '../src/lockfsm/state/version.ts'
@@ -80,6 +80,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     defaults: { loadSeconds: 4, locks: 100_000 },
     present: printTable('System'),
   },
+  startup: {
+    measure: measureStartup,
+    about: 'the start of `holdfast run` and of the client, beside `etcdctl lock`; --trials N (runs per round)',
+    defaults: { rounds: 15, trials: 3 },
+    present: printTable('Measurement', 'System'),
+  },
   everyday: {
     measure: measureEveryday,
     about: 'a quiet cluster, a restart, one caller and plain HTTP, beside --build; --only quiet, restart or load',
@@ -104,12 +110,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     measure: measureAllocations,
     about: 'bytes allocated and system calls per pair, which repeat on a busy machine',
     present: printTable('Process', 'System'),
-  },
-  cli: {
-    measure: measureCli,
-    about: 'the wall time of the `holdfast` command, beside `node -e 0`; --trials N (runs per round)',
-    defaults: { rounds: 5, trials: 5 },
-    present: printTable('Command', 'Program'),
   },
   waiting: {
     measure: measureWaiting,

@@ -49,7 +49,7 @@ export const etcd: Contender<ReplicatedSystem> = {
   queueModes: [byEtcd3, byThinDriver],
   needs: { package: 'etcd-server', file: '/usr/bin/etcd' },
   isJitCompiled: false,
-  start: (network = loopback) => EtcdCluster.start(network),
+  start: (network) => EtcdCluster.start(network),
 }
 
 interface LeasedConnection {
@@ -57,7 +57,7 @@ interface LeasedConnection {
   readonly lease: number
 }
 
-class EtcdCluster implements ReplicatedSystem {
+export class EtcdCluster implements ReplicatedSystem {
   readonly #servers: Servers
   readonly #addresses: readonly Address[]
   #lastLease = 0
@@ -68,7 +68,7 @@ class EtcdCluster implements ReplicatedSystem {
   }
 
   /** Starts three etcd servers with default settings, except for addresses, data directory and log level. */
-  static async start(network: Network): Promise<EtcdCluster> {
+  static async start(network: Network = loopback): Promise<EtcdCluster> {
     const ports = await freePorts(6)
     const servers = new Servers()
     const urls = ports.map((port) => `http://${host}:${port}`)
@@ -91,6 +91,10 @@ class EtcdCluster implements ReplicatedSystem {
 
   get pids(): readonly number[] {
     return this.#servers.pids
+  }
+
+  get urls(): readonly string[] {
+    return this.#addresses.map(({ port }) => `http://${host}:${port}`)
   }
 
   async connect(callers: Callers): Promise<ClientGroup> {
