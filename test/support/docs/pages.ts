@@ -28,7 +28,6 @@ export const redisPages = ['docs/guides/redis.md', 'docs/reference/redis-librari
 
 /** The reference pages that continue a guide for developers. */
 const developerReference = [
-  'client-protocol',
   'events',
   'guards',
   'instrumentation',
