@@ -12,9 +12,7 @@ INCREMENTS = 12
 
 
 def increment(counter):
-    client = Client(os.environ["HOLDFAST_ENDPOINTS"].split(","), key=os.environ.get("HOLDFAST_KEY"),
-                    ca_file=os.environ.get("HOLDFAST_CA_FILE"))
-    with client.lock("counter") as lock:
+    with Client().lock("counter") as lock:
         value = int(counter.read_text()) + 1
         time.sleep(0.02)
         # A plain file cannot check the fencing token. Send `lock.token` to a resource that can.

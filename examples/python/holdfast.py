@@ -18,6 +18,7 @@ import itertools
 import json
 import math
 import os
+import pathlib
 import random
 import secrets
 import socket
@@ -74,17 +75,23 @@ def backoff(failures):
 
 
 class Client:
-    def __init__(self, endpoints, *, key=None, ca_file=None, timeout=10.0, owner=None):
-        """`endpoints` lists the URLs of the nodes. `timeout` limits how long a call is retried during an outage.
+    def __init__(self, endpoints=None, *, key=None, key_file=None, ca_file=None, timeout=10.0, owner=None):
+        """`endpoints` lists the URLs of the nodes. It, the key and the CA file default to the HOLDFAST_* variables.
 
-        `owner` is the name under which operators see this client. The default is the host name and process ID.
+        `timeout` limits how long a call is retried during an outage. `owner` is the name under which operators see this
+        client. The default is the host name and process ID.
         """
+        if endpoints is None:
+            endpoints = os.environ.get("HOLDFAST_ENDPOINTS", "").replace(",", " ").split()
         self._endpoints = [urllib.parse.urlsplit(url.strip()) for url in endpoints]
         if not self._endpoints or any(url.scheme not in ("http", "https") for url in self._endpoints):
             raise ValueError("endpoints must be a list of URLs, such as ['http://127.0.0.1:7101']")
         self._current = 0
-        self._headers = {"Holdfast-Api": "6"} | ({} if key is None else {"Authorization": f"Bearer {key}"})
-        self._tls = ssl.create_default_context(cafile=ca_file)
+        if key is None and key_file is None:
+            key, key_file = os.environ.get("HOLDFAST_KEY"), os.environ.get("HOLDFAST_KEY_FILE")
+        self._key = key
+        self._key_file = key_file
+        self._tls = ssl.create_default_context(cafile=ca_file or os.environ.get("HOLDFAST_CA_FILE") or None)
         self._timeout = timeout
         self._owner = owner
 
@@ -107,8 +114,17 @@ class Client:
             raise loss
 
     def _acquire(self, path, ttl, wait, max_hold):
-        request_id = secrets.token_hex(16)
         wait_until = now() + wait
+        while True:
+            try:
+                return self._request(path, ttl, wait, max_hold, wait_until)
+            except HoldfastError as error:
+                # The grant ended before the work could start, for example because its response was lost or late.
+                if error.code not in ("already_released", "lock_lost") or now() >= wait_until + self._timeout:
+                    raise
+
+    def _request(self, path, ttl, wait, max_hold, wait_until):
+        request_id = secrets.token_hex(16)
         until = wait_until + self._timeout
         options = {
             "requestId": request_id,
@@ -124,7 +140,8 @@ class Client:
             return options | {"waitMs": max(1, round(left * 1000)) if wait else 0}
 
         try:
-            lock = Lock(self, path, ttl, self._call("POST", f"{path}/acquire", body, until, poll=POLL))
+            grant = self._call("POST", f"{path}/acquire", body, until, poll=POLL)
+            lock = Lock(self, path, min(ttl, max_hold or ttl), grant)
             # A grant that arrived late may have expired, so renew it before the work starts.
             if now() >= lock._renew_at:
                 lock._extend(lock._call("renew", until))
@@ -179,7 +196,10 @@ class Client:
             connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
         else:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
-        headers = self._headers | ({"Holdfast-Cluster": cluster} if cluster else {})
+        headers = {"Holdfast-Api": "6"} | ({"Holdfast-Cluster": cluster} if cluster else {})
+        # Every attempt reads the file, because the key may be rotated.
+        if key := pathlib.Path(self._key_file).read_text().strip() if self._key_file else self._key:
+            headers["Authorization"] = f"Bearer {key}"
         with contextlib.closing(connection):
             if body is None:
                 connection.request(method, path, headers=headers)

@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -15,6 +15,7 @@ import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 t.setTimeout(300_000)
 
@@ -207,6 +208,23 @@ test('the retry of an acquire whose response was lost gets the same grant', asyn
   const { line, ended } = python('with client.lock("lossy", wait=0) as lock: print(lock.token)', [lossy, node.url])
   t.equal(await line(), String(token))
   t.same(await ended, [0, null])
+})
+
+test('the endpoints and the key file come from the environment', async (t, { python }) => {
+  const keys: (string | undefined)[] = []
+  const denying = await serve(t, ({ headers }, response) => {
+    keys.push(headers.authorization)
+    const problem = { type: 'urn:holdfast:error:forbidden', code: 'forbidden', detail: 'denied' }
+    response.writeHead(403, { 'content-type': 'application/problem+json' }).end(JSON.stringify(problem))
+  })
+  const file = join(temporaryDirectory(t), 'key')
+  writeFileSync(file, 'hf_secret\n')
+  const { line } = python(`
+import os
+os.environ.update(HOLDFAST_ENDPOINTS="${denying}", HOLDFAST_KEY_FILE="${file}")
+with Client().lock("configured"): print("ran")`)
+  t.equal(await line(), 'HoldfastError forbidden')
+  t.equal(keys[0], 'Bearer hf_secret')
 })
 
 test('the work does not start if no node is reachable', async (t, { python }) => {

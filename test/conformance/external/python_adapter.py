@@ -150,7 +150,8 @@ class AsyncCell(Cell):
             elif self.recipe == "once":
                 await self.client.once(self.name, "only", self.work, **self.options)
             else:
-                await self.client.lead(self.name, self.work, value=self.value, on_error=self.report_error, **self.options)
+                options = {"value": self.value, "on_error": self.report_error, **self.options}
+                await self.client.lead(self.name, self.work, **options)
 
     async def watch(self, lock):
         await lock.lost.wait()
