@@ -21,7 +21,7 @@ t.test('every page reports a quarantine until it ends', async (t) => {
   t.teardown(() => cluster.stop())
   const [url = ''] = cluster.endpoints
   const page = await open(t, browser, `${url}/#/locks`)
-  // An in-process cluster cannot be restored. cluster/recovery.process.test.ts checks this field on one that was.
+  // An in-process cluster cannot be restored. cluster/recovery.release.test.ts checks this field on one that was.
   const view = { ...(await call(`${url}/v1/cluster`, { method: 'GET' })).body, quarantine: { remainingMs: 300_000 } }
   await page.route('**/v1/cluster?*', (route) => route.fulfill({ json: view }))
   const banner = page.getByRole('heading', { name: 'The cluster is in quarantine' })

@@ -52,7 +52,7 @@ export function developerBlocks(): readonly Block[] {
   return [...pages, ...developerReference].filter((page) => !redisPages.includes(page)).flatMap(blocksOf)
 }
 
-/** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.process.test.ts runs such blocks. */
+/** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.release.test.ts runs such blocks. */
 export function needsDatabase({ text }: Block): boolean {
   return /process\.env\.(DATABASE|REDIS)_URL/.test(text)
 }
