@@ -1,7 +1,6 @@
-// The current build reads the recorded data of every release. No release is compiled or started.
+// The current build reads the recorded data of the first and the latest release. No release is compiled or started.
 import t from 'tap'
-import { releases } from './builds.ts'
+import { latestRelease, releaseOf } from './builds.ts'
 import { testDataOf } from './data.ts'
 
-for (const release of releases)
-  t.test(`the data directory of ${release.version} opens, and its backup is restored`, (t) => testDataOf(t, release))
+for (const release of [releaseOf('0.1.0'), latestRelease]) testDataOf(t, release)

@@ -49,7 +49,11 @@ export async function recordData(t: Test, release: Build): Promise<void> {
   execFileSync('tar', ['-czf', archiveOf(release), '-C', cluster.directory, member.id, file, contentsFile])
 }
 
-export async function testDataOf(t: Test, release: Build): Promise<void> {
+export function testDataOf(t: Test, release: Build): void {
+  t.test(`the data directory of ${release.version} opens, and its backup is restored`, (t) => expectData(t, release))
+}
+
+async function expectData(t: Test, release: Build): Promise<void> {
   if (!hasRecordedData(release)) throw new Error(`${release.version} has no recorded data. Run: ${recordCommand}`)
   const cluster = await MixedCluster.prepare(t, current, 1, { isSecure: false })
   const member = cluster.member(0)

@@ -1,4 +1,4 @@
-// A rolling upgrade from the latest release, with real processes, TLS and access keys. upgrade.ts has the longer test,
+// A rolling upgrade from the latest release, with real processes. upgrade.ts has the longer test with TLS and access keys,
 // which the release tier runs for every release.
 import t from 'tap'
 import { stableLeader } from '../support/processes/process-cluster.ts'
@@ -10,7 +10,7 @@ import { missingNames, servedNames } from './surface.ts'
 
 t.test(`a cluster of ${release.version}`, async (t) => {
   const flags = { ...frequentCheckpoints, ...stableLeader }
-  const cluster = await MixedCluster.start(t, release, { flags, ttlMs: 30_000 })
+  const cluster = await MixedCluster.start(t, release, { flags, ttlMs: 30_000, isSecure: false })
   const first = cluster.member(0)
   const releasedNames = await servedNames(cluster)
   const records = await storeRecords(cluster, release, 'released')
