@@ -1,0 +1,9 @@
+// Runs the longer examples that work with any timing.
+import t from 'tap'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { testExample } from './run-example.ts'
+
+const shared = { HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1').url }
+
+testExample(t, 'shell-section', 'with holdfast run, 8 deposits make 8', shared)
+testExample(t, 'python', '12 increments make 12')
