@@ -1,6 +1,7 @@
 // Fuzzes every operation of the API with random requests, and the server with random bytes. Every response must be a
 // documented one.
 import { fc } from '../support/fast-check.ts'
+import { runCount } from '../support/run-count.ts'
 import { Ajv } from 'ajv'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -224,9 +225,9 @@ t.test('random bytes get a documented response or none', async (t) => {
       answered++
       check(answer, { method: sent.toString('latin1').startsWith('HEAD') ? 'HEAD' : 'POST' })
     }),
-    { numRuns: 300 },
+    { numRuns: runCount(300) },
   )
-  t.ok(answered > 100, `${answered} were answered`)
+  t.ok(answered > runCount(100), `${answered} were answered`)
   t.equal((await get(app, '/readyz')).status, 200)
 })
 

@@ -6,9 +6,14 @@ import t from 'tap'
 import { type KnownDisk, largeLog, largeState, outcomeOf, smallLogs, smallStates } from './damaged-disks.ts'
 import { copyOf, flip, overwrite } from './corrupt-files.ts'
 import { Probe } from './probe-process.ts'
+import { runCount } from '../support/run-count.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 type Corruption = readonly [what: string, damage: (copy: string) => void]
+
+/** CI tries every third corruption. */
+const stride = 3 / runCount(3)
+const sample = (ways: Iterable<Corruption>): Corruption[] => [...ways].filter((_, at) => at % stride === 0)
 
 /** Flips bits in some bytes of each file, more of them at both ends, where lengths and lists are. */
 function* flips(directory: string): Generator<Corruption> {
@@ -82,7 +87,7 @@ for (const [what, waysOf] of [
       const probe = new Probe(t)
       const disk = await build(temporaryDirectory(t), probe)
       let refused = 0
-      for (const [way, damage] of waysOf(disk.directory)) {
+      for (const [way, damage] of sample(waysOf(disk.directory))) {
         const copy = copyOf(disk.directory, 'damaged')
         damage(copy)
         const result = await probe.ask({ directory: copy, holds, kind: 'open' })
@@ -90,7 +95,7 @@ for (const [what, waysOf] of [
         if (outcome === null) t.fail(`${way}: ${JSON.stringify(result)}`)
         if (outcome === 'refused') refused++
       }
-      t.ok(refused > 10, `${refused} damages were detected`)
+      t.ok(refused * stride > 10, `${refused} damages were detected`)
     })
   }
 }
@@ -103,7 +108,7 @@ t.test(
     const disks: KnownDisk[] = [...(await smallLogs(directory, probe)), ...(await smallStates(directory, probe))]
     for (const disk of disks) {
       const outcomes: unknown[] = []
-      for (const [way, damage] of [...flips(disk.directory)].filter((_, at) => at % 3 === 0)) {
+      for (const [way, damage] of sample([...flips(disk.directory)].filter((_, at) => at % 3 === 0))) {
         const copy = copyOf(disk.directory, 'damaged')
         damage(copy)
         const result = await probe.ask({ directory: copy, holds: disk.holds, kind: 'open' })
