@@ -17,7 +17,7 @@ const timeout = Number(process.env.TAP_TIMEOUT ?? 900) * 1000
 const lingerMs = 120_000
 
 let current = {}
-// Tap looks here for the root test before it creates one. test/repo/runner.slow.test.ts fails if an upgrade changes that.
+// Tap looks here for the root test before it creates one. test/repo/runner.release.test.ts fails if an upgrade changes that.
 globalThis[Symbol.for('TAP private constructor')] = new Proxy(
   {},
   {
