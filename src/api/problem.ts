@@ -42,6 +42,7 @@ export const Problem = Type.Object(
     max: Type.Optional(Type.Integer({ description: 'value of the limit' })),
     identity: Type.Optional(Type.String({ description: 'the identity that the limit applies to' })),
     revision: Type.Optional(count("the revision of the holder's current metadata, or of the identities")),
+    clusterId: Type.Optional(Type.String({ description: 'the responding cluster, as in `Holdfast-Cluster`' })),
     allow: Type.Optional(Type.Array(Type.String(), { description: 'the methods that this path supports' })),
   },
   { $id: problemId, description: 'RFC 9457' },

@@ -281,7 +281,7 @@ export class Service implements Backend {
     // The node may yet join the named cluster, so the client must not conclude that the cluster was replaced.
     if (own === undefined) throw new NotReady(whyNotReady(this.node))
     const detail = `nothing was done: the request is for cluster ${JSON.stringify(shorten(named))}, but this node belongs to cluster ${own}`
-    throw new ProblemError({ code: 'wrong_cluster', detail })
+    throw new ProblemError({ code: 'wrong_cluster', detail, clusterId: own })
   }
 
   #checkVersion({ feature, since: needed }: VersionGate): void {

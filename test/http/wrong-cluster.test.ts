@@ -15,7 +15,7 @@ const naming = (cluster: string) => ({ 'holdfast-cluster': cluster })
 t.test('every route rejects a request for another cluster, and names its own', async (t) => {
   for (const { method, path } of routes) {
     const response = await ask(app, { method, url: path.replaceAll(/:\w+/g, 'x'), headers: naming(other) })
-    isProblem(t, response, 'wrong_cluster', { detail: new RegExp(`${other}.*${own}`) })
+    isProblem(t, response, 'wrong_cluster', { detail: new RegExp(`${other}.*${own}`), clusterId: own })
     t.equal(response.headers['holdfast-cluster'], own)
   }
 })
