@@ -1,12 +1,15 @@
 // The retry loop of one API call. It sends attempts to one endpoint after another until a response settles the call or
 // the timeout expires. It chooses the next endpoint, the backoff and the final error, which says "nothing was done"
 // only if no attempt can have taken effect.
+//
+// Every write names the cluster that the client uses, so a node of another cluster does not execute it. If the client
+// switches to a new cluster, the call is retried there, unless it is about a grant or session of the previous one.
 import { attemptMaxMs } from '../../base/timeouts.ts'
 import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { Denials } from './denials.ts'
-import { ExchangeError, reportsDenial } from './exchange.ts'
+import { ExchangeError, reportsDenial, reportsWrongCluster } from './exchange.ts'
 import { isByteStream } from './byte-stream.ts'
 import type { Endpoints, Route } from './endpoints.ts'
 import { aborted, HoldfastError } from '../shared/errors.ts'
@@ -59,6 +62,11 @@ export interface CallSettings {
    * that must not be retried if it may have taken effect.
    */
   readonly effect: 'none' | 'repeatable' | 'once'
+  /**
+   * For a call about a grant or session: the cluster that issued it. Another cluster may have issued the same token or
+   * session ID, so the call rejects with `wrong_cluster` once the client has switched.
+   */
+  readonly cluster?: string | null | undefined
   /** Added to the `details` of the call's errors. */
   readonly about?: CommonDetails | undefined
   /** Called before the call rejects, if an attempt may have taken effect. */
@@ -72,8 +80,16 @@ export interface CallAttempt extends Pick<ExchangeRequest, 'method' | 'path' | '
   readonly shorten?: (() => CallAttempt) | undefined
 }
 
+export interface AnsweredAttempt {
+  readonly kind: 'answered'
+  readonly response: ExchangeResponse
+  readonly sentAt: Instant
+  /** The cluster that executed the request; null if unknown. */
+  readonly cluster: string | null
+}
+
 export type AttemptOutcome =
-  | { readonly kind: 'answered'; readonly response: ExchangeResponse; readonly sentAt: Instant }
+  | AnsweredAttempt
   /** The node rejected the request. It had no effect, and a retry would not help. */
   | { readonly kind: 'rejected'; readonly error: HoldfastError }
   /** The attempt did not settle the call, which should be retried. */
@@ -84,6 +100,8 @@ export interface CallResult<Result> {
   readonly result: Result
   /** The time just before the successful attempt was sent. */
   readonly sentAt: Instant
+  /** The cluster that executed the call; null if unknown. */
+  readonly cluster: string | null
   /** Whether an earlier attempt may have taken effect, so that this response may describe a duplicate. */
   readonly mayBeDuplicate: boolean
 }
@@ -135,6 +153,8 @@ export class RetryingCall {
     const { environment, endpoints } = this.#deps
     const { timeoutMs, signal } = this.#settings
     if (signal?.aborted === true) return { kind: 'aborted' }
+    if (this.#isClusterReplaced) return this.#onClusterReplaced()
+    const cluster = this.#settings.cluster ?? (this.#settings.effect === 'none' ? null : endpoints.cluster)
     const sentAt = environment.clock.now()
     this.#startedAt ??= sentAt
     const passedMs = this.#startedAt === sentAt ? 0 : elapsedMs({ from: this.#startedAt, to: sentAt })
@@ -164,22 +184,22 @@ export class RetryingCall {
         method: attempt.method,
         path: attempt.path,
         body: attempt.body,
+        cluster,
         isStream: attempt.isStream,
         timeoutMs: payloadOf(attempt).timeoutMs,
         asShortPoll: shorten && (() => payloadOf(shorten())),
         signal: watch?.signal ?? signal,
       })
-      if (endpoints.isForeign(endpoint, response)) {
-        if (isByteStream(response.body)) response.body.close()
-        return this.#onBadResponse(endpoint, 'this address belongs to another cluster now')
-      }
+      if (endpoints.isForeign(endpoint, response) || reportsWrongCluster(response.body) || this.#isClusterReplaced)
+        return this.#onForeignResponse(endpoint, response)
       this.cancelOpenPoll()
       endpoints.recordResponse(endpoint, response)
       isServed = response.status < 500
       if (isServed) this.#deps.health?.recordSuccess()
       if (this.#denials !== null && isServed && !reportsDenial(response.body)) this.#overrule(this.#denials)
       this.#route.avoid = null
-      return response.status < 300 ? { kind: 'answered', response, sentAt } : this.#onProblem(endpoint, response)
+      if (response.status >= 300) return this.#onProblem(endpoint, response)
+      return { kind: 'answered', response, sentAt, cluster: response.cluster ?? cluster }
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
@@ -262,6 +282,28 @@ export class RetryingCall {
     const { timeoutMs } = this.#settings
     const responseMs = Math.min(responseMaxMs, Math.max(attemptMinMs, timeoutMs * attemptShare))
     return Math.max(1, Math.floor(Math.min(leftMs, waitMs + responseMs)))
+  }
+
+  /** Whether the client has switched away from the cluster whose grant or session this call is about. */
+  get #isClusterReplaced(): boolean {
+    const { cluster = null } = this.#settings
+    const current = this.#deps.endpoints.cluster
+    return cluster !== null && current !== null && cluster !== current
+  }
+
+  #onClusterReplaced(): AttemptOutcome {
+    const { cluster, about = {} } = this.#settings
+    const message = `wrong_cluster: the call is for cluster ${cluster}, but the endpoints belong to another cluster now`
+    return { kind: 'rejected', error: new HoldfastError('wrong_cluster', message, { details: about }) }
+  }
+
+  #onForeignResponse(endpoint: string, { body }: ExchangeResponse): AttemptOutcome {
+    if (isByteStream(body)) body.close()
+    if (this.#isClusterReplaced) return this.#onClusterReplaced()
+    const why = 'this address belongs to another cluster now'
+    // A node before release 0.6.0 executes the request although it names another cluster.
+    if (!reportsWrongCluster(body)) return this.#onBadResponse(endpoint, why)
+    return this.#onFailure(endpoint, new ExchangeError('refused', why, { mayBeDone: false }))
   }
 
   #onProblem(endpoint: string, response: ExchangeResponse): AttemptOutcome {
@@ -371,8 +413,12 @@ export async function makeCall<Result>(
       const outcome = await call.attempt(request)
       switch (outcome.kind) {
         case 'answered': {
-          const { body } = outcome.response
-          if (request.check(body)) return { result: body, sentAt: outcome.sentAt, mayBeDuplicate: call.mayBeDone }
+          const {
+            sentAt,
+            cluster,
+            response: { body },
+          } = outcome
+          if (request.check(body)) return { result: body, sentAt, cluster, mayBeDuplicate: call.mayBeDone }
           call.rejectResponse(outcome)
           break
         }

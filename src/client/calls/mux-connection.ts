@@ -8,7 +8,7 @@ import { TransientMap } from '../../base/transient.ts'
 import { LineError, LineReader } from '../../base/line-reader.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
-import { ExchangeError, needsOtherNode } from './exchange.ts'
+import { clusterIdIn, ExchangeError, needsOtherNode } from './exchange.ts'
 import type { ExchangeResponse, ExchangeFailure, ExchangeRequest } from './exchange.ts'
 import { Heartbeat } from './heartbeat.ts'
 import { isCount, isRecord, isString, listOf, shapeOf } from './shapes.ts'
@@ -287,7 +287,7 @@ export class MuxConnection {
     if (typeof closed === 'string') this.#whyClosed = closed
     if (isRenewalHint(renew)) this.#events.hint(renew)
     if (leader === undefined) return
-    this.#cluster = typeof cluster === 'string' ? cluster : null
+    this.#cluster = clusterIdIn(cluster)
     this.#leader = typeof leader === 'string' ? leader : null
     this.#members = typeof members === 'string' ? members : undefined
     if (!this.#isOpen) this.#onOpen()
@@ -341,8 +341,10 @@ export class MuxConnection {
   }
 }
 
-/** Only the body needs escaping (see `isMultiplexed`), and serializing the whole line would take a third longer. */
-function lineOf(id: number, { method, path, body }: Pick<ExchangeRequest, 'method' | 'path' | 'body'>): string {
+/** The method and the path need no escaping (see `isMultiplexed`), and serializing the whole line would take a third longer. */
+function lineOf(id: number, request: Pick<ExchangeRequest, 'method' | 'path' | 'body' | 'cluster'>): string {
+  const { method, path, body, cluster = null } = request
+  const clusterField = cluster === null ? '' : `,"cluster":${JSON.stringify(cluster)}`
   const bodyField = body === undefined ? '' : `,"body":${JSON.stringify(body)}`
-  return `{"id":${id},"method":"${method}","path":"${path}"${bodyField}}\n`
+  return `{"id":${id},"method":"${method}","path":"${path}"${clusterField}${bodyField}}\n`
 }

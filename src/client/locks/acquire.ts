@@ -140,7 +140,7 @@ const selfDeadlock =
 export async function sendAcquire(
   { operations, resources, ownLocks, options: defaults }: ClientContext,
   options: Nested<InternalAcquireOptions>,
-  request: Pick<AcquireRequest, 'lock' | 'session' | 'isSessionOpen' | 'ttlMs' | 'waitMs' | 'signal'> &
+  request: Pick<AcquireRequest, 'lock' | 'session' | 'cluster' | 'isSessionOpen' | 'ttlMs' | 'waitMs' | 'signal'> &
     Pick<LockOptions, 'owner'>,
 ): Promise<LockGrant> {
   const { lock } = request
@@ -189,9 +189,9 @@ export function holdEach(
   { ttlMs, withinMs, onLost }: Holding,
   hold: (grant: GrantInfo) => HeldLock,
 ): HeldLocks {
-  const { token, mode, fence, sequence, minHoldMs, run, others, sentAt, maxValidForMs } = granted
+  const { token, cluster, mode, fence, sequence, minHoldMs, run, others, sentAt, maxValidForMs } = granted
   const maxHold = maxValidForMs === undefined ? null : { from: sentAt, ms: maxValidForMs, ttlMs: withinMs }
-  const first = { name, token, mode, fence, sequence, ttlMs, minHoldMs, run, onLost, maxHold }
+  const first = { name, token, cluster, mode, fence, sequence, ttlMs, minHoldMs, run, onLost, maxHold }
   const locks: [HeldLock, ...HeldLock[]] = [hold(first)]
   for (const other of others) locks.push(hold({ ...first, name: other.lock, token: other.token, fence: other.token }))
   return locks
@@ -202,10 +202,10 @@ async function renewedValidity(
   context: ClientContext,
   { lock, granted, signal, timeoutMs }: { lock: string; granted: LockGrant; signal: StopSignal } & OperationOptions,
 ): Promise<Validity | null> {
-  const { token, ttlMs, others } = granted
+  const { token, cluster, ttlMs, others } = granted
   try {
     const all = await Promise.all(
-      [{ lock, token }, ...others].map((each) => context.operations.renewLock({ signal, timeoutMs, ...each })),
+      [{ lock, token }, ...others].map((each) => context.operations.renewLock({ signal, timeoutMs, cluster, ...each })),
     )
     const endOf = ({ sentAt, validForMs }: Validity): number => sentAt.monotonicMs + validForMs
     const areUseful = all.every((renewed) => hasUsableValidity(context, { ...renewed, ttlMs }))
@@ -224,15 +224,16 @@ export function adoptLock(
   const { operations, options: defaults } = context
   const { ttlMs = defaults.ttlMs, onLost = defaults.onLost, timeoutMs } = options
   return runForLease(context, options, async (signal) => {
-    const validity = await operations.renewLock({ lock: name, token, ttlMs, signal, timeoutMs })
-    const holder = await operations.holder(name, token, { signal, timeoutMs })
+    const { cluster, ...validity } = await operations.renewLock({ lock: name, token, ttlMs, signal, timeoutMs })
+    const holder = await operations.holder(name, token, { signal, timeoutMs, cluster })
     if (holder === null || !hasUsableValidity(context, { ...validity, ttlMs })) throw lateGrantError(name, token)
     // Renewals never extend past the maximum hold time. This estimate of it only lets the holder learn why its lock
     // ended.
     const maxHold = holder.endsInMs === undefined ? null : { from: validity.sentAt, ms: holder.endsInMs, ttlMs }
     const mode = holder.mode === 'resting' ? 'exclusive' : holder.mode
     const { sequence, fence = mode === 'exclusive' ? token : null } = holder
-    const grant = { name, token, mode, fence, sequence, ttlMs, minHoldMs: 0, run: heldRunIn(holder), onLost, maxHold }
+    const run = heldRunIn(holder)
+    const grant = { name, token, cluster, mode, fence, sequence, ttlMs, minHoldMs: 0, run, onLost, maxHold }
     return holdWithoutSession(context, grant, validity)
   })
 }
@@ -248,13 +249,13 @@ export function lateGrantError(lock: string, token: number): Error {
 
 function holdWithoutSession(context: ClientContext, grant: GrantInfo, granted: Validity): HeldLock {
   const { operations, leases, resources, options } = context
-  const { name: lock, token, ttlMs, onLost } = grant
+  const { name: lock, token, cluster, ttlMs, onLost } = grant
   const what = { kind: 'lock', lock, token } as const
   const keeper: LockKeeper = {
     session: undefined,
     hold: ({ lost, revoked }, { sentAt, validForMs, before }) =>
       leases.hold({ what, ttlMs, sentAt, validForMs, before, onLost, lost, revoked, late: options.onTrouble }),
-    extend: (longerMs) => operations.renewLock({ lock, token, ttlMs: longerMs }),
+    extend: (longerMs) => operations.renewLock({ lock, token, cluster, ttlMs: longerMs }),
     isAlive: () => false,
     orClosed: (error) => Promise.reject(error),
     onEnd: () => {},

@@ -52,6 +52,7 @@ export class HeldGroup implements LockGroup {
   async release(options: EndOptions = {}): Promise<void> {
     checkOptions('group.release', options)
     const { signal, timeoutMs } = options
+    const { cluster } = this.locks[0]
     const locks: NamedGrant[] = []
     let response: Promise<(grant: NamedGrant) => boolean> | null = null
     // Each lock decides synchronously whether it needs a release, and one request in the next microtask covers them
@@ -59,7 +60,7 @@ export class HeldGroup implements LockGroup {
     const together = async (grant: NamedGrant): Promise<boolean> => {
       locks.push(grant)
       response ??= Promise.resolve().then(() =>
-        this.#context.operations.releaseAll({ locks, session: this.#session, signal, timeoutMs }),
+        this.#context.operations.releaseAll({ locks, session: this.#session, cluster, signal, timeoutMs }),
       )
       return (await response)(grant)
     }

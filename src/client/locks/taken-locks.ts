@@ -28,6 +28,7 @@ const foreverMs = Number.MAX_SAFE_INTEGER
 
 interface TrackedSession {
   readonly session: string
+  readonly cluster: string | null
   readonly locks: ReadonlySet<HeldLock>
   readonly scope: Scope
 }
@@ -109,13 +110,13 @@ export class TakenLocks {
   }
 
   async #reconcile(onLost: OnLost, signal: StopSignal): Promise<void> {
-    const { session, locks } = this.#tracked
+    const { session, cluster, locks } = this.#tracked
     // Snapshot the locks first, because one that is granted during the request may be missing from the response.
     const known = [...locks]
     this.#isInDoubt = false
     this.#isReconciling = true
     try {
-      const { holds } = await this.#context.operations.session(session, { signal })
+      const { holds } = await this.#context.operations.session(session, { signal, cluster })
       const tokens = new Set(holds.map(({ token }) => token))
       const gone = known.filter((lock) => !tokens.has(lock.token) && lock.remainingMs() > 0)
       await Promise.all(
@@ -132,11 +133,11 @@ export class TakenLocks {
     }
   }
 
-  async #endReason({ name: lock, token }: HeldLock, signal: StopSignal): Promise<EndReason> {
+  async #endReason({ name: lock, token, cluster }: HeldLock, signal: StopSignal): Promise<EndReason> {
     try {
       const { endedBy = 'released', reason } = await this.#context.operations.endReason(
         { lock, token },
-        { signal, timeoutMs: explainMaxMs },
+        { signal, cluster, timeoutMs: explainMaxMs },
       )
       // Older clusters send no `endedBy`. There, a release is the only way to take a lock from a session.
       return { endedBy, reason }

@@ -17,7 +17,7 @@ import { hasUsableValidity } from './acquire.ts'
 export interface WaitingLeaseDeps {
   readonly environment: Timers & { random(): number }
   hold(lost: (reason: HoldfastError) => void, validity: Validity): LeaseHandle
-  /** Rejects with `session_ended` or `session_unknown` if the session no longer exists. */
+  /** Rejects with an error that `hasSessionEnded` accepts if the session no longer exists. */
   renew(signal: StopSignal): Promise<Validity>
   /** Called once, when the cluster reports that the session no longer exists. */
   lost(reason: HoldfastError): void
@@ -99,12 +99,12 @@ interface GrantAfterWait extends OperationOptions {
  */
 export async function validAfterWait(
   context: ClientContext,
-  { session, ttlMs, granted, known, signal, timeoutMs }: GrantAfterWait,
+  { session, cluster, ttlMs, granted, known, signal, timeoutMs }: GrantAfterWait,
 ): Promise<Validity | null> {
   const now = context.environment.clock.now()
   const { from: sentAt, ms: validForMs } = laterOf({ from: granted.sentAt, ms: granted.validForMs }, known, now)
   if (hasUsableValidity(context, { sentAt, validForMs, ttlMs })) return granted
-  return renewDedicated(context, { session, signal, timeoutMs }).catch((error: unknown) => {
+  return renewDedicated(context, { session, cluster, signal, timeoutMs }).catch((error: unknown) => {
     if (!isHoldfastError(error)) throw error
     return null
   })

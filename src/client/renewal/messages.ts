@@ -90,6 +90,7 @@ export type Action =
       readonly endpoint: string
       readonly path: string
       readonly body: unknown
+      readonly cluster: string | null
       readonly timeoutMs: number
       readonly overdueMs: number
     }

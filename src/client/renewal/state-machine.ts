@@ -5,11 +5,15 @@
 // are due now or soon. If an endpoint does not respond, the renewal is hedged: it stays in flight while another goes to
 // a different endpoint or connection, and each response counts from when its own request was sent. Only a response that
 // names the same session or token moves a deadline, and never earlier.
+//
+// The renewer does not follow `renewInMs`. Older nodes omit it, and a fixed interval is never much later, cannot spin, and
+// lets sessions share a request.
 import {
   becomesLate,
   cutShort,
   endRenewal,
   isNewer,
+  issuerOf,
   leasesOf,
   lose,
   loseAll,
@@ -65,7 +69,8 @@ export function handleEvent(state: RenewalState, event: RenewalEvent, now: Insta
       return
     }
     case 'moved':
-      if (event.cluster === state.endpoints.cluster) return
+      if (event.cluster === issuerOf(state)) return
+      state.cluster = event.cluster
       state.endpoints.moveTo(event.cluster)
       return loseAll(state, now)
     case 'members':
@@ -224,6 +229,7 @@ export function renew(state: RenewalState, first: TrackedLease, now: Instant): A
     kind: 'send',
     renewal: number,
     endpoint,
+    cluster: issuerOf(state),
     ...callFor(leases, first),
     timeoutMs: Math.ceil(Math.min(timeoutMaxMs, timeoutMs)),
     overdueMs: Math.floor(overdueShare * hedgeMs),
@@ -283,7 +289,7 @@ export function applyResult(
 }
 
 function applyResponse(state: RenewalState, renewal: Renewal, response: NodeResponse, now: Instant): void {
-  const { cluster } = state.endpoints
+  const cluster = issuerOf(state)
   if (state.endpoints.isForeign(renewal.endpoint, response))
     return scheduleRetry(state, renewal, leasesOf(state, renewal), 'the response came from another cluster', now)
   if (cluster !== null && cluster !== state.endpoints.cluster) return loseAll(state, now)

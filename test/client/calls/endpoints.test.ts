@@ -24,13 +24,14 @@ t.test('a client switches clusters when most endpoints report a new one, and rep
   const moves: string[] = []
   let restored: string[] = []
   const world = new VirtualEnvironment(({ endpoint }) => ({
-    ...released,
+    status: 204,
+    body: null,
     cluster: restored.includes(endpoint) ? 'restored' : 'ours',
   }))
   const options = resolveOptions({ endpoints, onTrouble })
   const operations = new Operations({ environment: world, options, onClusterChange: (cluster) => moves.push(cluster) })
   const use = async (): Promise<void> => {
-    for (let n = 0; n < 6; n++) await world.run(operations.release(heldGrant))
+    for (let n = 0; n < 6; n++) await world.run(operations.retireGroup('g'))
   }
   await use()
   restored = [a]
@@ -43,6 +44,39 @@ t.test('a client switches clusters when most endpoints report a new one, and rep
   restored = [a, b, c]
   await use()
   t.same(moves, ['restored'])
+})
+
+t.test('a write that a foreign node rejects moves on, and certainly had no effect there', async (t) => {
+  let foreign = [b]
+  const { world, operations } = start(({ endpoint }) =>
+    foreign.includes(endpoint)
+      ? { ...problem(421, 'wrong_cluster'), cluster: endpoint }
+      : { ...released, cluster: 'ours' },
+  )
+  for (let n = 0; n < 2; n++) await world.run(operations.release(heldGrant))
+  t.same(
+    world.sent.map(({ cluster }) => cluster),
+    [null, 'ours', 'ours'],
+  )
+  foreign = endpoints
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'unreachable', message: /another cluster/ })
+})
+
+t.test('a client follows a new cluster although a proxy strips the header with its ID', async (t) => {
+  const { world, operations } = start(
+    ({ cluster }) => {
+      if (cluster === 'old') return problem(421, 'wrong_cluster', { clusterId: 'new' })
+      return { status: 204, body: null, ...(cluster === null && { cluster: 'old' }) }
+    },
+    { endpoints: [a] },
+  )
+  for (let n = 0; n < 2; n++) await world.run(operations.retireGroup('g'))
+  t.same(
+    world.sent.map(({ cluster }) => cluster),
+    [null, 'old', 'new'],
+  )
+  await t.rejects(world.run(operations.release({ cluster: 'old', ...heldGrant })), { code: 'wrong_cluster' })
+  t.equal(world.sent.length, 3, 'an older node would execute the release, so it is not sent')
 })
 
 t.test('once a response names the leader, later calls go there', async (t) => {

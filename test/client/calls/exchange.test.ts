@@ -45,6 +45,14 @@ t.test('a response has a status, a JSON body, the cluster, the leader and the Re
   t.match(server.requests[0], /\r\n\r\n\{"ttlMs":1000\}$/)
 })
 
+t.test('a request names its cluster in a header, unless that is unknown', async (t) => {
+  const exchange = start(t)
+  const server = await startHostileServer(t, (socket) => void socket.write('HTTP/1.1 204 No Content\r\n\r\n'))
+  for (const cluster of ['0af3', null]) await exchange(server.url, { cluster })
+  t.match(server.requests[0], /\r\nholdfast-cluster: 0af3\r\n/)
+  t.notMatch(server.requests[1], /holdfast-cluster/)
+})
+
 t.test('a response that no node would send fails as bad_answer, with the right mayBeDone', async (t) => {
   const large = JSON.stringify({ text: 'x'.repeat(2 * 1024 * 1024) })
   const cases: Readonly<Record<string, { readonly says: string; readonly mayBeDone: boolean; readonly isCut?: true }>> =

@@ -32,3 +32,18 @@ t.test("when the user's thread reports a cluster change, all existing leases are
   const scene = new RenewalHarness({ cluster: 'ours' }).hold(1).take({ kind: 'moved', cluster: 'restored' })
   t.same(scene.lost, [1])
 })
+
+t.test("renewals name the cluster of the user's thread, even after they have reached another", async (t) => {
+  const scene = new RenewalHarness({ cluster: 'ours', endpoints: [a] })
+  scene.hold(1).pass(1000).respond({ cluster: 'theirs' })
+  // Behind a load balancer, the connection of the user's thread still leads to the first cluster.
+  scene.hold(2).pass(1000).respond({ cluster: 'theirs' })
+  t.same(scene.lost, [1, 2])
+  scene.hold(3).pass(1000).respond({ cluster: 'ours' })
+  t.match(scene.messages.at(-1), { kind: 'renewed', leases: [{ id: 3 }] })
+  scene.take({ kind: 'moved', cluster: 'theirs' }).hold(4).pass(1000)
+  t.same(
+    scene.sent.map(({ cluster }) => cluster),
+    ['ours', 'ours', 'ours', 'theirs'],
+  )
+})

@@ -11,17 +11,20 @@ export interface LossyProxy {
   readonly url: string
   /** Decides what happens to each chunk. A test can replace it at any time. */
   fate: (direction: 'request' | 'answer') => Fate
+  /** Closes all connections, and forwards later ones to this port. */
+  moveTo(port: number): void
 }
 
 /** Forwards to `port` on this machine. Everything is closed when the test ends. */
 export async function startLossyProxy(t: Test, port: number): Promise<LossyProxy> {
+  let target = port
   const sockets = new Set<Socket>()
   const keep = (socket: Socket): Socket => {
     sockets.add(socket)
     return socket.on('error', () => {}).on('close', () => sockets.delete(socket))
   }
   const server = createServer((client) => {
-    const node = keep(connect(port, '127.0.0.1'))
+    const node = keep(connect(target, '127.0.0.1'))
     keep(client)
     carry('request', { from: client, to: node })
     carry('answer', { from: node, to: client })
@@ -43,6 +46,10 @@ export async function startLossyProxy(t: Test, port: number): Promise<LossyProxy
   })
   const address = server.address()
   const own = typeof address === 'object' && address !== null ? address.port : 0
-  const proxy: LossyProxy = { url: `http://127.0.0.1:${own}`, fate: () => 'pass' }
+  const moveTo = (next: number): void => {
+    target = next
+    for (const socket of sockets) socket.destroy()
+  }
+  const proxy: LossyProxy = { url: `http://127.0.0.1:${own}`, fate: () => 'pass', moveTo }
   return proxy
 }
