@@ -31,19 +31,24 @@ t.test('acquire prints the token; renew and release take it', async (t) => {
   t.ok(await isFree(url, 'script'))
 })
 
-t.test('acquire and renew --json print the deadline, on the clock since boot', async (t) => {
-  const { out } = await holdfast(t, ['acquire', 'json', '--ttl', '10m', '--json'], here)
-  const granted = JSON.parse(out)
-  t.match(granted, { lock: 'json', token: Number, sequence: Number, ttlMs: 600_000 })
-  t.ok(granted.remainingMs > 0 && granted.remainingMs < 600_000)
-  const { out: renewed } = await holdfast(t, ['renew', 'json', String(granted.token), '--json', '--ttl', '20m'], here)
-  t.ok(JSON.parse(renewed).deadlineMs > granted.deadlineMs)
-  const { code, err } = await holdfast(t, ['acquire', 'json', '--wait', '0', '--json'], here)
-  t.equal(code, 113)
-  t.match(JSON.parse(err), {
-    error: { ending: 'not_acquired', code: 'lock_held', lock: 'json', holders: [{ token: granted.token }] },
-  })
-})
+t.test(
+  'acquire and renew --json print the deadline, on the clock since boot; --cluster names the issuer',
+  async (t) => {
+    const { out } = await holdfast(t, ['acquire', 'json', '--ttl', '10m', '--json'], here)
+    const granted = JSON.parse(out)
+    t.match(granted, { lock: 'json', token: Number, sequence: Number, ttlMs: 600_000 })
+    t.ok(granted.remainingMs > 0 && granted.remainingMs < 600_000)
+    const grant = ['json', String(granted.token), '--cluster']
+    t.match(await holdfast(t, ['release', ...grant, 'f'.repeat(32)], here), { code: 114, err: /another cluster/ })
+    const { out: renewed } = await holdfast(t, ['renew', ...grant, granted.cluster, '--json', '--ttl', '20m'], here)
+    t.ok(JSON.parse(renewed).deadlineMs > granted.deadlineMs)
+    const { code, err } = await holdfast(t, ['acquire', 'json', '--wait', '0', '--json'], here)
+    t.equal(code, 113)
+    t.match(JSON.parse(err), {
+      error: { ending: 'not_acquired', code: 'lock_held', lock: 'json', holders: [{ token: granted.token }] },
+    })
+  },
+)
 
 t.test('multiple clients hold a lock with --shared or --limit, and show prints their modes', async (t) => {
   const readers = [1, 2].map(() => holdfast(t, ['acquire', 'read', '--shared', '--ttl', '10m', '--json'], here))

@@ -74,7 +74,7 @@ const cli = [
   revert('acquire keeps a lock whose token it cannot print', {
     commit: 'bc8f652b',
     file: 'src/cli/commands/leases.ts',
-    edit: ['cluster.operations.release({ outcome, ...grant })', 'null'],
+    edit: ['cluster.operations.release({ outcome, ...issuer, ...grant })', 'null'],
     test: 'cli/run',
   }),
   revert('an interrupted CLI exits with a code instead of the signal', {

@@ -9,7 +9,7 @@ import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, failureOf } from '../common/failures.ts'
-import { count, duration, ownerOption, ttlOption, withExamples } from '../common/flags.ts'
+import { clusterOption, count, duration, ownerOption, ttlOption, withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import {
   alsoOption,
@@ -36,10 +36,12 @@ interface AcquireFlags extends ConnectionFlags, ModeFlags, RunOptions, HoldLimit
 }
 
 interface RenewFlags extends ConnectionFlags {
+  readonly cluster?: string
   readonly ttl?: number
 }
 
 interface ReleaseFlags extends ConnectionFlags {
+  readonly cluster?: string
   readonly failed: boolean
   readonly cause?: string
 }
@@ -74,6 +76,7 @@ export function addRenew(program: Command): void {
     .argument('<name>', 'lock name')
     .argument('<token>', 'fencing token printed by `holdfast acquire`', count({ min: 1 }))
     .addOption(new Option('--ttl <duration>', 'new TTL (default: unchanged)').argParser(duration({ minMs: 1000 })))
+    .addOption(clusterOption())
   withCluster(command, renew)
 }
 
@@ -92,6 +95,7 @@ export function addRelease(program: Command): void {
       false,
     )
     .option('--cause <text>', 'with --failed: why the attempt failed, for the history of the job')
+    .addOption(clusterOption())
   withCluster(command, (cluster, name: string, token: number, more: readonly string[], flags: ReleaseFlags) => {
     const others = parseGrants(more)
     return others.length === 0
@@ -121,16 +125,30 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
     const { token, mode, fence, sequence, ttlMs, validForMs, sentAt } = granted
     const attempt = granted.run === null ? {} : { run: granted.run.name, attempt: granted.run.attempt }
     const locks = [{ lock, token }, ...granted.others]
+    const issuer = { cluster: granted.cluster }
     const multiLock = flags.also === undefined ? {} : { locks }
     try {
       output.result(
-        { lock, token, mode, fence, sequence, ttlMs, ...multiLock, ...attempt, ...validity({ validForMs, sentAt }) },
+        {
+          lock,
+          token,
+          mode,
+          fence,
+          sequence,
+          ttlMs,
+          ...issuer,
+          ...multiLock,
+          ...attempt,
+          ...validity({ validForMs, sentAt }),
+        },
         () => locks.map((each) => String(each.token)),
       )
     } catch (error) {
       // The caller has no token with which to release the lock. A plain release would mark a run as done.
       const outcome = granted.run === null ? undefined : 'failed'
-      const releases = await Promise.allSettled(locks.map((grant) => cluster.operations.release({ outcome, ...grant })))
+      const releases = await Promise.allSettled(
+        locks.map((grant) => cluster.operations.release({ outcome, ...issuer, ...grant })),
+      )
       const fate = releases.every(({ status }) => status === 'fulfilled') ? 'was released' : 'expires after its TTL'
       throw new Failure('bad_file', `${failureOf(error).message}. The lock ${fate}`, { cause: error })
     }
@@ -143,21 +161,22 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
 
 async function renew(cluster: Cluster, lock: string, token: number, flags: RenewFlags): Promise<void> {
   const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl }
-  const renewed = validity(await cluster.operations.renewLock({ lock, token, ...ttl }))
+  const renewed = validity(await cluster.operations.renewLock({ lock, token, cluster: flags.cluster, ...ttl }))
   cluster.output.result({ lock, token, ...renewed }, () => [durationText(renewed.remainingMs)])
 }
 
 async function release(cluster: Cluster, lock: string, token: number, flags: ReleaseFlags): Promise<void> {
   const { failed, cause } = flags
   if (cause !== undefined && !failed) throw new Failure('usage', '--cause requires --failed. Nothing was sent')
-  await cluster.operations.release({ lock, token, outcome: failed ? 'failed' : undefined, cause })
+  const outcome = failed ? 'failed' : undefined
+  await cluster.operations.release({ lock, token, cluster: flags.cluster, outcome, cause })
   cluster.output.result({ lock, token, released: true }, () => [])
 }
 
 /** Releases multiple locks in one request. Fails if a token is stale, but still releases the other locks. */
 async function releaseAll(cluster: Cluster, locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<void> {
   if (flags.failed) throw new Failure('usage', '--failed cannot be used with multiple locks. Nothing was sent')
-  const confirm = await cluster.operations.releaseAll({ locks })
+  const confirm = await cluster.operations.releaseAll({ locks, cluster: flags.cluster })
   for (const grant of locks) confirm(grant)
   cluster.output.result({ locks, released: true }, () => [])
 }

@@ -59,6 +59,17 @@ export function ownerOption(): Option {
   ).argParser(plainText)
 }
 
+/** For commands that take a token. A cluster that has replaced the issuer may have given it to another holder. */
+export function clusterOption(): Option {
+  return new Option(
+    '--cluster <id>',
+    'fail unless the endpoints belong to this cluster, as printed by `holdfast acquire --json`',
+  ).argParser((text) => {
+    if (!/^[0-9a-f]{32}$/.test(text)) throw new InvalidArgumentError('Expected a cluster ID of 32 hexadecimal digits.')
+    return text
+  })
+}
+
 /** Parses a text value. Rejects `--`, which `--owner $NAME -- ls` would pass as the value if NAME is unset. */
 export function plainText(text: string): string {
   if (text === '--') throw new InvalidArgumentError('The value is missing.')
