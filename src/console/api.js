@@ -3,6 +3,13 @@ import { storedKey } from './access-key.js'
 
 const timeoutMs = 10_000
 
+/**
+ * The cluster that responded first. Every change names it, because a token or session ID on the page may belong to an
+ * unrelated holder in a cluster that has replaced it.
+ * @type {string | null}
+ */
+let cluster = null
+
 /** A failed API call. `code` is the API's error code, `unreachable` if no node responded, or `incomplete` if only some calls of an action succeeded. */
 export class ApiError extends Error {
   /** @param {{ code: string, detail: string, reason?: string }} problem */
@@ -28,14 +35,21 @@ export async function call(path, { method = 'GET', body, key, signal } = {}) {
   const response = await fetch(path, {
     method,
     cache: 'no-store',
-    headers: { ...headersFor(key), ...(body && { 'content-type': 'application/json' }) },
+    headers: {
+      ...headersFor(key),
+      ...(method !== 'GET' && cluster !== null && { 'holdfast-cluster': cluster }),
+      ...(body && { 'content-type': 'application/json' }),
+    },
     signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]),
     ...(body && { body: JSON.stringify(body) }),
   }).catch(() => null)
   if (response === null) throw new ApiError({ code: 'unreachable', detail: 'the node did not respond' })
+  cluster ??= response.headers.get('holdfast-cluster')
   if (response.status === 204) return null
   const content = await response.json().catch(() => null)
   if (response.ok && content !== null) return content
+  if (content?.code === 'wrong_cluster')
+    throw new ApiError({ code: content.code, detail: 'nothing was done: the cluster was replaced. Reload the page' })
   if (typeof content?.code === 'string') throw new ApiError(content)
   throw new ApiError({ code: 'unreachable', detail: `a proxy responded with status ${response.status}` })
 }

@@ -71,7 +71,9 @@ t.test('when two operators break the same lock, the second gets an error and the
     await first.getByRole('dialog').innerText(),
     /admin \(hanging\) loses billing\/stuck immediately.\s+admin \(patient\) is next in the queue/,
   )
+  const request = first.waitForRequest(/\/break$/)
   await confirm(first, 'it <b>hangs</b>')
+  t.match((await request).headers(), { 'holdfast-cluster': /^[0-9a-f]{32}$/ }, 'the request names the cluster')
   await second.getByText('Held by admin (patient)').waitFor()
   await confirm(second, 'me too')
   await second.getByText('the lock was already revoked or broken. Reason: it <b>hangs</b>').waitFor()
