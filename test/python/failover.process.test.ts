@@ -1,5 +1,7 @@
 // Tests the Python client while nodes lose responses or belong to another cluster.
 import t from 'tap'
+import { startReplacedCluster } from '../support/client/replaced-cluster.ts'
+import { acquire, get } from '../support/http/calling.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { startLossyProxy } from '../support/proxies/lossy-proxy.ts'
 import { free, inOrder, operatorAt, startPython } from './python.ts'
@@ -58,6 +60,25 @@ with report(): lock.check()`
   minority.resume()
   t.same(await minority.rest(), ['Unavailable unreachable', 'ok'])
   t.match(minority.log(), 'it belongs to cluster')
+})
+
+t.test('a release has no effect in a cluster that has replaced its own, but a new acquire succeeds', async (t) => {
+  const { url, current, replace } = await startReplacedCluster(t)
+  const source = `clock.stop()
+first, second = holdfast.Client(), holdfast.Client()
+lock = first.acquire("x")
+second.leader("x")
+input(f"{lock.token}\\n")
+with report(): lock.release()
+for client in (first, second):
+    with report(): client.acquire("y", wait=0).release()`
+  const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: url } })
+  const { token } = (await acquire(current, 'x', { ttlMs: 600_000 })).body
+  t.equal(await program.line(), String(token))
+  replace()
+  program.resume()
+  t.same(await program.rest(), ['LockLost lock_lost', 'ok', 'ok'])
+  t.match((await get(current, '/v1/locks/x')).body, { holders: [{ token }] })
 })
 
 t.test('a failed release is retried, with or without a second call', async (t) => {

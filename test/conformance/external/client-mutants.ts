@@ -109,11 +109,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'self._check_cluster(endpoint, cluster)',
     'pass',
   ]),
-  mutant('keeps its locks in a new cluster', 'replaced cluster', [
-    request,
-    'self._cluster = self._transport.router.cluster',
-    'pass',
-  ]),
+  mutant('keeps its locks in a new cluster', 'replaced cluster', [request, 'self.cluster = response.cluster', 'pass']),
   mutant('releases the lock of running work when it closes', 'closed', [
     request,
     'if self.holder is None or not self.is_taken:',

@@ -191,10 +191,10 @@ class BaseLock:
         metadata = with_value(self._request.fields.get("metadata"), value)
         # The revision keeps a delayed attempt from overwriting a later value.
         body = {"token": self.token, "metadata": metadata, "revision": next(self._revisions)}
+        path = f"{self._request.path}/proclaim"
+        call = Call("POST", path, body, {"token": self.token}, cluster=self._request.cluster)
         try:
-            self._client._call(
-                Call("POST", f"{self._request.path}/proclaim", body, {"token": self.token}), cancellation
-            )
+            self._client._call(call, cancellation)
         except LockLost as loss:
             self._request.lose(loss)
             self.check()

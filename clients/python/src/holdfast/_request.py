@@ -56,6 +56,8 @@ class Request:
         self.ttl: float = min(fields["ttlMs"], fields.get("maxHoldMs", math.inf)) / 1000
         # The node's response to the acquire. It is empty until the grant is ready to use.
         self.grant: Json = {}
+        # The cluster that issued the grant, if it is known.
+        self.cluster: str | None = None
         # Whether the caller has received the grant, and may therefore have started the work.
         self.is_taken = False
         # The thread or task whose block holds the lock; None for a lock that is released manually.
@@ -76,7 +78,6 @@ class Request:
         # Only the request's thread uses these.
         self._id = ""
         self._may_exist = False
-        self._cluster: str | None = None
         self._renew_at = math.inf
 
         # The condition protects the rest. It is reentrant, so that a signal handler can close the client.
@@ -226,7 +227,7 @@ class Request:
     def _current_loss(self) -> LockLost | None:
         with self._changed:
             if self._loss is None and self.grant and not self.is_finished():
-                if self._cluster not in (None, self._transport.router.cluster):
+                if self._transport.router.has_left(self.cluster):
                     self.lose(LockLost("the endpoints now belong to a different cluster"))
                 elif now() >= self._deadline - self._margin:
                     if self._hold_limit - self._deadline < self._margin:
@@ -309,7 +310,7 @@ class Request:
 
     def _accept(self, response: Response, until: float) -> None:
         grant = response.body
-        self._cluster = self._transport.router.cluster
+        self.cluster = response.cluster
         self._hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
         self._extend(response)
         if grant.get("mustConfirm"):
@@ -327,6 +328,7 @@ class Request:
             # A response that arrives after the deadline must not revive the lock.
             self._current_loss()
             self._deadline = min(self._hold_limit, response.sent_at + response.body["validForMs"] / 1000)
+        # This is the rule behind `renewInMs`, which older nodes omit.
         # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
         self._renew_at = max(self._deadline - self.ttl * 2 / 3, response.sent_at + self.ttl / 6)
         self._renewal_failure = ""
@@ -410,7 +412,8 @@ class Request:
             logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self.name, error)
 
     def _token_call(self, action: str, token: int, fields: Json | None = None) -> Call:
-        return Call("POST", f"{self.path}/{action}", {"token": token, **(fields or {})}, {"token": token})
+        body = {"token": token, **(fields or {})}
+        return Call("POST", f"{self.path}/{action}", body, {"token": token}, cluster=self.cluster)
 
     def _call(self, call: Call, until: float) -> Response:
         return self._transport.call(call, until=until, cancellation=self._finishing)

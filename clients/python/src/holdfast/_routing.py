@@ -67,6 +67,10 @@ class Router:
                 self._refresh_at = now() + _REFRESH_INTERVAL
             return is_due
 
+    def has_left(self, cluster: str | None) -> bool:
+        """Whether the client has switched from this cluster to another, which ends all its grants."""
+        return cluster is not None and self.cluster not in (None, cluster)
+
     def record_response(self, endpoint: Endpoint, *, cluster: str | None, members: str | None) -> None:
         """Learns from the headers of a response. Raises ValueError if the response must not be used."""
         with self._mutex:

@@ -1,6 +1,7 @@
 """Sends calls to the cluster over HTTP, and retries them at other nodes until one responds.
 
-Every call that the client makes is idempotent, so an attempt without a response can always be retried.
+Every call that the client makes is idempotent, so an attempt without a response can always be retried. Every
+write names its cluster, so a node of another cluster does not execute it.
 """
 
 import contextlib
@@ -15,7 +16,7 @@ from typing import Any
 
 from ._clock import backoff, now
 from ._connections import Cancellation, Connection, Pool
-from ._errors import Unavailable, logger, rejection
+from ._errors import LockLost, Unavailable, logger, rejection
 from ._routing import Router
 from ._settings import Credentials, Endpoint
 
@@ -53,6 +54,8 @@ class Call:
     expect: Mapping[str, object] = field(default_factory=dict)
     # How long a node may hold the call open before it responds.
     poll: float = 0
+    # For a call with a token: the cluster that issued it. Other calls follow the client to a new cluster.
+    cluster: str | None = None
     # The number of attempts that were sent, and may therefore have taken effect.
     sent: int = 0
 
@@ -64,6 +67,8 @@ class Response:
     # The time just before the attempt was sent. A lease counts from here.
     sent_at: float
     endpoint: Endpoint
+    # The cluster that executed the call, if it is known.
+    cluster: str | None
 
 
 @dataclass(frozen=True)
@@ -71,6 +76,7 @@ class _Attempt:
     pool: Pool
     connection: Connection
     headers: Mapping[str, str]
+    cluster: str | None
     sent_at: float
 
 
@@ -88,7 +94,10 @@ class Transport:
                 pool, rounds = self.router.current, failures // len(self.router.pools)
                 # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
                 patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
-                if response := exchange.attempt(pool, patience):
+                self._check_issuer(call)
+                response = exchange.attempt(pool, patience)
+                self._check_issuer(call)
+                if response:
                     if not _is_denial(response.body):
                         call.sent -= bool(exchange.denials)
                         return self._accept(response)
@@ -135,6 +144,11 @@ class Transport:
 
     def headers(self) -> dict[str, str]:
         return {"Holdfast-Api": "5", "User-Agent": "holdfast-python", **self._credentials.headers()}
+
+    def _check_issuer(self, call: Call) -> None:
+        """Ends a call about a grant of a replaced cluster. In the new one, its token may belong to another holder."""
+        if self.router.has_left(call.cluster):
+            raise LockLost("the endpoints now belong to a different cluster")
 
     def _accept(self, response: Response) -> Response:
         if self._warned_at is not None:
@@ -211,10 +225,14 @@ class _Exchange:
         call = self._call
         try:
             body = call.body(poll) if callable(call.body) else call.body
-            attempt = _Attempt(pool, connection, self._transport.headers(), sent_at=now())
+            headers = self._transport.headers()
+            cluster = call.cluster or (None if call.method == "GET" else self._transport.router.cluster)
+            attempt = _Attempt(pool, connection, headers, cluster, sent_at=now())
+            if cluster is not None:
+                headers = headers | {"Holdfast-Cluster": cluster}
             self._cancellation.check()
             call.sent += 1
-            connection.send(call.method, call.path, attempt.headers, b"" if body is None else json.dumps(body).encode())
+            connection.send(call.method, call.path, headers, b"" if body is None else json.dumps(body).encode())
         except BaseException:
             connection.close()
             raise
@@ -250,7 +268,14 @@ class _Exchange:
                 with reply:
                     body = _parse(reply.status, reply.read(_RESPONSE_BYTES_MAX), self._call.expect)
             cluster, members = reply.getheader("Holdfast-Cluster"), reply.getheader("Holdfast-Members")
+            if is_misdirected := body.get("code") == "wrong_cluster":
+                self._call.sent -= 1
+                # Some proxies strip the header. The ID from the body is sent back in one, so it must be plain text.
+                if cluster is None and str(body.get("clusterId", "")).isalnum():
+                    cluster = str(body["clusterId"])
             self._transport.router.record_response(pool.endpoint, cluster=cluster, members=members)
+            if is_misdirected:
+                raise ValueError(f"it belongs to cluster {cluster}, not to {attempt.cluster}")
         except _NETWORK_ERRORS as error:
             self._open.remove(attempt)
             connection.close()
@@ -270,7 +295,7 @@ class _Exchange:
             raise ValueError(f"{self.code}: {body.get('detail')}")
         if reply.status == 401 and attempt.headers != self._transport.headers():
             raise ValueError("the key was rotated during the call")
-        return Response(reply.status, body, attempt.sent_at, pool.endpoint)
+        return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster or attempt.cluster)
 
 
 def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json:

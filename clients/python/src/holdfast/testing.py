@@ -62,7 +62,7 @@ def lose_lock(holdfast_client: Client) -> Callable[[str], None]:
             pytest.fail(f"this process does not hold lock {name!r} on the node at holdfast_url")
         for request in requests:
             request.lose(LockLost("the test broke it", {"endedBy": "broken"}))
-            call = Call("POST", f"{request.path}/break", {"token": request.grant["token"]})
+            call = Call("POST", f"{request.path}/break", {"token": request.grant["token"]}, cluster=request.cluster)
             holdfast_client._call(call, holdfast_client._cancellation())
 
     return lose
