@@ -284,7 +284,7 @@ function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
     limit,
   } = body
   if (once === undefined) {
-    const stray = runFields.find((field) => body[field] !== undefined)
+    const stray = runFields.find((field) => (field === 'confirm' ? confirm : body[field] !== undefined))
     if (stray !== undefined) throw new InvalidRequest(stray, 'is allowed only with `once`')
     return null
   }

@@ -24,6 +24,11 @@ t.test('a run fails, completes at the second attempt, and is then rejected with 
   })
 })
 
+t.test('`confirm: false` needs no `once`, but `confirm: true` does', async (t) => {
+  t.match(await acquire(app, 'plain', { confirm: false }), { status: 200, body: { mustConfirm: undefined } })
+  t.match(await acquire(app, 'plain', { confirm: true }), { status: 400, body: { field: 'confirm' } })
+})
+
 t.test('a run that was given up can be forgotten, whatever its name', async (t) => {
   for (const run of ['a b+c&d=/%', '..', '__proto__', '\ufffd', '🎄'.repeat(32)]) {
     const asked = { once: run, maxAttempts: 1 }
