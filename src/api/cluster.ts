@@ -329,7 +329,7 @@ export const CanStopResponse = Type.Object({
   remaining: count('other voters that are ready and connected to one another; a majority of `voters`'),
 })
 export const Readiness = Type.Object({
-  ready: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
+  ready: Type.Unsafe<true>({ type: 'boolean', enum: [true], description: 'always true' }),
   refusing: Type.Optional(
     Type.String({ description: 'present while all nodes reject acquires and new sessions, with the reason' }),
   ),

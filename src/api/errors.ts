@@ -1,4 +1,4 @@
-// The error codes of the API, a closed set that programs can switch on. Each code's status, title and meaning are
+// The error codes of the API, which programs can switch on. Each code's status, title and meaning are
 // defined only here, and the OpenAPI document is generated from the same rows.
 
 export interface ErrorRow {

@@ -1,7 +1,7 @@
 // The wire contract as JSON schemas. They validate requests, serialize responses, produce the OpenAPI document, and
 // give the server, the client and the console their types. Rules that involve two fields are in src/service/operations.
 //
-// Generated clients send every `default`, so a field has one only if that value is valid beside all other fields.
+// The fields of a body state their defaults in their descriptions, because generators make a field with `default` required.
 export * from './cluster.ts'
 export * from './deadlocks.ts'
 export * from './events.ts'

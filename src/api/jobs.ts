@@ -45,10 +45,10 @@ export const onceFields = {
 }
 
 export const RunOutcome = oneOf(runOutcomes, {
-  default: 'done',
   description:
     'the outcome of the run, for a lock acquired with `once`; after `failed`, the next waiter makes another attempt; ' +
-    '`interrupted` is for an orderly shutdown, and uses no attempt up to ten times per run unless `maxAttempts` is 1',
+    '`interrupted` is for an orderly shutdown, and uses no attempt up to ten times per run unless `maxAttempts` is 1; ' +
+    'default `done`',
 })
 
 export const Cause = Type.String({

@@ -104,8 +104,7 @@ export const AcquireBody = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: limits.waitMaxMs,
-        default: 0,
-        description: `how long the request may wait in the queue; 0 tries once; without \`session\` or \`pollMs\` at most ${limits.callMaxMs}`,
+        description: `how long the request may wait in the queue; the default, 0, tries once; without \`session\` or \`pollMs\` at most ${limits.callMaxMs}`,
       }),
     ),
     pollMs: Type.Optional(
@@ -121,27 +120,26 @@ export const AcquireBody = Type.Object(
       Type.Integer({
         minimum: 0,
         maximum: limits.ttlMaxMs,
-        default: 0,
         description:
           'minimum hold time: the lock stays unavailable to others for this long after the grant, even if it is ' +
-          'released earlier',
+          'released earlier; default 0',
       }),
     ),
     maxHoldMs: Type.Optional(
       Type.Integer({
         minimum: 0,
         maximum: limits.ttlMaxMs,
-        default: 0,
         description:
-          'maximum hold time: the grant ends this long after it was made, regardless of renewals; 0 means no limit',
+          'maximum hold time: the grant ends this long after it was made, regardless of renewals; the default, 0, ' +
+          'means no limit',
       }),
     ),
     lockDelayMs: Type.Optional(
       Type.Integer({
         minimum: 0,
         maximum: limits.lockDelayMaxMs,
-        default: 0,
-        description: 'lock delay: how long the lock stays unavailable after a holder loses it without releasing it',
+        description:
+          'lock delay: how long the lock stays unavailable after a holder loses it without releasing it; default 0',
       }),
     ),
     ...onceFields,
@@ -271,7 +269,7 @@ export const BreakResponse = Type.Object({
 export const ReleaseResponse = Type.Object({
   lock: Type.String(),
   token: Token,
-  released: Type.Unsafe<true>({ type: 'boolean', enum: [true] }),
+  released: Type.Unsafe<true>({ type: 'boolean', enum: [true], description: 'always true' }),
   repeated: Type.Optional(
     Type.Boolean({
       description:

@@ -18,8 +18,9 @@ export const Problem = Type.Object(
     status: Type.Integer(),
     code: Type.Unsafe<ErrorCode>({
       type: 'string',
-      enum: errorCodes,
-      description: 'machine-readable error code from a closed set',
+      // With `enum`, a generated client could not read a problem whose code a later release added.
+      'x-extensible-enum': errorCodes,
+      description: 'machine-readable error code; a later release can add codes',
     }),
     detail: Type.String({ description: 'human-readable explanation' }),
     instance: Type.Optional(

@@ -52,7 +52,7 @@ export const CloseSessionQuery = Type.Object(
 )
 export const OpenSessionBody = Type.Object(
   {
-    ttlMs: Type.Optional(Type.Integer({ ...TtlMs, default: limits.ttlDefaultMs })),
+    ttlMs: Type.Optional(Type.Integer({ ...TtlMs, description: `the lease duration; default ${limits.ttlDefaultMs}` })),
     name: Type.Optional(Label),
     metadata: Type.Optional(Metadata),
     requestId: Type.Optional(RequestId),

@@ -34,6 +34,12 @@ const operations = Object.entries(document.paths).flatMap(([path, methods]) =>
   Object.entries(methods).map(([method, operation]) => ({ name: `${method.toUpperCase()} ${path}`, path, operation })),
 )
 
+/** The named schema of a JSON request body or response. */
+function schemaOf(message: object | undefined) {
+  const { $ref } = Object(message).content['application/json'].schema
+  return Object(document.components.schemas[$ref.split('/').at(-1)])
+}
+
 t.test('the OpenAPI document has exactly the routes of the API', (t) => {
   t.equal(document.openapi, '3.1.0')
   t.same(operations.map(({ name }) => name).sort(), [
@@ -116,8 +122,13 @@ t.test('every error code is documented, with its meaning, on a route that can re
       code,
     )
   }
-  const { Problem } = document.components.schemas
-  t.match(Problem, { properties: { code: { enum: errorCodes } } })
+  t.end()
+})
+
+t.test('the error codes are listed, but not as a closed enum', (t) => {
+  const { code } = Object(document.components.schemas['Problem']).properties
+  t.match(code, { type: 'string', 'x-extensible-enum': errorCodes })
+  t.equal(code.enum, undefined)
   t.end()
 })
 
@@ -185,12 +196,63 @@ t.test('every object has a name, and every integer has 64 bits', (t) => {
   t.end()
 })
 
-t.test('every example is valid, also with all documented defaults filled in', async (t) => {
+interface Field {
+  readonly type?: string | readonly string[]
+  readonly enum?: readonly unknown[]
+}
+
+/** The fields of all named schemas. */
+const fields = Object.entries(document.components.schemas).flatMap(([name, schema]) => {
+  const { properties, required = [] } = Object(schema)
+  return Object.entries<Field>(properties).map(([key, field]) => ({
+    path: `${name}.${key}`,
+    field,
+    isOptionalInput: name.endsWith('Request') && !required.includes(key),
+  }))
+})
+
+t.test('no field has a default, which would make it required in TypeScript', (t) => {
+  t.same(
+    fields.filter(({ field }) => 'default' in field).map(({ path }) => path),
+    [],
+  )
+  t.end()
+})
+
+t.test('no enum has booleans, which would not compile in Java', (t) => {
+  t.same(
+    fields.filter(({ field }) => field.enum?.some((value) => typeof value === 'boolean')).map(({ path }) => path),
+    [],
+  )
+  t.end()
+})
+
+t.test('an optional list or map of a request is nullable, so that Java does not send an empty one', (t) => {
+  const collections = fields.filter(
+    ({ field, isOptionalInput }) => isOptionalInput && /array|object/.test(String(field.type)),
+  )
+  t.ok(collections.some(({ path }) => path === 'SetIdentityRequest.hold'))
+  for (const { path, field } of collections) t.match(field.type, { 1: 'null' }, path)
+  t.end()
+})
+
+t.test('a 202 lacks a field that the 200 requires, so that a client cannot take it for a grant', (t) => {
+  const waiting = operations.filter(({ operation }) => '202' in operation.responses)
+  const missing = waiting.map(({ operation: { operationId, responses } }) => {
+    const [granted, queued] = [200, 202].map((status) => schemaOf(responses[status]))
+    return [operationId, granted.required.find((field: string) => !(field in queued.properties))]
+  })
+  t.same(Object.fromEntries(missing), { acquireLock: 'token', acquireLocks: 'locks' })
+  t.end()
+})
+
+t.test('every example is valid, also with null in its nullable fields', async (t) => {
   await using fresh = await startOneMember()
   for (const { name, path, operation } of operations.filter(({ operation }) => operation.requestBody !== undefined)) {
-    const { schema, examples } = Object(operation.requestBody).content['application/json']
-    const { properties } = Object(document.components.schemas[schema.$ref.split('/').at(-1)])
-    const defaults = Object.keys(properties).map((field) => [field, properties[field].default])
+    const { examples } = Object(operation.requestBody).content['application/json']
+    const { properties } = schemaOf(operation.requestBody)
+    const nullable = Object.keys(properties).filter((field) => [properties[field].type].flat().includes('null'))
+    const nulls = Object.fromEntries(nullable.map((field) => [field, null]))
     t.not(Object.keys(examples).length, 0, `${name} has an example`)
     for (const [title, { value }] of Object.entries<{ value: object }>(examples)) {
       const url = path.replaceAll(
@@ -199,7 +261,7 @@ t.test('every example is valid, also with all documented defaults filled in', as
       )
       // Waiting would only make the test slow.
       const noWait = 'waitMs' in value ? { waitMs: 1 } : {}
-      const { body } = await post(fresh.app, url, { ...Object.fromEntries(defaults), ...value, ...noWait })
+      const { body } = await post(fresh.app, url, { ...nulls, ...value, ...noWait })
       t.not(body['code'], 'invalid_request', `${name}, ${title}: ${String(body['detail'])}`)
     }
   }

@@ -129,8 +129,14 @@ interface ApiNode {
   readonly anyOf?: readonly ApiNode[]
   readonly oneOf?: readonly ApiNode[]
   readonly allOf?: readonly ApiNode[]
-  readonly enum?: readonly string[]
+  readonly enum?: readonly unknown[]
+  readonly 'x-extensible-enum'?: readonly string[]
   readonly const?: string
+}
+
+/** Only a string is a name. */
+function valuesOf(node: ApiNode): readonly string[] {
+  return (node.enum ?? node['x-extensible-enum'] ?? [node.const]).filter((value) => typeof value === 'string')
 }
 
 /** Routes, parameters, statuses, headers, fields and enum values of an OpenAPI document. References are followed. */
@@ -153,7 +159,7 @@ function apiNames(document: ApiNode): readonly string[] {
       ...Object.keys(node.headers ?? {}).map((header) => `header ${path} ${header.toLowerCase()}`),
       ...Object.entries(properties).flatMap(([key, field]) => named('field', `${path}.${key}`, field)),
       ...visit(`${path}[]`, node.items),
-      ...(node.const === undefined ? (node.enum ?? []) : [node.const]).map((value) => `value ${path} ${value}`),
+      ...valuesOf(node).map((value) => `value ${path} ${value}`),
       ...[...Object.values(content), node.schema, ...anyOf, ...oneOf, ...allOf].flatMap((part) => visit(path, part)),
     ]
   }

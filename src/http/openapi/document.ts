@@ -123,7 +123,7 @@ function completeOperation(operation: DocumentedOperation, schemas: NamedSchemas
   if (requestBody !== undefined && json !== undefined) {
     // A body is optional if all its fields are.
     requestBody.required = 'required' in json.schema
-    json.schema = schemas.add(json.schema, `${name}Request`)
+    json.schema = schemas.add(withNullableCollections(json.schema), `${name}Request`)
     json.examples = Object.fromEntries(
       Object.entries(bodyExamples[operationId] ?? {}).map(([key, value]) => [key, { value }]),
     )
@@ -142,6 +142,19 @@ interface JsonSchema {
   readonly [keyword: string]: unknown
 }
 
+/**
+ * A node takes an optional field that is null as absent. Unless the document says so, a Java client sends an empty list
+ * or map for a field that its caller did not set, so that `setIdentity` would remove the other permissions.
+ */
+function withNullableCollections(body: JsonSchema): JsonSchema {
+  const required = [body['required']].flat()
+  const fields = Object.entries(body.properties ?? {}).map(([name, field]) => {
+    const isCollection = field.type === 'array' || field.type === 'object'
+    return [name, isCollection && !required.includes(name) ? { ...field, type: [field.type, 'null'] } : field]
+  })
+  return { ...body, properties: Object.fromEntries(fields) }
+}
+
 class NamedSchemas {
   /** For `components.schemas`. */
   readonly byName: Record<string, JsonSchema> = {}
@@ -151,6 +164,8 @@ class NamedSchemas {
     const { type, title = name, description, properties, items, ...keywords } = schema
     const types = [type].flat()
     if (types.includes('integer')) return { ...schema, format: 'int64' }
+    // The Java code that openapi-generator writes for an enum of booleans does not compile.
+    if (type === 'boolean') return { type, ...(description !== undefined && { description }) }
     if (items !== undefined) return { ...schema, items: this.add(items, `${name}Item`) }
     if (properties === undefined) return schema
 

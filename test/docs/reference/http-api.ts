@@ -223,7 +223,11 @@ class Schemas {
       const inner = field.items ?? field.anyOf?.[0] ?? field
       const path = `${prefix}${name}${field.items === undefined ? '' : '[]'}.`
       return [
-        this.row(prefix + name, field, required.includes(name) ? ifRequired : ifOptional),
+        this.row(
+          prefix + name,
+          use === 'request' ? withoutNull(field) : field,
+          required.includes(name) ? ifRequired : ifOptional,
+        ),
         ...(this.sharedNameOf(inner) === undefined ? this.#rows(inner, use, path) : []),
       ]
     })
@@ -233,7 +237,6 @@ class Schemas {
     const shared = this.sharedNameOf(schema)
     if (shared !== undefined) return `[${shared}](#${anchorOf(shared)})`
     const { type = 'any', enum: values, anyOf, items } = this.#resolve(schema)
-    if (values !== undefined && values.length > enumValuesMax) return [type].flat().join(' or ')
     if (values !== undefined) return values.map((value) => code(JSON.stringify(value))).join(' or ')
     if (anyOf !== undefined) return anyOf.map((one) => this.#typeOf(one)).join(' or ')
     return items === undefined ? [type].flat().join(' or ') : `array of ${this.#typeOf(items)}`
@@ -244,8 +247,10 @@ class Schemas {
   }
 }
 
-/** Only the error codes are more, and they have their own page. */
-const enumValuesMax = 20
+/** The conventions say once that every optional field of a request may be null. */
+function withoutNull(field: Schema): Schema {
+  return typeof field.type === 'object' ? { ...field, type: field.type.filter((type) => type !== 'null') } : field
+}
 
 /** A literal path wins over a template, as in the router. */
 function routeOf({ method, path }: Example, routes: readonly Route[]): Route | undefined {
