@@ -49,7 +49,9 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  return [...pages, ...developerReference].filter((page) => !redisPages.includes(page)).flatMap(blocksOf)
+  const blocks = [...pages, ...developerReference].filter((page) => !redisPages.includes(page)).flatMap(blocksOf)
+  // test/generators runs the commands that generate clients.
+  return blocks.filter(({ text }) => !text.includes('openapi.json'))
 }
 
 /** Whether a block needs PostgreSQL or Redis. test/guards-real/docs.release.test.ts runs such blocks. */
