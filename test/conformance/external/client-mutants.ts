@@ -190,6 +190,10 @@ export const clientMutants: readonly ClientMutant[] = [
     'raise ValueError(f"it belongs to',
     'raise LockLost(f"it belongs to',
   ]),
+  ofExample('does not name the cluster of its grant', 'release in a replaced cluster', [
+    '{"Holdfast-Cluster": cluster}',
+    '{}',
+  ]),
   ofExample('makes request IDs from the name of the lock and a counter', 'two processes', [
     'secrets.token_hex(16)',
     'f"{sum(path.encode()):016}-{next(vars(Client._acquire).setdefault(path, itertools.count()))}"',

@@ -314,6 +314,20 @@ const clusters = {
       return failOver(cell, ({ gateway }) => (gateway.identity = 'foreign'))
     },
   },
+
+  'release in a replaced cluster': {
+    async play(cell) {
+      await cell.hold({ ttlMs: 600_000 })
+      moveTo(cell.link, 'foreign')
+      cell.channel.send({ command: 'return' })
+      while ((await cell.channel.next()).report !== 'settled');
+      await cell.assertHeld('the release must not free the lock that has the same token in the new cluster')
+      const next = cell.neighbor('next')
+      next.start()
+      await next.started()
+      await next.succeed()
+    },
+  },
 } satisfies Record<string, Fault>
 
 const requests = {
