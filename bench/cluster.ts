@@ -32,6 +32,8 @@ export const loopback: Network = async (ports) => ports
 
 export interface ClusterOptions {
   readonly build: Build
+  /** Where the nodes keep their data, which then outlives the cluster. By default a temporary directory is used. */
+  readonly directory: string
   readonly network: Network
   /** Extra command-line flags for every node. */
   readonly flags: readonly string[]
@@ -52,18 +54,28 @@ export interface ResourceUsage {
   readonly commands: number
 }
 
+interface DataDirectory {
+  readonly path: string
+  readonly isKept: boolean
+}
+
+type NodeArguments = (id: string, build?: Build) => string[]
+
 const probe = new URL('pause-probe.js', import.meta.url).href
 const startTimeoutMs = 120_000
 
 export class BenchCluster {
   readonly nodes: readonly Node[]
   readonly #directory: string
-  readonly #arguments: (id: string) => string[]
-  readonly #removeDirectory = (): void => rmSync(this.#directory, { recursive: true, force: true, maxRetries: 5 })
+  readonly #arguments: NodeArguments
+  readonly #removeDirectory: () => void
 
-  private constructor(nodes: readonly Node[], directory: string, arguments_: (id: string) => string[]) {
+  private constructor(nodes: readonly Node[], { path, isKept }: DataDirectory, arguments_: NodeArguments) {
     this.nodes = nodes
-    this.#directory = directory
+    this.#directory = path
+    this.#removeDirectory = () => {
+      if (!isKept) rmSync(path, { recursive: true, force: true, maxRetries: 5 })
+    }
     this.#arguments = arguments_
     // Registered now, so that it runs after the handlers that kill the nodes.
     process.once('exit', this.#removeDirectory)
@@ -71,7 +83,7 @@ export class BenchCluster {
 
   static async start(size: number, setup: Partial<ClusterOptions> = {}): Promise<BenchCluster> {
     const { build = thisBuild, flags = [], isProbed = false, servesRedis = false, advertisesHttps = false } = setup
-    const directory = mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
+    const directory = setup.directory ?? mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
     const ids = Array.from({ length: size }, (_, number) => `n${number + 1}`)
     const ports = await freePorts((servesRedis ? 4 : 2) * size)
     const advertised = await (setup.network ?? loopback)(ports.slice(0, size), ports)
@@ -79,10 +91,10 @@ export class BenchCluster {
     const httpPort = (id: string) => ports[size + ids.indexOf(id)] ?? 0
     const redisPort = (id: string) => ports[2 * size + ids.indexOf(id)]
     const sentinelPort = (id: string) => ports[3 * size + ids.indexOf(id)]
-    const arguments_ = (id: string) => [
+    const arguments_: NodeArguments = (id, ofBuild = build) => [
       ...(isProbed ? ['--expose-gc', '--import', probe] : []),
       ...(setup.preload === undefined ? [] : ['--import', setup.preload]),
-      compiledFile(build, 'main.js'),
+      compiledFile(ofBuild, 'main.js'),
       ...['--id', id, '--members', members, '--http', `127.0.0.1:${httpPort(id)}`],
       ...(setup.network === undefined ? [] : ['--peer-listen', `127.0.0.1:${ports[ids.indexOf(id)]}`]),
       ...(servesRedis ? ['--redis', `127.0.0.1:${redisPort(id)}`, '--sentinel', `127.0.0.1:${sentinelPort(id)}`] : []),
@@ -97,14 +109,14 @@ export class BenchCluster {
       directory: join(directory, id),
       process: startProcess(arguments_(id)),
     }))
-    const cluster = new BenchCluster(nodes, directory, arguments_)
+    const cluster = new BenchCluster(nodes, { path: directory, isKept: directory === setup.directory }, arguments_)
     await Promise.all(nodes.map((node) => cluster.ready(node)))
     return cluster
   }
 
-  /** Starts a killed node again. */
-  restart(node: Node): void {
-    node.process = startProcess(this.#arguments(node.id))
+  /** Starts a killed node again, by default with the cluster's build. */
+  restart(node: Node, build?: Build): void {
+    node.process = startProcess(this.#arguments(node.id, build))
   }
 
   /**

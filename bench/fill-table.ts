@@ -1,4 +1,5 @@
 // Fills a lock table over HTTP with day-long sessions and their locks, using many connections in parallel.
+import { randomUUID } from 'node:crypto'
 import { Transports } from '../src/client/calls/transport.ts'
 import { Connection } from './connection.ts'
 import type { Node } from './cluster.ts'
@@ -32,14 +33,18 @@ export function holdLocks(
   })
 }
 
-/** Acquires `count` locks over one multiplexed connection, for benchmarks that do not measure the filling itself. */
-export async function holdLocksQuickly({ http }: Node, sessions: readonly string[], count: number): Promise<void> {
+/** Like `holdLocks`, over one multiplexed connection, for benchmarks that do not measure the filling itself. */
+export async function holdLocksQuickly(
+  { http }: Node,
+  sessions: readonly string[],
+  range: { from: number; to: number },
+): Promise<void> {
   const exchanges = new Transports()
   const endpoint = `http://${http.host}:${http.port}`
-  let next = 0
+  let next = range.from
   const fill = async (): Promise<void> => {
-    for (let index = next++; index < count; index = next++) {
-      const body = { session: sessions[index % sessions.length], requestId: `r-${serial(index)}` }
+    for (let index = next++; index < range.to; index = next++) {
+      const body = { session: sessions[index % sessions.length], requestId: randomUUID() }
       const path = acquirePath(index)
       const response = await exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
       if (response.status !== 200) throw new Error(`${path}: ${JSON.stringify(response.body)}`)

@@ -11,7 +11,7 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, everyday); repeatable
+//                        allocations, everyday, restart); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -31,6 +31,7 @@ import { measureSlowLeader } from './peers/slow-leader.ts'
 import { publish } from './publish.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
+import { measureRestarts } from './restart.ts'
 import { measureSessions } from './sessions.ts'
 import type { Settings } from './settings.ts'
 import { judgeSoak, measureSoak } from './soak/soak.ts'
@@ -91,6 +92,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: 'a quiet cluster, a restart, one caller and plain HTTP, beside --build; --only quiet, restart or load',
     defaults: { rounds: 15, loadSeconds: 0.8, locks: 100_000 },
   },
+  restart: {
+    measure: measureRestarts,
+    about: "a follower's restart with each --build on the same data; --locks N, --keep DIR (reuse its cluster)",
+    defaults: { rounds: 5, locks: 100_000 },
+  },
   access: { measure: measureAccess, about: 'the overhead of TLS and access control' },
   sessions: { measure: measureSessions, about: 'idle sessions, each renewed separately; --sessions N' },
   listeners: { measure: measureListeners, about: 'the effect of 1,000 event listeners on throughput' },
@@ -130,7 +136,7 @@ const { values: flags, positionals } = readFlags(
       data: text,
       only: { type: 'string', default: '' },
       json: { type: 'string', default: '.bench.json' },
-      ...{ compare: text, from: text },
+      ...{ compare: text, from: text, keep: text },
       saved: { type: 'boolean', default: false },
       build: { type: 'string', multiple: true },
     },
@@ -173,6 +179,7 @@ const settings: Settings = {
   idleWarmUpSeconds: numberOf('idle-warm-up') ?? 180,
   locks: numberOf('locks') ?? defaults.locks,
   sessions: numberOf('sessions') ?? defaults.sessions,
+  keptDirectory: flags.keep ?? null,
   minutes: numberOf('minutes') ?? defaults.minutes,
   rate: numberOf('rate') ?? defaults.rate,
   trials: numberOf('trials') ?? defaults.trials,

@@ -62,7 +62,7 @@ async function measureHeld({ locks, sessions, loadSeconds }: MillionOptions, col
 
 async function measureMember({ locks, sessions }: MillionOptions, collector: Collector): Promise<void> {
   await using cluster = await BenchCluster.start(3)
-  await holdLocksQuickly(await cluster.leader(), await openSessions(cluster.nodes, sessions), locks)
+  await holdLocksQuickly(await cluster.leader(), await openSessions(cluster.nodes, sessions), { from: 0, to: locks })
   await measureAddedMember(cluster, collector)
 }
 
