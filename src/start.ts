@@ -13,7 +13,6 @@ import type { ConfigSource } from './base/config-source.ts'
 import { resolveListenAddress } from './base/dns-lookup.ts'
 import { ownRelease } from './base/version.ts'
 import { hashRecord, expiredKeyRanges } from './codec/record.ts'
-import { buildServer } from './http/server.ts'
 import type { App } from './http/server.ts'
 import { defaultLimits } from './lockfsm/state/state.ts'
 import { newestClusterVersion, since } from './lockfsm/state/version.ts'
@@ -47,7 +46,7 @@ import { readRestorable, resumeRestore, summaryOf, withPermissions } from './ser
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
-import { Service } from './service/service.ts'
+import type { Service } from './service/service.ts'
 import { BackupError } from './storage/backup-format.ts'
 import { FormatVersionError, LockedError } from './storage/damage.ts'
 import { BootstrapFile } from './storage/bootstrap-store.ts'
@@ -57,6 +56,7 @@ import type { DirectoryObserver } from './storage/directory-watcher.ts'
 import { openLevelLogStore } from './storage/level-log-store.ts'
 import { openLevelStateStore, wipeState } from './storage/level-state-store.ts'
 import { DamagedError } from './storage/log-store.ts'
+import { defaultPreloadOptions } from './storage/preload.ts'
 import { keepDataPrivate } from './storage/private-directory.ts'
 import { DamagedStateError } from './storage/state-store.ts'
 import type { StateStore } from './storage/state-store.ts'
@@ -117,7 +117,6 @@ export function start(): void {
   process.on('SIGUSR1', () => reloadFiles('SIGUSR1'))
   // A process cannot exit while a DNS lookup is pending. A short timeout limits that delay if a name server is down.
   process.env['RES_OPTIONS'] ??= 'timeout:1'
-  limitHeapGrowth()
   assemble().then((parts) => {
     running = parts
     if (stoppingSince > -Infinity) stop(parts)
@@ -143,8 +142,10 @@ async function assemble(): Promise<Process> {
   checkInitialMembers(config, record)
   if (httpTls !== null) recordCertifiedHost(httpTls, config, log)
   const isUpgrading = bootstrapStore.read() !== null && store.version < since.requireAccess
-  const { accessFile, audit } = await openAccess(config, log, isUpgrading)
   const { state, resetState } = await openResettableState(config, log)
+  // Another thread now reads a large checkpoint. The slowest modules are loaded only here, so that the two overlap.
+  const { Service } = await import('./service/service.ts')
+  const { accessFile, audit } = await openAccess(config, log, isUpgrading)
   const wire = await createTcpWire({
     listen: await peerListenAddress(config, log),
     frameBytesMax,
@@ -182,6 +183,7 @@ async function assemble(): Promise<Process> {
   const server = await serveHttp(service, config, httpTls)
   const redis = config.redis === null ? null : await serveRedis(config.redis, service, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
+  limitHeapGrowth()
   node.start(tuneForServing)
   notifySystemdWhenReady(
     () => node.replica?.fitness.canServeClients === true,
@@ -192,6 +194,7 @@ async function assemble(): Promise<Process> {
 }
 
 async function serveHttp(service: Service, config: Config, tls: TlsPort | null): Promise<App> {
+  const { buildServer } = await import('./http/server.ts')
   const server = await buildServer(service, { allowedOrigins: config.allowedOrigins, tls: tls ?? undefined })
   const listens = await resolveListenAddress(config.http)
   await server.listen(listens)
@@ -328,7 +331,11 @@ function observerOf(database: 'log' | 'state', config: Config, log: Log): Direct
 
 async function openResettableState(config: Config, log: Log): Promise<Pick<NodeDeps, 'state' | 'resetState'>> {
   const directory = join(config.dataDirectory, 'state')
-  const options = { rules: { hashRecord, expiredKeyRanges }, observer: observerOf('state', config, log) }
+  const options = {
+    rules: { hashRecord, expiredKeyRanges },
+    observer: observerOf('state', config, log),
+    preloading: defaultPreloadOptions,
+  }
   const reopen = async (): Promise<StateStore> => {
     await wipeState(directory)
     return openLevelStateStore(directory, options)
@@ -357,6 +364,7 @@ async function openResettableState(config: Config, log: Log): Promise<Pick<NodeD
 /** Reads the backup for a new cluster, and logs what the cluster takes over from it. */
 async function readRestore({ restore, restorePolicy, access }: Config, log: Log): Promise<Restorable | null> {
   if (restore === null) return null
+  limitHeapGrowth()
   const restored = await readRestorable(restore, await withPermissions(restorePolicy, access?.file))
   const { keptRuns, quarantineMs, quarantinedScopes, warnings } = summaryOf(restored)
   log.info({ keptRuns, quarantineMs, quarantinedScopes }, `restoring a backup of cluster ${restored.from}`)

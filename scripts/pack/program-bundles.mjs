@@ -91,7 +91,8 @@ async function bundleLibraries() {
 }
 
 function bundleNode() {
-  const options = { entryPoints: ['src/start.ts'], sourcemap: true, sourcesContent: false }
+  const entryPoints = { start: 'src/start.ts', 'preload-worker': 'src/storage/preload-worker.ts' }
+  const options = { entryPoints, sourcemap: true, sourcesContent: false }
   return bundleProgram('build/bundled/node', options, leaveOutPackages)
 }
 

@@ -117,12 +117,12 @@ function load(
 }
 
 function loadAs(
-  { host, state, limits, isStopped }: StartupDeps,
+  deps: StartupDeps,
   { checkpoint, log }: { readonly checkpoint: Checkpoint; readonly log: RaftLog },
   done: (error: Error | null, loaded: LoadedReplica | null) => void,
 ): void {
-  loadState(host, state, limits, (error, loaded) => {
-    if (isStopped()) return
+  loadState(deps, (error, loaded) => {
+    if (deps.isStopped()) return
     if (error !== null || loaded === null) return done(error, null)
     const { table, digestBuilder } = loaded
     const { configuration } = checkpoint

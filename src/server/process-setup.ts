@@ -21,11 +21,17 @@ const loadedRecordBytes = 1000
 
 /** The heap may reach this size without a full collection, because a lock table is being loaded. */
 let expectedHeapBytes = 0
+let collections: PerformanceObserver | null = null
 
-/** Makes V8 run a full collection whenever the heap has grown by `growthBytes`. Call at startup. */
+/**
+ * Makes V8 run a full collection whenever the heap has grown by `growthBytes`. Call before the heap fills, but after
+ * modules and threads have been loaded: once a flag has changed, V8 rejects the code cache of Node.js's own modules,
+ * and they take three times as long to load.
+ */
 export function limitHeapGrowth(): void {
   planNextCollection()
-  new PerformanceObserver(planNextCollection).observe({ entryTypes: ['gc'] })
+  collections ??= new PerformanceObserver(planNextCollection)
+  collections.observe({ entryTypes: ['gc'] })
 }
 
 /**

@@ -18,6 +18,8 @@ export type Batch = ReturnType<Database['batch']>
 export interface DatabaseOptions {
   /** Size of LevelDB's memtable, which is flushed to one table at a time. */
   readonly writeBufferBytes: number
+  /** Whether other threads may use the open database. They must close it before this thread does. Default: false. */
+  readonly isShared?: boolean
 }
 
 /**
@@ -65,6 +67,7 @@ export async function openDatabase(directory: string, options: DatabaseOptions):
     keyEncoding: 'buffer',
     valueEncoding: 'buffer',
     createIfMissing: false,
+    multithreading: options.isShared ?? false,
     // LevelDB maps its tables into memory: a million locks take 107 MiB, or 41 MiB compressed.
     compression: true,
     writeBufferSize: options.writeBufferBytes,

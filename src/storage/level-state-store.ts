@@ -22,6 +22,7 @@ import {
   releaseDirectory,
 } from './level-directory.ts'
 import { loadRecords } from './load-records.ts'
+import { type Preload, type PreloadOptions, startPreload } from './preload.ts'
 import {
   pointerKey,
   decodePointer,
@@ -36,6 +37,7 @@ import {
 import type {
   CheckpointWriter,
   InstallCheck,
+  LoadRecords,
   RecordRules,
   StateInstall,
   StateStore,
@@ -51,6 +53,8 @@ export interface LevelStateOptions {
   readonly rules: RecordRules
   readonly writeBufferBytes?: number
   readonly observer?: DirectoryObserver
+  /** Default: the store has no `preload`. */
+  readonly preloading?: PreloadOptions
 }
 
 const writeBufferBytesDefault = 32 * 1024 * 1024
@@ -64,19 +68,24 @@ const digestModulus = 2 ** 48
  */
 export async function openLevelStateStore(directory: string, options: LevelStateOptions): Promise<StateStore> {
   const path = resolve(directory)
-  const { rules, writeBufferBytes = writeBufferBytesDefault } = options
+  const { rules, preloading, writeBufferBytes = writeBufferBytesDefault } = options
   claimDirectory(path)
   try {
     await createDatabase(path, (newDirectory) => storeWriteCounter(newDirectory, noWrites))
     const seen = await readWriteCounter(path)
-    const database = await openDatabase(path, { writeBufferBytes })
+    const database = await openDatabase(path, { writeBufferBytes, isShared: preloading !== undefined })
     try {
       const opened = await readInitialState(path, database)
       const found = { batches: opened.current.batches, record: opened.encoded }
       checkWriteCounter(path, found, seen)
       if (found.batches > seen.batches) await storeWriteCounter(path, found)
       const watcher = await DirectoryWatcher.watch(path, database, options.observer)
-      return new LevelStateStore({ directory: path, database, rules }, watcher, opened)
+      const { generation, checkpoint } = opened.current
+      const preload =
+        preloading !== undefined && checkpoint !== null && checkpoint.records >= preloading.recordsMin
+          ? startPreload(preloading.file, { directory: path, generation, checkpoint })
+          : null
+      return new LevelStateStore({ directory: path, database, rules }, watcher, opened, preload)
     } catch (error) {
       await database.close()
       throw error
@@ -135,6 +144,7 @@ async function readInitialState(directory: string, database: Database): Promise<
 class LevelStateStore implements StateStore {
   readonly #source: { readonly directory: string; readonly database: Database; readonly rules: RecordRules }
   readonly #watcher: DirectoryWatcher
+  #preload: Preload | null
   #current: PointerRecord
   #encoded: Buffer | null
   readonly #countedBatches: number
@@ -153,9 +163,11 @@ class LevelStateStore implements StateStore {
     source: { directory: string; database: Database; rules: RecordRules },
     watcher: DirectoryWatcher,
     opened: InitialState,
+    preload: Preload | null,
   ) {
     this.#source = source
     this.#watcher = watcher
+    this.#preload = preload
     this.#current = opened.current
     this.#encoded = opened.encoded
     this.#countedBatches = opened.current.batches
@@ -172,6 +184,10 @@ class LevelStateStore implements StateStore {
 
   get nextGeneration(): number {
     return this.#lastGeneration + 1
+  }
+
+  get preload(): LoadRecords | undefined {
+    return this.#preload?.load
   }
 
   load(take: (records: readonly RecordBytes[]) => void, done: (error: Error | null) => void): void {
@@ -270,6 +286,7 @@ class LevelStateStore implements StateStore {
   /** Runs a write unless an earlier one failed, then calls `after`. Calls `done` asynchronously. */
   #work(run: () => Promise<void>, done: (error: Error | null) => void, after: () => void = () => {}): void {
     assert(this.#closing === null, 'a write to a state store that was closed')
+    this.#stopPreload()
     if (this.#failure !== null) {
       process.nextTick(done, this.#failure)
       return
@@ -284,6 +301,12 @@ class LevelStateStore implements StateStore {
         process.nextTick(done, this.#failure)
       })
     this.#working.add(working)
+  }
+
+  /** Call before a write, which outdates the thread's records, and before closing the database that it reads. */
+  #stopPreload(): void {
+    if (this.#preload !== null) this.#working.add(this.#preload.stop())
+    this.#preload = null
   }
 
   /** Writes the batch together with the pointer record that makes `stored` current. */
@@ -343,6 +366,7 @@ class LevelStateStore implements StateStore {
   }
 
   async #finish(): Promise<void> {
+    this.#stopPreload()
     await Promise.all(this.#working)
     try {
       // Update the write counter while we hold the lock, but not after a failed write, when the disk's content is

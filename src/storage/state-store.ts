@@ -4,7 +4,7 @@
 //
 // Unlike a damaged log, a damaged state is recoverable: the node wipes it and installs a snapshot.
 import type { Checkpoint } from '../codec/checkpoint.ts'
-import type { RecordBytes } from '../codec/record.ts'
+import type { LoadedRecordBytes, RecordBytes } from '../codec/record.ts'
 import { DamagedError } from './log-store.ts'
 
 export interface StoredState {
@@ -30,6 +30,12 @@ export interface KeyRange {
 /** `mismatch`: the received records do not match the checkpoint. This does not imply a damaged disk. */
 export type InstallCheck = 'sound' | 'mismatch'
 
+/** Passes records to `take` in chunks, and then calls `done` once. */
+export type LoadRecords = (
+  take: (records: readonly LoadedRecordBytes[]) => void,
+  done: (error: Error | null) => void,
+) => void
+
 export interface StateStore {
   /** The current generation and checkpoint, updated by every checkpoint and snapshot install. */
   readonly stored: StoredState
@@ -39,7 +45,12 @@ export interface StateStore {
    * Reads all unexpired records of the current generation, in chunks of a few milliseconds per turn of the event loop.
    * Damage or a wrong record count is a DamagedStateError.
    */
-  load(take: (records: readonly RecordBytes[]) => void, done: (error: Error | null) => void): void
+  readonly load: LoadRecords
+  /**
+   * A faster `load` for a large checkpoint, which another thread began to read when the store was opened. It works once,
+   * and only before the first write. If it fails, or its records are wrong, only `load` can tell whether they are damaged.
+   */
+  readonly preload?: LoadRecords | undefined
   /** Starts collecting a checkpoint, one at a time. Nothing is on disk before `commit`. */
   begin(): CheckpointWriter
   /** Opens a consistent view of the last checkpoint, unaffected by later writes. Null if there is no checkpoint. */

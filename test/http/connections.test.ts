@@ -1,9 +1,9 @@
 import { once } from 'node:events'
 import type { Socket } from 'node:net'
-import type { FastifyBaseLogger } from 'fastify'
 import t from 'tap'
 import type { Test } from 'tap'
 import { createLog } from '../../src/telemetry/log.ts'
+import type { Log } from '../../src/telemetry/log.ts'
 import { eventually, isProblem } from '../support/http/calling.ts'
 import { createNode, serve } from '../support/http/one-member.ts'
 import { connectTo, listen, open } from '../support/http/raw-connection.ts'
@@ -12,7 +12,7 @@ import { connectTo, listen, open } from '../support/http/raw-connection.ts'
 async function serveFull(t: Test) {
   const warnings: string[] = []
   const warn = (_: unknown, message: string) => warnings.push(message)
-  const log: FastifyBaseLogger = Object.assign(Object.create(createLog('n1', 'silent')), { warn })
+  const log: Log = Object.assign(Object.create(createLog('n1', 'silent')), { warn })
   const app = await serve(createNode(), log, 2)
   const port = await listen(app)
   const clients = [await open(port), await open(port)]

@@ -143,6 +143,21 @@ t.test('the Raft core and the lock table import no packages and no Node.js modul
   )
 })
 
+t.test(
+  'a node opens its stores, and starts the thread that reads them, before it loads its large packages',
+  async (t) => {
+    const loaded = new Set(['src/start.ts'])
+    for (const file of loaded) {
+      if (isIn(file, 'src')) for (const { target, isType } of importsOf(file)) if (!isType) loaded.add(target)
+    }
+    t.ok(loaded.has('level'))
+    t.same(
+      ['fastify', 'ajv', 'prom-client'].filter((name) => loaded.has(name)),
+      [],
+    )
+  },
+)
+
 t.test('the service layer does not import HTTP', async (t) => {
   const isHttp = ({ target }: { target: string }) => /fastify|^node:http/.test(target)
   t.same(

@@ -10,8 +10,9 @@ import { decodeRecord } from '../../codec/record.ts'
 import { beginLoading, finishLoading, loadRecord } from '../../lockfsm/checkpoint/load.ts'
 import type { LoadContext } from '../../lockfsm/checkpoint/load.ts'
 import type { Limits, LockState } from '../../lockfsm/state/state.ts'
+import { DamagedError } from '../../storage/log-store.ts'
 import type { StateStore } from '../../storage/state-store.ts'
-import type { RecordBytes } from '../../codec/record.ts'
+import type { LoadedRecordBytes } from '../../codec/record.ts'
 import type { Checkpoint } from '../../codec/checkpoint.ts'
 import { damagedState } from '../../storage/damage.ts'
 import type { Host } from '../host/host.ts'
@@ -40,7 +41,7 @@ export class StateLoader {
    * Loads one record. Throws FormatError if it is malformed, contradicts another, or has a cluster version that this
    * release does not support.
    */
-  add(bytes: RecordBytes): void {
+  add(bytes: LoadedRecordBytes): void {
     const record = decodeRecord(bytes)
     if (record.kind === 'counters' && record.version > newestClusterVersion)
       throw new FormatError(`a state of cluster version ${record.version}, which this release does not support`)
@@ -89,13 +90,36 @@ function asFormatError<T>(build: () => T): T {
   }
 }
 
-/** Loads the state on disk. If it does not match its checkpoint, the error is a DamagedStateError. */
-export function loadState(
-  host: Host,
-  store: StateStore,
-  limits: Limits,
-  done: (error: Error | null, loaded: LoadedState | null) => void,
-): void {
+export interface LoadStateDeps {
+  readonly host: Host
+  readonly state: Pick<StateStore, 'stored' | 'load' | 'preload'>
+  readonly limits: Limits
+  /** Whether the store is being closed and must no longer be used. */
+  readonly isStopped: () => boolean
+}
+
+type LoadCallback = (error: Error | null, loaded: LoadedState | null) => void
+
+/**
+ * Loads the state on disk. If it does not match its checkpoint, the error is a DamagedStateError. The node deletes a
+ * damaged state, so that verdict never rests on the store's `preload`: after any failure of it, the load starts over.
+ */
+export function loadState({ host, state, limits, isStopped }: LoadStateDeps, done: LoadCallback): void {
+  const { stored, preload } = state
+  if (preload === undefined) return buildTable(host, state, limits, done)
+  buildTable(host, { stored, load: preload }, limits, (error, loaded) => {
+    if (error === null || isStopped()) return done(error, loaded)
+    const details = { reason: error instanceof DamagedError ? error.finding : error.message }
+    host.report({
+      level: 'warn',
+      message: 'failed to load the state with a second thread: loading it without',
+      details,
+    })
+    buildTable(host, state, limits, done)
+  })
+}
+
+function buildTable(host: Host, store: Pick<StateStore, 'stored' | 'load'>, limits: Limits, done: LoadCallback): void {
   const { checkpoint } = store.stored
   if (checkpoint === null) return done(null, null)
   const loading = new StateLoader(host, limits, checkpoint)

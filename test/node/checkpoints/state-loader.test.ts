@@ -57,7 +57,9 @@ function loadFromDisk(
   settle()
   damage(disk)
   const results: { readonly error: Error | null; readonly loaded: LoadedState | null }[] = []
-  loadState(host, state, defaultLimits, (error, loaded) => results.push({ error, loaded }))
+  loadState({ host, state, limits: defaultLimits, isStopped: () => false }, (error, loaded) =>
+    results.push({ error, loaded }),
+  )
   settle()
   t.equal(results.length, 1, 'there is one result')
   return results[0]
