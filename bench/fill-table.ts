@@ -46,7 +46,9 @@ export async function holdLocksQuickly(
     for (let index = next++; index < range.to; index = next++) {
       const body = { session: sessions[index % sessions.length], requestId: randomUUID() }
       const path = acquirePath(index)
-      const response = await exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
+      const acquire = () => exchanges.exchange({ endpoint, method: 'POST', path, body, timeoutMs: 60_000 })
+      let response = await acquire()
+      for (let trial = 1; response.status === 503 && trial < 100; trial++) response = await seconds(0.1).then(acquire)
       if (response.status !== 200) throw new Error(`${path}: ${JSON.stringify(response.body)}`)
     }
   }

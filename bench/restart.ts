@@ -35,15 +35,12 @@ export async function measureRestarts(settings: Settings, collector: Collector):
   const directory = keptDirectory ?? mkdtempSync(join(tmpdir(), 'holdfast-bench-'))
   const options = { build: baseline, directory }
   const checkpointed = Math.max(0, locks - replayedLocks)
-  const opened = existsSync(join(directory, 'n1')) ? null : await fillCheckpoint(options, checkpointed)
+  if (!existsSync(join(directory, 'n1'))) await fillCheckpoint(options, checkpointed)
   await using cluster = await BenchCluster.start(3, options)
   // Registered after the handlers that kill the nodes.
   if (keptDirectory === null) process.once('exit', () => rmSync(directory, { recursive: true, maxRetries: 5 }))
-  const leader = await cluster.leader()
-  if (opened !== null) await holdLocksQuickly(leader, opened, { from: checkpointed, to: locks })
-  const held = await metric(leader, 'holdfast_held')
-  if (Math.abs(held - locks) > replayedLocks / 2) throw new Error(`${directory} has ${held} locks, not ${locks}`)
-  const follower = nodeAt('follower', leader, cluster.nodes)
+  await fillLog(cluster, { checkpointed, locks })
+  const follower = nodeAt('follower', await cluster.leader(), cluster.nodes)
   for (let round = 0; round < rounds; round++) {
     const results = await inTurn(builds, round, (build) =>
       collector.sample(build.name, locks / leastLocksPerSecond, () => measureRestart(cluster, follower, build)),
@@ -52,12 +49,11 @@ export async function measureRestarts(settings: Settings, collector: Collector):
   }
 }
 
-/** Acquires `locks` locks in a new cluster, and ends it when they are in every node's checkpoint. Returns the sessions. */
-async function fillCheckpoint(options: Partial<ClusterOptions>, locks: number): Promise<readonly string[]> {
+/** Acquires `locks` locks in a new cluster, and ends it when they are in every node's checkpoint. */
+async function fillCheckpoint(options: Partial<ClusterOptions>, locks: number): Promise<void> {
   await using cluster = await BenchCluster.start(3, { ...options, flags: ['--checkpoint-entries', '1'] })
   const leader = await cluster.leader()
-  const opened = await openSessions([leader], sessions)
-  await holdLocksQuickly(leader, opened, { from: 0, to: locks })
+  await holdLocksQuickly(leader, await openSessions([leader], sessions), { from: 0, to: locks })
   const filledAt = await metric(leader, 'holdfast_applied_index')
   for (const node of cluster.nodes) {
     while (!((await metric(node, 'holdfast_digest_index')) >= filledAt)) {
@@ -66,7 +62,22 @@ async function fillCheckpoint(options: Partial<ClusterOptions>, locks: number): 
       await seconds(settlingSeconds)
     }
   }
-  return opened
+}
+
+/** Acquires the locks after the checkpoint, unless a kept cluster has them. Each restart adds a lock for a while. */
+async function fillLog(
+  cluster: BenchCluster,
+  { checkpointed, locks }: { checkpointed: number; locks: number },
+): Promise<void> {
+  const leader = await cluster.leader()
+  const held = await metric(leader, 'holdfast_held')
+  const isAbout = (count: number): boolean => Math.abs(held - count) < replayedLocks / 2
+  if (isAbout(locks)) return
+  if (!isAbout(checkpointed)) throw new Error(`the kept cluster has ${held} locks instead of ${locks}`)
+  await holdLocksQuickly(leader, await openSessions([leader], sessions), {
+    from: Math.max(held, checkpointed),
+    to: locks,
+  })
 }
 
 /** Returns the lock's path. */
