@@ -58,7 +58,8 @@ export class Sentinel {
     const master = this.#master()
     const [sentinels, replicas] = [this.#otherSentinels(), master === null ? [] : this.#replicasOf(master)]
     const counts = { 'num-slaves': String(replicas.length), 'num-other-sentinels': String(sentinels.length) }
-    const describe = (as: string, address: Address): Reply => instance(as, address, { flags: 'master', ...counts })
+    const describe = (as: string, address: Address): Reply =>
+      instance(as, address, { flags: 'master', 'role-reported': 'master', ...counts })
     const acceptName = (): string => {
       if (name === undefined) throw wrongArity(`sentinel|${subcommand.toLowerCase()}`)
       return this.#remember(name, identity)
@@ -121,7 +122,7 @@ export class Sentinel {
       const address = addresses?.redis ?? null
       if (address === null || formatAddress(address) === formatAddress(master)) return []
       const flags = member === setup.self || peers.isConnected(member) ? 'slave' : 's_down,slave,disconnected'
-      return [instance(toBytes(formatAddress(address)), address, { flags, ...link })]
+      return [instance(toBytes(formatAddress(address)), address, { flags, 'role-reported': 'slave', ...link })]
     })
   }
 

@@ -65,7 +65,7 @@ export class RedisSession implements Handler {
     quit: { arity: [0, any], isPublic: true, isForSubscribers: true, run: (_, __, done) => done([ok], 'close') },
     ping: { arity: [0, 1], isForSubscribers: true, run: (session, [text], done) => done([session.#pong(text)]) },
     echo: { arity: [1, 1], run: (_, args, done) => done(args) },
-    info: { arity: [0, any], run: (session, _, done) => done([info(session.#port.mode)]) },
+    info: { arity: [0, any], run: (session, sections, done) => done([info(session.#port.mode, sections)]) },
     client: { arity: [1, any], run: (session, args, done) => done([session.#client(args)]) },
     subscribe: subscription(1, (session, names) => session.#subscriptions.add('subscribe', names)),
     psubscribe: subscription(1, (session, names) => session.#subscriptions.add('psubscribe', names)),
@@ -258,12 +258,17 @@ function label(text: string): string | null {
 }
 
 /** Every node accepts writes, so each one reports that it is a master. */
-function info(mode: PortCommands['mode']): string {
-  const lines = [
-    ['# Server', `redis_version:${redisVersion}`, `redis_mode:${mode}`, `holdfast_version:${ownRelease}`],
-    ['# Persistence', 'loading:0'],
-    ['# Replication', 'role:master', 'connected_slaves:0'],
-    ['# Cluster', 'cluster_enabled:0'],
-  ]
-  return lines.map((section) => `${section.join('\r\n')}\r\n`).join('\r\n')
+function info(mode: PortCommands['mode'], names: readonly string[]): string {
+  const sections = [
+    ['Server', `redis_version:${redisVersion}`, `redis_mode:${mode}`, `holdfast_version:${ownRelease}`],
+    ['Persistence', 'loading:0'],
+    ['Replication', 'role:master', 'connected_slaves:0'],
+    ['Cluster', 'cluster_enabled:0'],
+  ] as const
+  const wanted = new Set(names.map((name) => name.toLowerCase()))
+  const wantsAll = wanted.size === 0 || ['default', 'all', 'everything'].some((name) => wanted.has(name))
+  return sections
+    .filter(([title]) => wantsAll || wanted.has(title.toLowerCase()))
+    .map((lines) => `# ${lines.join('\r\n')}\r\n`)
+    .join('\r\n')
 }

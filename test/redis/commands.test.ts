@@ -316,6 +316,21 @@ t.test('HELLO chooses the protocol, and a RESP2 subscriber only listens', async 
   t.match(await client.send('SUBSCRIBE', ...Array.from({ length: 64 }, (_, n) => n)), /^-ERR .* 64 subscriptions/)
 })
 
+t.test('INFO returns the sections that the client asks for', async (t) => {
+  const { send } = await open()
+  const titles = async (...names: string[]) => (await send('INFO', ...names)).match(/(?<=# )\w+/g) ?? []
+  t.same(await titles('cluster', 'SERVER'), ['Server', 'Cluster'])
+  t.equal(await send('INFO', 'keyspace'), '$0')
+  for (const names of [[], ['default'], ['all'], ['everything']])
+    t.same(await titles(...names), ['Server', 'Persistence', 'Replication', 'Cluster'])
+})
+
+t.test('a sentinel reports the role of the master, by which Spring Data Redis recognizes it', async (t) => {
+  const { node, port, openSentinel } = await startRedis(t)
+  Object.assign(node.setup, { redisAddresses: { redis: { host: '127.0.0.1', port }, sentinel: null } })
+  t.match(await (await openSentinel()).send('SENTINEL', 'master', 'holdfast'), /role-reported \$6 master/)
+})
+
 t.test('with a flag, keys need a TTL by the end of their script', async (t) => {
   const client = await (await startRedis(t, { requiresKeyTtl: true })).open()
   t.match(await client.send('SETNX', 'k', 'v'), /^-ERR ttl: is required/)
