@@ -163,9 +163,9 @@ export const suites = [
         'php-illuminate-container',
         'php-dragonmantank-cron-expression',
         'ruby-redis',
-        'golang-go',
-        'golang-gopkg-redis.v5-dev',
       ]),
+      goModules('test/redis/packages'),
+      mavenPackages('holdfast-redis-java', 'test/redis/packages/pom.xml'),
     ],
   },
   {

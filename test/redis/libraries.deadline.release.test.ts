@@ -1,23 +1,22 @@
-// Runs the programs of the manual's Redis pages, with unmodified libraries and their real timeouts, against one cluster of
+// Runs the programs of the Redis guide, with unmodified libraries and their real timeouts, against one cluster of
 // three real nodes.
 import assert from 'node:assert/strict'
 import { Redis } from 'ioredis'
 import t from 'tap'
-import type { Test } from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { call } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import type { ClusterNode } from '../support/processes/process-cluster.ts'
 import { openRaw } from './in-process.ts'
 import type { RawClient } from './in-process.ts'
+import { sourceOf } from './programs.ts'
 import type { Program } from './programs.ts'
 import { prepareRedisCluster } from './real-cluster.ts'
 
 t.setTimeout(300_000)
 
-const { cluster, redisPort, sentinelPort, start, run, startHolder } = await prepareRedisCluster(t)
+const { cluster, redisPort, sentinelPort, start, settled, polled, run, startHolder } = await prepareRedisCluster(t)
 // With an empty build cache, compiling the library can take longer than the lease of the holder before it.
-await run(t, { language: 'go', text: 'package main\nimport _ "gopkg.in/redis.v5"\nfunc main() {}' }).ended
+await run(t, { language: 'go', text: sourceOf('libraries.go').replace('func main', 'func main() {}\nfunc _') }).ended
 for (const node of cluster.nodes) start(node)
 const native = new LockClient({ endpoints: cluster.nodes.map(({ url }) => url), onTrouble: () => {} })
 t.teardown(() => native.close())
@@ -32,33 +31,10 @@ const withSentinel = [
   'current django-redis',
   'node-redlock',
   'redis-rb',
-  'go-redis',
+  'redsync',
 ]
 
 const tokenOf = async (lock: string) => (await native.inspect(lock)).holders[0]?.token
-const addressOf = (node: ClusterNode) => new RegExp(`^\\*2 \\$9 127.0.0.1 \\$\\d ${redisPort(node)}$`)
-
-/** Waits until the nodes have answered several more commands on keys, so that a polling client has been rejected. */
-async function polled(): Promise<void> {
-  const total = async () => {
-    const pages = await Promise.all(cluster.nodes.map(({ url }) => call(`${url}/metrics`, { method: 'GET' })))
-    const counts = pages.flatMap(({ text }) => [...text.matchAll(/^\w+_total\{.*"key_transaction".*\} (\d+)$/gm)])
-    return counts.reduce((sum, [, value]) => sum + Number(value), 0)
-  }
-  const before = await total()
-  await until('a client has polled', async () => (await total()) >= before + 3, 100)
-}
-
-/** Waits until every node is ready and its sentinel names the leader, and returns the leader. */
-async function settled(t: Test): Promise<ClusterNode> {
-  await Promise.all(cluster.nodes.map((node) => node.ready()))
-  const sentinels = await Promise.all(cluster.nodes.map((node) => openRaw(t, sentinelPort(node))))
-  return until('all sentinels name the leader', async () => {
-    const leader = await cluster.leader()
-    const replies = await Promise.all(sentinels.map(({ send }) => send('SENTINEL', 'get-master-addr-by-name', 'any')))
-    return replies.every((reply) => addressOf(leader).test(reply)) && leader
-  })
-}
 
 /** Reads the announcements that lead from one master to another, through any leaders that were elected in between. */
 async function followSwitches(subscriber: RawClient, from: ClusterNode, to: ClusterNode): Promise<void> {

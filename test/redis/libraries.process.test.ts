@@ -1,4 +1,4 @@
-// Runs the Node.js programs of the manual's Redis pages against a node whose Redis port ignores stalls.
+// Runs the Node.js programs of the Redis guide against a node whose Redis port ignores stalls.
 // libraries.deadline.release.test.ts adds the other languages, and failovers.
 import t from 'tap'
 import { until } from '../support/processes/process-cluster.ts'

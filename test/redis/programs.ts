@@ -1,15 +1,21 @@
-// Runs the programs of the manual's Redis pages.
+// Runs the programs of the manual's Redis guide.
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
-import { redisPages } from '../support/docs/pages.ts'
+import { redisGuide } from '../support/docs/pages.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
-/** Debian's Python and Go match Debian's libraries, unlike others in PATH. `currentPython` has the libraries of conda-forge. */
+const packages = join(root, 'test/redis/packages')
+const jars = join(root, 'node_modules/.cache/holdfast-redis-java/*')
+/** Optimizing go-redis would take most of a minute. */
+const goFlags = `-gcflags='github.com/redis/...=-N -l'`
+const javaFlags = '-XX:TieredStopAtLevel=1 -Xshare:auto -XX:+UseSerialGC -XX:-UsePerfData'
+
+/** Debian's Python matches Debian's libraries, unlike others in PATH. `currentPython` has the libraries of conda-forge. */
 const interpreters = {
   sh: ['bash', '-ec'],
   js: [process.execPath, '--input-type=module', '-e'],
@@ -17,12 +23,18 @@ const interpreters = {
   currentPython: [join(root, 'node_modules/.cache/holdfast-python/redis/bin/python'), '-u', '-c'],
   php: ['php', '-d', 'error_reporting=E_ALL&~E_DEPRECATED', '-r'],
   ruby: ['ruby', '-e', '$stdout.sync = true', '-e'],
-  // Go compiles only files. Debian installs its libraries for GOPATH mode.
+  // Go and Java compile only files.
   go: [
     'bash',
     '-ec',
-    `cd "$(mktemp -d)"; echo "$0" > main.go; GO111MODULE=off GOPATH=/usr/share/gocode CGO_ENABLED=0 GOROOT= /usr/bin/go build -o main
+    `cd "$(mktemp -d)"; echo "$0" > main.go; CGO_ENABLED=0 go -C '${packages}' build ${goFlags} -o "$PWD/main" "$PWD/main.go"
      exec 3< main; rm -r "$PWD"; exec /proc/self/fd/3`,
+  ],
+  java: [
+    'bash',
+    '-ec',
+    `file=$(mktemp); echo "$0" > "$file"; exec 3< "$file"; rm "$file"
+     exec java ${javaFlags} --source 17 -cp '${jars}' /proc/self/fd/3`,
   ],
 } as const
 
@@ -31,15 +43,27 @@ export interface Program {
   readonly text: string
 }
 
-/** Returns the programs directly below a heading of the Redis pages. */
+/** Returns the programs directly below a heading of the Redis guide. */
 export function programsBelow(heading: string): readonly [Program, ...Program[]] {
-  const sections = redisPages.flatMap((page) => readFileSync(join(root, page), 'utf8').split(/^#{2,} /m))
-  const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  const [first, ...others] = [...section.matchAll(/^```(sh|js|python|php|ruby|go)\n(?:<\?php\n)?(.*?)^```$/gms)].map(
-    ([, language, text]) => ({ language, text }) as Program,
+  const guide = readFileSync(join(root, redisGuide), 'utf8')
+  const section = guide.split(/^#{2,} /m).find((text) => text.startsWith(`${heading}\n`)) ?? ''
+  const blocks = [...section.matchAll(/^```(sh|js|python|php|ruby|go|java)\n(?:<\?php\n)?(.*?)^```$/gms)]
+  const [first, ...others] = blocks.map(
+    ([, language, text = '']) =>
+      ({ language, text: language === 'java' ? inApplication(text, guide) : text }) as Program,
   )
-  if (first === undefined) throw new Error(`no Redis page has a program below "${heading}"`)
+  if (first === undefined) throw new Error(`the Redis guide has no program below "${heading}"`)
   return [first, ...others]
+}
+
+/** Completes a Java class of the guide with its imports, and with a Spring Boot application that has the guide's properties. */
+function inApplication(text: string, guide: string): string {
+  const [, properties = ''] = /^```properties\n(.*?)^```$/ms.exec(guide) ?? []
+  return sourceOf('Application.java').replace('PROPERTIES', properties) + text
+}
+
+export function sourceOf(file: string): string {
+  return readFileSync(join(packages, file), 'utf8')
 }
 
 const readLine = {
@@ -50,6 +74,7 @@ const readLine = {
   php: 'fgets(STDIN);',
   ruby: '$stdin.gets',
   go: 'fmt.Scanln()',
+  java: 'Application.readLine();',
 }
 
 /** Returns the port of a test for the documented port of the node with this number. */

@@ -23,8 +23,8 @@ export function blocksOf(page: string): readonly Block[] {
   }))
 }
 
-/** test/redis runs the programs of these pages, which need Redis libraries. */
-export const redisPages = ['docs/guides/redis.md', 'docs/reference/redis-libraries.md']
+/** test/redis runs the programs of this page, which need Redis libraries. */
+export const redisGuide = 'docs/guides/redis.md'
 
 /** The reference pages that continue a guide for developers. */
 const developerReference = [
@@ -49,7 +49,7 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  const blocks = [...pages, ...developerReference].filter((page) => !redisPages.includes(page)).flatMap(blocksOf)
+  const blocks = [...pages, ...developerReference].filter((page) => page !== redisGuide).flatMap(blocksOf)
   // test/generators runs the commands that generate clients.
   return blocks.filter(({ text }) => !text.includes('openapi.json'))
 }
