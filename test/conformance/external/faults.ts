@@ -278,7 +278,7 @@ const responses = {
         (key === 'token' || key === 'fence') && typeof value === 'number' ? value + by : value
       gateway.editResponse = shift(offset)
       gateway.editRequest = shift(-offset)
-      cell.start({ ttlMs: shortTtlMs })
+      cell.start()
       await cell.started()
       await cell.until('the lock is renewed', () => gateway.callsTo('renew').length > 0)
       const [holder] = (await cell.inspect()).holders
@@ -295,8 +295,8 @@ const responses = {
         if (key === 'renewInMs') return undefined
         return typeof value === 'object' && value !== null && 'token' in value ? { addedLater: [{}], ...value } : value
       }
-      await cell.hold({ ttlMs: shortTtlMs })
-      await cell.keepFor(shortTtlMs + 1000)
+      await cell.hold()
+      await cell.keepFor(ttlMs + 1000)
     },
   },
 } satisfies Record<string, Fault>
@@ -428,8 +428,8 @@ async function failEachCall(cell: Cell, replies: readonly Reply[]): Promise<void
   const { gateway } = cell.link
   gateway.intercept = ({ verb }) =>
     ['acquire', 'renew', 'release'].includes(verb) ? replies[gateway.callsTo(verb).length - 1] : undefined
-  await cell.hold({ ttlMs: shortTtlMs })
-  await cell.keepFor(shortTtlMs + 1000)
+  await cell.hold()
+  await cell.keepFor(ttlMs + 1000)
   await cell.assertFate('released')
 }
 
@@ -442,8 +442,8 @@ async function rejectRenewals(cell: Cell, reply: Reply): Promise<void> {
     rejected++
     return reply
   }
-  await cell.hold({ ttlMs: shortTtlMs })
-  await cell.keepFor(shortTtlMs + 1000)
+  await cell.hold()
+  await cell.keepFor(ttlMs + 1000)
   assert(rejected <= 30, `the client sent ${rejected} renewals in three seconds, and must back off`)
 }
 
