@@ -126,9 +126,15 @@ const network = {
   'slow cluster': {
     async play(cell) {
       await cell.hold()
+      // The delay begins after a renewal, so that it does not add to the time in which a client starts its threads.
+      await cell.heldFor(ttlMs / 4)
+      await cell.until('the lock is renewed', () =>
+        cell.link.gateway.callsTo('renew').some((call) => 'response' in call),
+      )
       const before = cell.link.connections
+      cell.link.closeConnections()
       cell.link.responseDelayMs = ttlMs / 4
-      await cell.heldFor(ttlMs + 1000)
+      await cell.heldForAnother(ttlMs + 1000)
       cell.link.responseDelayMs = 0
       const opened = cell.link.connections - before
       assert(opened <= 20, `the client opened ${opened} connections for about three renewals`)
@@ -285,7 +291,7 @@ const responses = {
       assert.equal(cell.token - offset, holder?.token, 'the work gets the exact token')
       await cell.succeed()
       assert.deepEqual((await cell.inspect()).holders, [])
-      for (const { body } of gateway.callsTo('renew')) assert.equal(body['token'], holder?.token)
+      for (const { body } of gateway.calls) if ('token' in body) assert.equal(body['token'], holder?.token)
     },
   },
 
