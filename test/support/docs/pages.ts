@@ -34,7 +34,6 @@ const developerReference = [
   'jobs',
   'node-client',
   'partitions',
-  'pauses',
   'redis',
   'revocation',
   'run',
