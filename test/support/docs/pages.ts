@@ -35,7 +35,6 @@ const developerReference = [
   'node-client',
   'partitions',
   'redis',
-  'revocation',
   'run',
   'testing',
 ].map((name) => `docs/reference/${name}.md`)
