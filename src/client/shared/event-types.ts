@@ -1,4 +1,4 @@
-// The public types of `watch` and `observe`. docs/reference/events.md describes when each event occurs.
+// The public types of `watch` and `observe`. docs/guides/events.md describes when each event occurs.
 import type { EndedBy, HolderEventType, WaiterEventType } from '../../base/enums.ts'
 import type { Holder, UntypedMetadata, Waiter } from './status-types.ts'
 

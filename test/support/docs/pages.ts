@@ -28,7 +28,6 @@ export const redisGuide = 'docs/guides/redis.md'
 
 /** The reference pages that continue a guide for developers. */
 const developerReference = [
-  'events',
   'guards',
   'instrumentation',
   'jobs',
