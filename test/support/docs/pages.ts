@@ -32,7 +32,6 @@ const developerReference = [
   'instrumentation',
   'jobs',
   'node-client',
-  'partitions',
   'redis',
   'run',
   'testing',
