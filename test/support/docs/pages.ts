@@ -30,7 +30,6 @@ export const redisGuide = 'docs/guides/redis.md'
 const developerReference = [
   'guards',
   'instrumentation',
-  'jobs',
   'node-client',
   'redis',
   'run',
