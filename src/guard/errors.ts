@@ -44,7 +44,10 @@ export class GuardError extends Error {
   override readonly name = 'GuardError'
   readonly code: GuardErrorCode
   readonly details: GuardErrorDetails
-  /** The HTTP status, under the name that Fastify and Express look for. */
+  /**
+   * The HTTP status, under the name that Fastify and Express look for: 412 for `token_stale`, 428 for `token_required`,
+   * 400 for `invalid_token`, 503 for `memory_full`, and otherwise 500.
+   */
   readonly statusCode: number
 
   constructor(code: GuardErrorCode, message: string, options: { details?: GuardErrorDetails; cause?: unknown } = {}) {

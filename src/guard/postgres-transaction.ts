@@ -26,7 +26,7 @@ export interface GuardedTransaction extends Fence {
   /**
    * The server aborts the transaction if the client sends no statement, or reads no results, for this many
    * milliseconds. Otherwise a former holder paused mid-transaction would block the next holder. 0 disables it. Default:
-   * 10,000.
+   * 10,000. Unread results are detected only over TCP, and with a Linux server.
    */
   readonly idleMs?: number | undefined
 }
@@ -38,6 +38,10 @@ const idleMaxMs = 2_147_483_647
  * calling `work`. `database` is a single connection, or a pool of `pg`, pg-promise or TypeORM from which the guard takes
  * one. `work` must send all its queries through the connection that it receives, and must not use BEGIN, COMMIT or
  * ROLLBACK.
+ *
+ * The connection must not be in a transaction already. Any other object with a `query` method must be a single
+ * connection. The guard probes it, which can take 200 ms behind PgBouncer. The probe misses a pool with only one
+ * available connection, and a rollback can then undo unrelated writes.
  *
  * If `work` rejects, the transaction is rolled back and the error is rethrown. After a serialization failure (40001) or
  * a deadlock (40P01), retry the whole call. If the connection breaks during COMMIT, the outcome is unknown, and the
