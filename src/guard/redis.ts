@@ -1,6 +1,6 @@
 // The fencing guard for Redis. One script compares the token, records it and runs the guarded commands, so a former
 // holder's write cannot be applied after a newer holder's. The guard is only as durable as the Redis server;
-// docs/reference/guards.md lists the required settings.
+// docs/guides/fencing.md lists the required settings.
 //
 // Redis errors pass through unchanged, except those raised by the guard's script.
 import { checkFenceOptions, invalidOption } from './arguments.ts'
@@ -54,7 +54,8 @@ export async function guardedSet(redis: RedisConnection, options: GuardedSet): P
 /**
  * Runs the commands atomically and returns their replies. If a higher token was seen for the resource, runs none and
  * rejects with `token_stale`. If a command fails, earlier ones stay applied and later ones do not run. A retry by the
- * Redis client runs the commands again with the same token, so prefer idempotent commands.
+ * Redis client runs the commands again with the same token, so prefer idempotent commands. Lua rounds integers above
+ * 2^53 in replies, but the stored values are exact.
  */
 export async function guardedCommands(redis: RedisConnection, guarded: GuardedCommands): Promise<unknown[]> {
   checkConnection(redis)

@@ -19,7 +19,7 @@ t.test('the documented programs write to PostgreSQL and Redis through the guards
   const redisServer = await startRedis(t)
   const postgres = await postgresServer.connect()
   const redis = redisServer.connect()
-  await postgres.query("CREATE TABLE orders AS SELECT id, 'pending' AS state FROM generate_series(17, 20) AS id")
+  await postgres.query("CREATE TABLE orders AS SELECT id, 'pending' AS state FROM generate_series(17, 18) AS id")
 
   const env = { ...process.env, DATABASE_URL: postgresServer.url, REDIS_URL: `redis://127.0.0.1:${redisServer.port}` }
   for (const block of developerBlocks().filter(needsDatabase)) {

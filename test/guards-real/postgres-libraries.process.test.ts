@@ -372,6 +372,7 @@ t.test(
     const fence = { resource: 'open', token: 34 }
     const refused = { code: 'invalid_option', message: /no transaction is open/ }
     await source.transaction((manager) => guardOpenTransaction(manager, fence))
+    await promised.tx((transaction) => guardOpenTransaction(transaction, fence))
     await t.rejects(guardOpenTransaction(source, fence), refused)
     await t.rejects(guardOpenTransaction(promised, fence), refused)
     await t.rejects(guardOpenTransaction(await server.connect(), fence), refused)

@@ -27,9 +27,7 @@ export function blocksOf(page: string): readonly Block[] {
 export const redisGuide = 'docs/guides/redis.md'
 
 /** The reference pages that continue a guide for developers. */
-const developerReference = ['guards', 'instrumentation', 'node-client', 'redis', 'run', 'testing'].map(
-  (name) => `docs/reference/${name}.md`,
-)
+const developerReference = ['redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
 /** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
