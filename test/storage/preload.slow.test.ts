@@ -150,7 +150,7 @@ t.test('closing the store during the load ends the thread first, and neither war
   const result = await load(
     {
       stored: store.stored,
-      preload: (_take, done) => preload?.(() => (closing ??= store.close()), done),
+      preload: (_take, done) => preload?.(() => void (closing ??= store.close()), done),
       load: () => t.fail('a closed store was read'),
     },
     () => closing !== null,
