@@ -42,11 +42,11 @@ for (const file of ['alerts.yml', 'dashboard.json']) {
 
 t.test('every alert is documented and has a test', async (t) => {
   const alerts = [...readFileSync(join(directory, 'alerts.yml'), 'utf8').matchAll(/- alert: (\w+)/g)]
-  const page = readFileSync(join(root, 'docs/reference/alerts.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/operations/monitoring.md'), 'utf8')
   const tests = readFileSync(join(root, 'test/monitoring/alerts.test.yml'), 'utf8')
   t.ok(alerts.length > 10)
   for (const [, name = ''] of alerts) {
-    t.ok(page.includes(`\`${name}\``), `${name} is in docs/reference/alerts.md`)
+    t.ok(page.includes(`\`${name}\``), `${name} is in docs/operations/monitoring.md`)
     t.match(tests, new RegExp(`alertname: ${name}\n`), `${name} has a test in which it fires`)
   }
 })
