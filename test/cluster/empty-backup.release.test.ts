@@ -15,7 +15,7 @@ t.test('a restore of an empty backup continues above the tokens of a lost cluste
   const node = cluster.node('n1')
   const acquire = async () =>
     tokenIn(await callCluster(lockUrl(node.url, 'fenced', 'acquire'), { body: { ttlMs: 600_000 } }))
-  const commands = commandsBelow('docs/reference/recovery.md', 'Restore without a backup')
+  const commands = commandsBelow('docs/operations/backups.md', 'Restore without a backup')
   await promisify(execFile)('bash', ['-ec', commands.replaceAll('7111', String(await freePort()))], {
     cwd: cluster.directory,
     env: { ...process.env, PATH: pathWithCli(join(cluster.directory, 'bin')) },
