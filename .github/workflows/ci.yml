@@ -51,6 +51,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      # It also keeps Go's build cache, without which the go suite first compiles the standard library.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.26'
+          cache-dependency-path: '**/go.mod'
       - if: github.event_name != 'schedule'
         run: .ci/run
       - if: github.event_name == 'schedule'

@@ -7,6 +7,7 @@ import {
   conda,
   debian,
   debianLibraries,
+  go,
   goModules,
   latestRelease,
   linux,
@@ -133,6 +134,22 @@ export const suites = [
     budget: 0.3,
     needs: [oldestPython, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
     releaseNeeds: [pythonFrameworks],
+    coverage: false,
+  },
+  {
+    name: 'go',
+    about: 'the Go client: its linter and tests, the conformance cells and its guide',
+    directory: 'go/',
+    budget: 0.15,
+    // The race detector needs a C compiler.
+    needs: [
+      go,
+      debian('gcc'),
+      optional(debianLibraries(['libc6-dev'])),
+      conda('holdfast-golangci-lint', 'golangci-lint', ['golangci-lint=2.12']),
+    ],
+    releaseNeeds: [goModules('test/go/guide'), postgresql, oldestPython],
+    hoursMax: 1,
     coverage: false,
   },
   {

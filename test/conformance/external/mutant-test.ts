@@ -17,15 +17,24 @@ export function testMutant(t: Test, testbed: Testbed, { name, fault, client, edi
       const path = join(directory, file)
       writeFileSync(path, edited(readFileSync(path, 'utf8'), own))
     }
-    const { adapter, run } = await startRunner(t, testbed, { name, command: pythonAdapter(client, directory) })
-    const play = (event: string) => {
-      const plans = plansFor(adapter).filter((each) => each.event === event)
-      const plan = plans.find(({ row }) => row.recipe === 'withLock') ?? plans[0]
-      if (plan === undefined) throw new Error(`there is no cell for ${event}`)
-      return run(plan)
-    }
-    t.equal(await play('work throws'), null)
-    const failure = await play(fault)
-    t.match(failure, /^AssertionError/, failure?.replaceAll(/\s+/g, ' ') ?? 'the cell passed')
+    await expectDefect(t, testbed, { name, fault, command: pythonAdapter(client, directory) })
   })
+}
+
+/** `command` starts the adapter of the mutated client. */
+export async function expectDefect(
+  t: Test,
+  testbed: Testbed,
+  { name, fault, command }: Pick<ClientMutant, 'name' | 'fault'> & { readonly command: readonly string[] },
+): Promise<void> {
+  const { adapter, run } = await startRunner(t, testbed, { name, command })
+  const play = (event: string) => {
+    const plans = plansFor(adapter).filter((each) => each.event === event)
+    const plan = plans.find(({ row }) => row.recipe === 'withLock') ?? plans[0]
+    if (plan === undefined) throw new Error(`there is no cell for ${event}`)
+    return run(plan)
+  }
+  t.equal(await play('work throws'), null)
+  const failure = await play(fault)
+  t.match(failure, /^AssertionError/, failure?.replaceAll(/\s+/g, ' ') ?? 'the cell passed')
 }

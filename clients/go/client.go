@@ -1,0 +1,112 @@
+package holdfast
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A Client takes locks on one cluster. It is safe for concurrent use.
+type Client struct {
+	transport *transport
+	owner     string
+	timeout   time.Duration
+	log       *slog.Logger
+	now       clock
+
+	// Close has two phases. The end of open stops all waits and all work. The
+	// end of running also stops renewals, releases and withdrawals.
+	open, running context.Context
+	beginClose    context.CancelCauseFunc
+	endClose      context.CancelCauseFunc
+
+	mu      sync.Mutex     // orders additions to pending before the end of open
+	pending sync.WaitGroup // acquires, locks and withdrawals
+}
+
+// New returns a client, or an error if the configuration is invalid. The client
+// connects when it is first used.
+func New(config Config) (*Client, error) {
+	dialer := net.Dialer{Timeout: patienceMin}
+	return newClient(config.withDefaults(), systemClock, network{net.DefaultResolver.LookupHost, dialer.DialContext})
+}
+
+func newClient(config Config, now clock, network network) (*Client, error) {
+	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","))
+	key, keyErr := loadKey(config)
+	rootCAs, caErr := followFile("CAFile (HOLDFAST_CA_FILE)", config.CAFile, parseCAs, config.Logger)
+	if err := cmp.Or(endpointsErr, keyErr, caErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
+		return nil, fmt.Errorf("holdfast: %w", err)
+	}
+	router := newRouter(origins, config, now, func(origin string) *endpoint { return newEndpoint(origin, network, rootCAs) })
+	c := &Client{
+		transport: &transport{router: router, key: key, now: now, log: config.Logger},
+		owner:     config.Owner,
+		timeout:   config.Timeout,
+		log:       config.Logger,
+		now:       now,
+	}
+	c.open, c.beginClose = context.WithCancelCause(context.Background())
+	c.running, c.endClose = context.WithCancelCause(context.Background())
+	return c, nil
+}
+
+// Close cancels all waits and the contexts of all locks with the cause
+// [ErrClosed]. It then waits until each lock's work has returned, or its holder
+// has called [Lock.Release], and the lock is released.
+//
+// Close never releases a lock whose work may still run. After [Config.Timeout]
+// it leaves the remaining locks to expire, and returns an error. Work must
+// therefore not call Close itself. Close stops all goroutines of the client,
+// and may be called more than once.
+func (c *Client) Close() error {
+	c.mu.Lock()
+	c.beginClose(ErrClosed)
+	c.mu.Unlock()
+
+	timer := time.AfterFunc(c.timeout, func() { c.endClose(ErrClosed) })
+	c.pending.Wait()
+	isInTime := timer.Stop()
+	c.endClose(ErrClosed)
+	c.transport.router.close()
+	if !isInTime {
+		return fmt.Errorf("holdfast: some locks or requests were not released within %v, and are left to expire", c.timeout)
+	}
+	return nil
+}
+
+// addPending makes Close wait for a call of c.pending.Done.
+func (c *Client) addPending() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.open.Err() != nil {
+		return ErrClosed
+	}
+	c.pending.Add(1)
+	return nil
+}
+
+// untilClosed returns a context that Close also cancels. The caller must cancel it.
+func (c *Client) untilClosed(parent context.Context) (context.Context, context.CancelCauseFunc) {
+	ctx, cancel := context.WithCancelCause(parent)
+	if c.open.Err() != nil {
+		cancel(ErrClosed)
+	}
+	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
+	return ctx, func(cause error) {
+		stop()
+		cancel(cause)
+	}
+}
+
+// callWithin makes a call that fails with ErrUnavailable after the timeout.
+func (c *Client) callWithin(ctx context.Context, timeout time.Duration, call *call) (*response, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrUnavailable)
+	defer cancel()
+	return c.transport.do(ctx, call)
+}

@@ -1,0 +1,84 @@
+package holdfast
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestMain keeps the tests away from a cluster that the environment names.
+func TestMain(m *testing.M) {
+	for _, name := range []string{"ENDPOINTS", "KEY", "KEY_FILE", "CA_FILE"} {
+		os.Setenv("HOLDFAST_"+name, "")
+	}
+	m.Run()
+}
+
+func TestEnvironment(t *testing.T) {
+	t.Setenv("HOLDFAST_ENDPOINTS", "HTTPS://A/; b:7100 [::1]:7100,https://a:443")
+	t.Setenv("HOLDFAST_KEY", "hf_key\n")
+	c, err := New(Config{})
+	wantErr(t, err, nil)
+	defer c.Close()
+	wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), "https://a:443 https://b:7100 https://[::1]:7100")
+	wantEqual(t, "key", c.transport.key(), "hf_key")
+	wantEqual(t, "key beside a configured file", Config{KeyFile: "file"}.withDefaults().Key, "")
+}
+
+func TestInvalidConfig(t *testing.T) {
+	secret := "hf_" + strings.Repeat("s", 40)
+	endpoints := []string{"a:1"}
+	for want, config := range map[string]Config{
+		"no endpoints":              {},
+		`invalid endpoint "a"`:      {Endpoints: []string{"a"}},
+		`invalid endpoint "a:1/v1"`: {Endpoints: []string{"a:1/v1"}},
+		`endpoint "a:65536"`:        {Endpoints: []string{"a:65536"}},
+		"user name or password":     {Endpoints: []string{"http://me:" + secret + "@a"}},
+		"not both":                  {Endpoints: endpoints, Key: secret, KeyFile: "file"},
+		"one access key":            {Endpoints: endpoints, Key: secret + " " + secret},
+		"not its content":           {Endpoints: endpoints, KeyFile: secret},
+		"invalid KeyFile":           {Endpoints: endpoints, KeyFile: "missing"},
+		"PEM certificates":          {Endpoints: endpoints, CAFile: "go.mod"},
+		"invalid Timeout":           {Endpoints: endpoints, Timeout: 15},
+	} {
+		if _, err := New(config); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {
+			t.Errorf("got the error %v, want one with %q and without the key", err, want)
+		}
+	}
+}
+
+func TestInvalidOptions(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, ctx := f.client(Config{}, "a"), t.Context()
+		lock := func(opts ...Option) error { return c.WithLock(ctx, "lock", succeed, opts...) }
+		lead := func(opts ...Option) error { return c.Lead(ctx, "lock", succeed, opts...) }
+		once := func(run string, opts ...Option) error {
+			_, err := c.Once(ctx, "job", run, succeed, opts...)
+			return err
+		}
+		for want, err := range map[string]error{
+			"invalid TTL 30ns: it must be from 1s to 24h": lock(TTL(30)),
+			"invalid MaxWait":                  lock(MaxWait(-time.Second)),
+			"invalid Semaphore 0":              lock(Semaphore(0)),
+			"cannot be combined":               lock(Shared(), Semaphore(2)),
+			"Permits(3) needs a Semaphore":     lock(Semaphore(2), Permits(3)),
+			"MinHold cannot exceed MaxHold":    lock(MinHold(time.Hour), MaxHold(time.Minute)),
+			"MaxAttempts applies only to Once": lock(MaxAttempts(1)),
+			"Value applies only to Lead":       lock(Value(1)),
+			"an option is nil":                 lock(nil),
+			"invalid lock name":                c.WithLock(ctx, "..", succeed),
+			"invalid run name":                 once(""),
+			"Shared applies only to":           once("run", Shared()),
+			"MaxWait does not apply":           lead(MaxWait(0)),
+			"invalid Value":                    lead(Value(func() {})),
+			"invalid size of Value":            lead(Value(slices.Repeat([]int{1}, 4096))),
+		} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got the error %v, want one with %q", err, want)
+			}
+		}
+		wantEqual(t, "requests", len(f.state().requests), 0)
+	})
+}

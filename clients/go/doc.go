@@ -1,0 +1,17 @@
+// Package holdfast provides distributed locks, semaphores, leader election and
+// run-once jobs on a Holdfast cluster.
+//
+// Create one [Client] per process, and run work under a lock with
+// [Client.WithLock], [Client.Lead] or [Client.Once]. The client renews the
+// lock's lease until the work returns. If it cannot, it cancels the work's
+// context before the cluster grants the lock to another holder, and
+// [context.Cause] then matches [ErrLost].
+//
+// A process can be paused between checking its context and writing, so only
+// the protected resource can reject the write of a former holder. Send
+// [Lock.Token] with every write, and make the resource reject lower tokens.
+//
+// Every acquire is a separate holder. Goroutines that share a client therefore
+// exclude each other, and locks are not reentrant. The package offers no
+// [sync.Locker], because that interface cannot report a lost lock.
+package holdfast

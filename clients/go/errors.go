@@ -1,0 +1,79 @@
+package holdfast
+
+import (
+	"errors"
+	"fmt"
+)
+
+// The errors of this package wrap these values. Test for them with [errors.Is].
+var (
+	// ErrHeld means that the lock was not free within the allowed wait.
+	ErrHeld = errors.New("holdfast: the lock is held")
+	// ErrLost means that the lock is lost, or may be. [LostError] has the details.
+	ErrLost = errors.New("holdfast: the lock is lost")
+	// ErrReleased is the cause of a lock's context after [Lock.Release].
+	ErrReleased = errors.New("holdfast: the lock is released")
+	// ErrClosed means that [Client.Close] was called.
+	ErrClosed = errors.New("holdfast: the client is closed")
+	// ErrUnavailable means that no node completed a call within
+	// [Config.Timeout]. The call may have taken effect.
+	ErrUnavailable = errors.New("holdfast: the cluster is unavailable")
+	// ErrDenied means that the key is missing or invalid, or that its identity
+	// lacks a permission.
+	ErrDenied = errors.New("holdfast: access is denied")
+	// ErrAttemptsExhausted means that a run was given up, because all its
+	// attempts failed.
+	ErrAttemptsExhausted = errors.New("holdfast: the run has no attempts left")
+)
+
+// A LostError reports that a lock no longer protects its work. It matches [ErrLost].
+type LostError struct {
+	// Lock is the name of the lock.
+	Lock string
+	// EndedBy says how the grant ended, such as "revoked", "broken" or
+	// "max_hold". It is empty if the client could not find out.
+	EndedBy string
+	// Detail is an explanation for people.
+	Detail string
+}
+
+func (e *LostError) Error() string {
+	return fmt.Sprintf("holdfast: lock %q is lost: %s", e.Lock, e.Detail)
+}
+
+// Is reports whether target is [ErrLost].
+func (e *LostError) Is(target error) bool { return target == ErrLost }
+
+// An APIError is an error response of a node.
+type APIError struct {
+	// Status is the HTTP status code.
+	Status int
+	// Code identifies the error, such as "quota_exceeded". Later releases may add codes.
+	Code string
+	// Detail is an explanation for people.
+	Detail string
+
+	endedBy string // with the code "token_stale"
+}
+
+func (e *APIError) Error() string { return "holdfast: " + e.Code + ": " + e.Detail }
+
+// Is reports whether target is the error value for e's code.
+func (e *APIError) Is(target error) bool {
+	switch e.Code {
+	case "lock_held", "wait_timeout":
+		return target == ErrHeld
+	case "unauthenticated", "forbidden", "not_owner":
+		return target == ErrDenied
+	case "attempts_exhausted":
+		return target == ErrAttemptsExhausted
+	}
+	return false
+}
+
+// asAPIError returns the [APIError] in err, or else an empty one.
+func asAPIError(err error) *APIError {
+	apiErr := new(APIError)
+	errors.As(err, &apiErr)
+	return apiErr
+}

@@ -1,0 +1,105 @@
+package holdfast_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"time"
+
+	"holdfast.invalid/holdfast"
+)
+
+// The examples of the methods use the client and the context of the first.
+var (
+	client *holdfast.Client
+	ctx    context.Context
+)
+
+// write stands for a write to a resource that checks the fencing token.
+func write(ctx context.Context, token int64) error {
+	fmt.Println("writing with token", token)
+	return ctx.Err()
+}
+
+func Example() {
+	client, err := holdfast.New(holdfast.Config{}) // reads HOLDFAST_ENDPOINTS
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer client.Close()
+
+	err = client.WithLock(context.Background(), "report", func(ctx context.Context, lock *holdfast.Lock) error {
+		return write(ctx, lock.Token())
+	}, holdfast.MaxWait(10*time.Second))
+	switch {
+	case errors.Is(err, holdfast.ErrHeld):
+		log.Print("another process is writing the report")
+	case errors.Is(err, holdfast.ErrLost):
+		log.Print("the lock was lost, so the report may be incomplete")
+	case err != nil:
+		log.Print(err)
+	}
+}
+
+func ExampleClient_TryAcquire() {
+	lock, err := client.TryAcquire(ctx, "cleanup")
+	if err != nil {
+		log.Print(err) // ErrHeld if another holder is cleaning up
+		return
+	}
+	// The work uses the lock's context, which ends if the lock is lost.
+	err = write(lock.Context(), lock.Token())
+	if err := errors.Join(err, lock.Release()); err != nil {
+		log.Print(err)
+	}
+}
+
+func ExampleClient_Once() {
+	month := time.Now().UTC().Format("2006-01")
+	ran, err := client.Once(ctx, "invoices", month, func(ctx context.Context, lock *holdfast.Lock) error {
+		return write(ctx, lock.Token())
+	})
+	if err != nil {
+		log.Print(err)
+	} else if !ran {
+		log.Print("another process has sent the invoices")
+	}
+}
+
+func ExampleClient_Lead() {
+	err := client.Lead(ctx, "scheduler", func(ctx context.Context, lock *holdfast.Lock) error {
+		for {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-time.After(time.Second):
+				if err := write(ctx, lock.Token()); err != nil {
+					return err
+				}
+			}
+		}
+	}, holdfast.TTL(10*time.Second), holdfast.Value("10.0.0.7:8080"))
+	log.Print("the campaign has ended: ", err)
+}
+
+func ExampleClient_Observe() {
+	for leader, err := range client.Observe(ctx, "scheduler") {
+		switch {
+		case err != nil:
+			log.Print(err)
+		case leader == nil:
+			fmt.Println("no leader")
+		default:
+			fmt.Printf("%s leads at %s\n", leader.Owner, leader.Value)
+		}
+	}
+}
+
+func ExampleSemaphore() {
+	export := func(ctx context.Context, lock *holdfast.Lock) error { return write(ctx, lock.Token()) }
+	// At most three exports run at a time.
+	if err := client.WithLock(ctx, "exports", export, holdfast.Semaphore(3)); err != nil {
+		log.Print(err)
+	}
+}

@@ -1,0 +1,90 @@
+package holdfast
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+)
+
+// A grant is the cluster's permission to hold a lock.
+type grant struct {
+	name, path   string
+	cluster      string // "" if a proxy hides the cluster's ID
+	token        int64
+	readingToken int64
+	attempt      int // 0 unless the grant is for a run
+	lease        lease
+}
+
+func newGrant(name, path string, request acquireBody, resp *response) *grant {
+	g := &grant{name: name, path: path, cluster: resp.cluster, token: resp.Token, readingToken: resp.Token, attempt: resp.Attempt}
+	if request.Mode == "shared" {
+		g.readingToken = resp.Fence + 1
+	}
+	g.lease.ttl = min(request.TTL, cmp.Or(request.MaxHold, request.TTL)).duration()
+	if resp.MaxValidFor != nil {
+		g.lease.holdLimit = resp.sentAt.Add(resp.MaxValidFor.duration())
+	}
+	g.lease.extend(resp)
+	return g
+}
+
+// An outcome is the result of an attempt at a run. It is empty for other locks.
+type outcome struct {
+	Outcome string `json:"outcome,omitzero"`
+	Cause   string `json:"cause,omitzero"`
+}
+
+// call returns a call about the grant. It names the grant's cluster, because
+// the same token may belong to another holder in another cluster.
+func (g *grant) call(action string, o outcome) *call {
+	body := struct {
+		Token int64 `json:"token"`
+		outcome
+	}{g.token, o}
+	return &call{
+		method:  http.MethodPost,
+		path:    g.path + "/" + action,
+		cluster: g.cluster,
+		body:    func(bool) (any, time.Duration) { return body, 0 },
+		matches: func(r *response) bool { return r.Token == g.token },
+	}
+}
+
+// A lease says how long a grant is certain to last.
+type lease struct {
+	ttl       time.Duration
+	renewAt   time.Time
+	deadline  time.Time
+	holdLimit time.Time // zero without a maximum hold time
+}
+
+// extend applies a grant or a renewal. Its durations count from before the
+// request was sent, so they hold however late the response arrives.
+func (l *lease) extend(resp *response) {
+	l.deadline = resp.sentAt.Add(resp.ValidFor.duration())
+	if !l.holdLimit.IsZero() && l.holdLimit.Before(l.deadline) {
+		l.deadline = l.holdLimit
+	}
+	if resp.RenewIn != nil {
+		l.renewAt = resp.sentAt.Add(resp.RenewIn.duration())
+		return
+	}
+	// Nodes before 0.6.0 do not say when to renew. Near the maximum hold time a
+	// renewal no longer moves the deadline, so the interval needs a minimum.
+	l.renewAt = resp.sentAt.Add(max(resp.ValidFor.duration()-l.ttl*2/3, l.ttl/6))
+}
+
+// margin is the time that the work has to stop before the deadline.
+func (l *lease) margin() time.Duration {
+	return min(max(l.ttl/20, 50*time.Millisecond), time.Second)
+}
+
+// remaining returns how long the work may continue without a renewal.
+func (l *lease) remaining(now time.Time) time.Duration {
+	return l.deadline.Sub(now) - l.margin()
+}
+
+func (l *lease) endsAtHoldLimit() bool {
+	return !l.holdLimit.IsZero() && l.holdLimit.Sub(l.deadline) < l.margin()
+}

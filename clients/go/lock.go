@@ -1,0 +1,269 @@
+package holdfast
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// A Lock is a held lock. The client renews it until it is released or lost. It
+// is safe for concurrent use.
+type Lock struct {
+	// One goroutine makes all calls about the lock: it renews, and then
+	// releases. It does not decide whether the lease has run out. Every reader
+	// compares the deadline with the clock, so a stuck or starved goroutine can
+	// lose the lock but cannot hide the loss.
+
+	client *Client
+	grant  *grant // mu guards its lease, which only the goroutine changes
+
+	ctx          context.Context // the work's, without the clock check
+	stopWork     context.CancelCauseFunc
+	stopRenewals context.CancelFunc
+	finished     chan struct{} // closed when the work has ended
+	settled      chan struct{} // closed when releaseErr is set
+	releaseErr   error
+
+	mu         sync.Mutex
+	watchdog   *time.Timer
+	loss       *LostError
+	isFinished bool
+	stopCause  error   // why the work was told to stop before it ended
+	outcome    outcome // what the release reports
+}
+
+// hold starts to renew a grant. The lock's context is a child of parent.
+func (c *Client) hold(parent context.Context, g *grant) *Lock {
+	l := &Lock{client: c, grant: g, finished: make(chan struct{}), settled: make(chan struct{})}
+	l.ctx, l.stopWork = c.untilClosed(parent)
+	renewals, stopRenewals := context.WithCancel(c.running)
+	l.stopRenewals = stopRenewals
+	l.watch()
+	go func() {
+		defer c.pending.Done()
+		l.keepAlive(renewals)
+		l.settle()
+	}()
+	return l
+}
+
+// Name returns the name of the lock.
+func (l *Lock) Name() string { return l.grant.name }
+
+// Token returns the fencing token, which increases with every grant. Send it
+// with every write to the protected resource.
+func (l *Lock) Token() int64 { return l.grant.token }
+
+// ReadingToken returns the token for a guarded read. It is the same for all
+// concurrent holders of a [Shared] lock, and otherwise equals [Lock.Token].
+func (l *Lock) ReadingToken() int64 { return l.grant.readingToken }
+
+// Attempt returns the number of this attempt at a run of [Client.Once],
+// starting at 1. It returns 0 for other locks.
+func (l *Lock) Attempt() int { return l.grant.attempt }
+
+// Context returns a context that ends when the work must stop. Its cause
+// matches [ErrLost], [ErrClosed] or [ErrReleased], unless the context that was
+// passed along with the [Work] ended first.
+func (l *Lock) Context() context.Context { return lockContext{l.ctx, l} }
+
+// Err returns nil while the work may continue, and afterwards the cause of
+// [Lock.Context]. It reads the clock, and sends no request.
+func (l *Lock) Err() error { return context.Cause(l.Context()) }
+
+// Release releases the lock, and must be called only after the work has ended.
+// It returns a [LostError] if the lock did not protect the work to its end.
+// After [ErrUnavailable], the client keeps trying until the lock expires.
+// Further calls return the same result.
+//
+// Release takes no context, because the caller's has often ended by then.
+func (l *Lock) Release() error { return l.finish(nil) }
+
+// A lockContext checks the lease whenever it is consulted. A timer alone would
+// fire too late for work that resumes after a pause.
+type lockContext struct {
+	context.Context
+	lock *Lock
+}
+
+func (c lockContext) Done() <-chan struct{} {
+	c.lock.check()
+	return c.Context.Done()
+}
+
+func (c lockContext) Err() error {
+	c.lock.check()
+	return c.Context.Err()
+}
+
+// check stops the work if it must not continue.
+func (l *Lock) check() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkLocked()
+}
+
+func (l *Lock) currentLoss() *LostError {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.checkLocked()
+	return l.loss
+}
+
+func (l *Lock) checkLocked() {
+	c, lease := l.client, &l.grant.lease
+	switch {
+	case l.loss != nil || l.isFinished:
+	case c.transport.router.hasReplaced(l.grant.cluster):
+		l.loseLocked("", errClusterReplaced.Error())
+	case lease.remaining(c.now()) > 0:
+		if c.open.Err() != nil {
+			l.stopWork(ErrClosed)
+		}
+	case lease.endsAtHoldLimit():
+		l.loseLocked("max_hold", "it reached its maximum hold time")
+	default:
+		l.loseLocked("", "its lease was not renewed in time")
+	}
+}
+
+// watch checks the lease now and again later, for work that only waits on its context.
+func (l *Lock) watch() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkLocked(); l.loss == nil && !l.isFinished {
+		l.watchdog = time.AfterFunc(min(l.grant.lease.remaining(l.client.now()), clockCheckInterval), l.watch)
+	}
+}
+
+// lose records a loss, and returns the first one.
+func (l *Lock) lose(endedBy, detail string) *LostError {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.loseLocked(endedBy, detail)
+	return l.loss
+}
+
+func (l *Lock) loseLocked(endedBy, detail string) {
+	if l.loss == nil {
+		l.loss = &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
+		l.stopLocked(l.loss)
+	}
+}
+
+func (l *Lock) stopLocked(cause error) {
+	l.stopWork(cause)
+	l.stopRenewals()
+	if l.watchdog != nil {
+		l.watchdog.Stop()
+	}
+}
+
+// finish records that the work has ended with workErr, and waits for the release.
+func (l *Lock) finish(workErr error) error {
+	l.mu.Lock()
+	if l.checkLocked(); !l.isFinished {
+		l.isFinished, l.stopCause = true, context.Cause(l.ctx)
+		if l.grant.attempt > 0 {
+			isShutdown := l.loss == nil && errors.Is(l.ctx.Err(), context.Canceled)
+			l.outcome = outcomeOf(cmp.Or(l.stopCause, workErr), isShutdown)
+		}
+		l.stopLocked(ErrReleased)
+		close(l.finished)
+	}
+	l.mu.Unlock()
+	<-l.settled
+	return l.releaseErr
+}
+
+// keepAlive renews the lease until ctx ends.
+func (l *Lock) keepAlive(ctx context.Context) {
+	c := l.client
+	renewAt, failures := l.grant.lease.renewAt, 0
+	for sleep(ctx, min(renewAt.Sub(c.now()), clockCheckInterval)) && l.currentLoss() == nil {
+		if c.now().Before(renewAt) && !c.transport.router.claimRefresh() {
+			continue
+		}
+		if err := l.renew(ctx); err == nil {
+			renewAt, failures = l.grant.lease.renewAt, 0
+		} else if ctx.Err() == nil {
+			// The lease is still valid, and a denied key may be replaced in its file.
+			if failures == 0 {
+				c.log.Warn("holdfast: cannot renew a lock", "lock", l.grant.name, "error", err)
+			}
+			renewAt = c.now().Add(backoff(failures, 100*time.Millisecond, time.Second))
+			failures++
+		}
+	}
+}
+
+func (l *Lock) renew(ctx context.Context) error {
+	c := l.client
+	resp, err := c.callWithin(ctx, l.grant.lease.remaining(c.now()), l.grant.call("renew", outcome{}))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// This check comes first, so that a late response cannot revive the lock.
+	l.checkLocked()
+	if err == nil {
+		l.grant.lease.extend(resp)
+	} else if rejection := asAPIError(err); rejection.Code == "token_stale" && !l.isFinished {
+		l.loseLocked(rejection.endedBy, rejection.Detail)
+	}
+	return err
+}
+
+// settle ends the lock after its renewals, and reports the result to finish.
+func (l *Lock) settle() {
+	c := l.client
+	if l.releaseErr = l.release(); l.releaseErr != nil {
+		c.log.Warn("holdfast: a lock was lost or not released", "lock", l.grant.name, "error", l.releaseErr)
+	}
+	close(l.settled)
+	if errors.Is(l.releaseErr, ErrUnavailable) {
+		// With a long TTL, the lock would otherwise stay blocked long after the outage.
+		_, _ = c.callWithin(c.running, l.grant.lease.deadline.Sub(c.now()), l.grant.call("release", l.outcome))
+	}
+}
+
+func (l *Lock) release() error {
+	c, deadline := l.client, l.grant.lease.deadline
+	if c.running.Err() != nil {
+		return l.lose("", "the client was closed before the work ended, so the lock is left to expire")
+	}
+	if loss := l.currentLoss(); loss != nil {
+		// A revoked lock stays held until its deadline, but passes on earlier if the work stops.
+		if loss.EndedBy == "revoked" {
+			ctx, cancel := context.WithTimeout(c.running, deadline.Sub(c.now()))
+			defer cancel()
+			select {
+			case <-l.finished:
+				_, _ = c.callWithin(ctx, c.timeout, l.grant.call("release", l.outcome)) // The loss is the result.
+			case <-ctx.Done():
+			}
+		}
+		return loss
+	}
+
+	release := l.grant.call("release", l.outcome)
+	resp, err := c.callWithin(c.running, c.timeout, release)
+	switch rejection := asAPIError(err); {
+	case err == nil && resp.Repeated && !release.isInDoubt:
+		return l.lose("released", "another client released it")
+	case err == nil:
+		return nil
+	case errors.Is(err, errClusterReplaced):
+		return l.lose("", err.Error())
+	case rejection.Code == "token_stale":
+		// A lease that ran out after the work had ended has protected all of it. A run is not done, however.
+		hasRunOut := !c.now().Before(deadline) && slices.Contains([]string{"expired", "max_hold", "unknown"}, rejection.endedBy)
+		if hasRunOut && l.grant.attempt == 0 {
+			return nil
+		}
+		return l.lose(rejection.endedBy, rejection.Detail)
+	}
+	return fmt.Errorf("release lock %q: %w", l.grant.name, err)
+}

@@ -1,0 +1,221 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRenewalSchedule(t *testing.T) {
+	// The fake asks for a renewal after a quarter of the TTL. Without that, the client waits for a third.
+	for isOldRelease, want := range map[bool]int{false: 8, true: 6} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			f.change(func(s *fakeState) { s.isOldRelease = isOldRelease })
+			lock := acquire(t, f.client(Config{}, "a"))
+			time.Sleep(61 * time.Second)
+			wantEqual(t, "renewals", len(f.received("renew")), want)
+			wantErr(t, lock.Release(), nil)
+			wantErr(t, lock.Release(), nil)
+			wantErr(t, lock.Err(), ErrReleased)
+			wantEqual(t, "releases", len(f.received("release")), 1)
+		})
+	}
+}
+
+func TestWorkStopsBeforeTheLeaseEnds(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		began := time.Now()
+		err := f.client(Config{}, "a").WithLock(t.Context(), "lock", func(ctx context.Context, lock *Lock) error {
+			f.fail(0, "", always)
+			child, cancel := context.WithCancel(ctx)
+			defer cancel()
+			err := untilStopped(child, lock)
+			wantErr(t, context.Cause(child), ErrLost)
+			return err
+		}, TTL(10*time.Second))
+		wantEqual(t, "time until the stop", time.Since(began), 9500*time.Millisecond)
+		wantErr(t, err, ErrLost)
+		wantEqual(t, "looks like a shutdown", errors.Is(err, context.Canceled), false)
+	})
+}
+
+func TestSuspensionCounts(t *testing.T) {
+	observers := map[string]func(ctx context.Context, done <-chan struct{}) bool{
+		"Err":  func(ctx context.Context, _ <-chan struct{}) bool { return ctx.Err() != nil },
+		"Done": func(ctx context.Context, _ <-chan struct{}) bool { return isClosed(ctx.Done()) },
+		"waiting work": func(_ context.Context, done <-chan struct{}) bool {
+			time.Sleep(clockCheckInterval + time.Millisecond)
+			return isClosed(done)
+		},
+	}
+	for name, hasStopped := range observers {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			lock := acquire(t, f.client(Config{}, "a"))
+			done := lock.Context().Done()
+			synctest.Wait()
+			f.change(func(s *fakeState) { s.suspended = time.Minute })
+			wantEqual(t, name+" notices the loss", hasStopped(lock.Context(), done), true)
+			wantErr(t, lock.Release(), ErrLost)
+		})
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+func TestLateRenewalDoesNotReviveTheLock(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		f.fail(0, "", func(fakeRequest) bool {
+			// The old lease has run out, but the renewed one has not.
+			f.change(func(s *fakeState) { s.suspended = 25 * time.Second })
+			return false
+		})
+		time.Sleep(8 * time.Second)
+		wantErr(t, lock.Err(), ErrLost)
+	})
+}
+
+func TestGrantThatExpiredOnItsWayIsNotUsed(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.fail(0, "", func(r fakeRequest) bool {
+			f.change(func(s *fakeState) {
+				if s.suspended = time.Minute; r.action == "renew" {
+					s.holder = ""
+				}
+			})
+			return false
+		})
+		lock := acquire(t, f.client(Config{}, "a"))
+		wantEqual(t, "token", lock.Token(), 2)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestRevokedLockIsHeldUntilTheWorkReturns(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		f.change(func(s *fakeState) { s.revoked = true })
+		time.Sleep(15 * time.Second)
+		var loss *LostError
+		wantEqual(t, "revoked", errors.As(lock.Err(), &loss) && loss.EndedBy == "revoked", true)
+		wantEqual(t, "held while the work stops", f.isHeld(), true)
+		wantErr(t, lock.Release(), ErrLost)
+		wantEqual(t, "held after the release", f.isHeld(), false)
+	})
+}
+
+func TestGoroutinesExcludeEachOther(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, began := f.client(Config{}, "a"), time.Now()
+		var group sync.WaitGroup
+		for range 5 {
+			group.Go(func() {
+				work := func(context.Context, *Lock) error { time.Sleep(time.Second); return nil }
+				if err := c.WithLock(t.Context(), "lock", work); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		group.Wait()
+		wantEqual(t, "seconds for five sections", time.Since(began).Truncate(time.Second), 5*time.Second)
+	})
+}
+
+func TestWaitLimits(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		lock, err := c.Acquire(ctx, "lock")
+		wantErr(t, err, nil)
+
+		_, err = c.TryAcquire(t.Context(), "lock")
+		wantErr(t, err, ErrHeld)
+		synctest.Wait()
+		wantEqual(t, "withdrawals after a rejection", len(f.received("withdraw")), 0)
+
+		_, err = c.Acquire(ctx, "lock")
+		wantErr(t, err, context.DeadlineExceeded)
+		synctest.Wait()
+		wantEqual(t, "withdrawals after a canceled wait", len(f.received("withdraw")), 1)
+
+		began := time.Now()
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed, MaxWait(10*time.Second)), ErrHeld)
+		wantEqual(t, "wait", time.Since(began), 10*time.Second)
+		wantErr(t, lock.Err(), nil) // The deadline limited only the wait.
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestCanceledWorkKeepsItsLockUntilItReturns(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		ctx, cancel := context.WithCancel(t.Context())
+		err := f.client(Config{}, "a").WithLock(ctx, "lock", func(ctx context.Context, _ *Lock) error {
+			cancel()
+			time.Sleep(time.Minute)
+			wantEqual(t, "held", f.isHeld(), true)
+			return ctx.Err()
+		})
+		wantErr(t, err, context.Canceled)
+		wantEqual(t, "held", f.isHeld(), false)
+	})
+}
+
+func TestReleaseOutlastsAnOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"), TTL(time.Hour))
+		f.fail(http.StatusServiceUnavailable, "no_leader", always)
+		wantErr(t, lock.Release(), ErrUnavailable)
+		f.heal()
+		time.Sleep(time.Second)
+		wantEqual(t, "held", f.isHeld(), false)
+	})
+}
+
+func TestCloseWaitsForTheWork(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c, TTL(time.Second))
+		waiter := inBackground(func() error { return c.WithLock(t.Context(), "lock", succeed) })
+		closed := inBackground(c.Close)
+		wantErr(t, <-waiter, ErrClosed)
+		time.Sleep(10 * time.Second)
+		wantErr(t, lock.Err(), ErrClosed)
+		wantEqual(t, "held", f.isHeld(), true)
+		wantEqual(t, "closed", len(closed), 0)
+		wantErr(t, lock.Release(), nil)
+		wantErr(t, <-closed, nil)
+		wantEqual(t, "held", f.isHeld(), false)
+		wantEqual(t, "withdrawals", len(f.received("withdraw")), 1)
+
+		_, err := c.Acquire(t.Context(), "lock")
+		wantErr(t, err, ErrClosed)
+		_, err = c.Inspect(t.Context(), "lock")
+		wantErr(t, err, ErrClosed)
+	})
+}
+
+func TestCloseLeavesTheLockOfStuckWorkToExpire(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c)
+		began := time.Now()
+		wantEqual(t, "Close fails", c.Close() != nil, true)
+		wantEqual(t, "wait", time.Since(began), 15*time.Second)
+		wantErr(t, lock.Release(), ErrLost)
+		wantEqual(t, "held", f.isHeld(), true)
+		time.Sleep(30 * time.Second)
+		wantEqual(t, "held after the TTL", f.isHeld(), false)
+	})
+}

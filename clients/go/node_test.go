@@ -1,0 +1,118 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"iter"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+)
+
+var (
+	nodeURL = flag.String("node", "", "the URL of a new, disposable node for TestRealNode")
+	nodeKey = flag.String("key", "", "a key that may hold the locks below billing/")
+	nodeCA  = flag.String("ca", "", "the file with the node's CA")
+)
+
+// TestRealNode covers what the conformance suite does not. `npm test -- go` starts the node.
+func TestRealNode(t *testing.T) {
+	if *nodeURL == "" {
+		t.Skip("it needs the flag -node")
+	}
+	goroutines := runtime.NumGoroutine()
+	c, err := New(Config{Endpoints: []string{*nodeURL}, Key: *nodeKey, CAFile: *nodeCA, Owner: "tester", Timeout: time.Minute})
+	wantErr(t, err, nil)
+	t.Run("modes", func(t *testing.T) { testModes(t, c) })
+	t.Run("runs", func(t *testing.T) { testRuns(t, c) })
+	t.Run("observer", func(t *testing.T) { testObserver(t, c) })
+	_, err = c.TryAcquire(t.Context(), "payroll/lock")
+	wantErr(t, err, ErrDenied)
+	wantErr(t, c.Close(), nil)
+	for deadline := time.Now().Add(time.Minute); runtime.NumGoroutine() > goroutines; runtime.Gosched() {
+		wantEqual(t, "the goroutines end", time.Now().Before(deadline), true)
+	}
+}
+
+func testModes(t *testing.T, c *Client) {
+	try := func(name string, want error, opts ...Option) *Lock {
+		t.Helper()
+		lock, err := c.TryAcquire(t.Context(), "billing/"+name, opts...)
+		if wantErr(t, err, want); err == nil {
+			t.Cleanup(func() { wantErr(t, lock.Release(), nil) })
+		}
+		return lock
+	}
+	first, second := try("catalog", nil, Shared()), try("catalog", nil, Shared())
+	wantEqual(t, "reading token", second.ReadingToken(), first.ReadingToken())
+	try("catalog", ErrHeld)
+	wantErr(t, c.WithLock(t.Context(), "billing/catalog", succeed, MaxWait(50*time.Millisecond)), ErrHeld)
+	info, err := c.Inspect(t.Context(), "billing/catalog")
+	wantErr(t, err, nil)
+	wantEqual(t, "holders", len(info.Holders), 2)
+	wantEqual(t, "holder", info.Holders[1].Token, second.Token())
+
+	try("exports", nil, Semaphore(3), Permits(2))
+	try("exports", ErrHeld, Semaphore(3), Permits(2))
+	try("exports", nil, Semaphore(3))
+
+	wantErr(t, try("cooldown", nil, MinHold(time.Hour), MaxHold(time.Hour), LockDelay(time.Hour)).Release(), nil)
+	try("cooldown", ErrHeld)
+	info, err = c.Inspect(t.Context(), "billing/cooldown")
+	wantErr(t, err, nil)
+	wantEqual(t, "holders in cooldown", len(info.Holders), 0)
+}
+
+func testRuns(t *testing.T, c *Client) {
+	errAwkward := errors.New("\ufeff\xff\n" + strings.Repeat("😀", 300))
+	once := func(run string, attempts int, wantRan bool, want error) {
+		t.Helper()
+		ran, err := c.Once(t.Context(), "billing/job", run, func(_ context.Context, lock *Lock) error {
+			if lock.Attempt() == 1 {
+				return errAwkward
+			}
+			return nil
+		}, MaxAttempts(attempts), RetryDelay(0), KeepRun(), MaxWait(0))
+		wantErr(t, err, want)
+		wantEqual(t, "ran", ran, wantRan)
+	}
+	once("retried", 2, true, errAwkward)
+	once("retried", 2, true, nil)
+	once("retried", 2, false, nil)
+	once("given up", 1, true, errAwkward)
+	once("given up", 1, false, ErrAttemptsExhausted)
+}
+
+func testObserver(t *testing.T, c *Client) {
+	const name = "billing/a b+c&d"
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	next, stop := iter.Pull2(c.Observe(ctx, name))
+	defer stop()
+	expect := func(want string) {
+		t.Helper()
+		leader, err, _ := next()
+		wantErr(t, err, nil)
+		got := "vacant"
+		if leader != nil {
+			got = leader.Owner + " at " + string(leader.Value)
+		}
+		wantEqual(t, "leader", got, want)
+	}
+	expect("vacant")
+	wantErr(t, c.Lead(ctx, name, func(context.Context, *Lock) error {
+		expect("tester at 8080")
+		return nil
+	}, Value(8080)), nil)
+	expect("vacant")
+	// By now the stream is past its initial events, so only a live event can end this wait.
+	ended := make(chan error)
+	go func() { ended <- c.Lead(ctx, name, untilStopped, Value(8081)) }()
+	expect("tester at 8081")
+	cancel()
+	wantErr(t, <-ended, context.Canceled)
+	_, err, _ := next()
+	wantErr(t, err, context.Canceled)
+}

@@ -1,0 +1,206 @@
+package holdfast
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// An Option configures how a lock is acquired. If an option is invalid, or does
+// not apply to the method that receives it, the method returns an error.
+type Option func(*options) error
+
+// A recipe is a use of a lock. Its value names the methods in errors.
+type recipe string
+
+const (
+	recipeLock recipe = "WithLock, Acquire and TryAcquire"
+	recipeOnce recipe = "Once"
+	recipeLead recipe = "Lead"
+
+	day = 24 * time.Hour
+)
+
+type options struct {
+	recipe  recipe
+	body    acquireBody
+	maxWait *time.Duration // nil waits until the context ends
+	onError func(error)
+}
+
+type acquireBody struct {
+	RequestID   string          `json:"requestId"`
+	Wait        millis          `json:"waitMs,omitzero"`
+	Poll        millis          `json:"pollMs,omitzero"`
+	TTL         millis          `json:"ttlMs"`
+	MinHold     millis          `json:"minHoldMs,omitzero"`
+	MaxHold     millis          `json:"maxHoldMs,omitzero"`
+	LockDelay   millis          `json:"lockDelayMs,omitzero"`
+	Mode        string          `json:"mode,omitzero"`
+	Limit       int             `json:"limit,omitzero"`
+	Permits     int             `json:"permits,omitzero"`
+	Owner       string          `json:"owner"`
+	Metadata    json.RawMessage `json:"metadata,omitzero"`
+	Run         string          `json:"once,omitzero"`
+	Confirm     bool            `json:"confirm,omitzero"`
+	MaxAttempts int             `json:"maxAttempts,omitzero"`
+	RetryDelay  millis          `json:"retryMs,omitzero"`
+	Keep        bool            `json:"keep,omitzero"`
+}
+
+// apply applies the options on top of a recipe's defaults.
+func (o *options) apply(opts []Option) error {
+	o.body.TTL = toMillis(30 * time.Second)
+	for _, opt := range opts {
+		if opt == nil {
+			return errors.New("holdfast: an option is nil")
+		}
+		if err := opt(o); err != nil {
+			return fmt.Errorf("holdfast: %w", err)
+		}
+	}
+	switch body := o.body; {
+	case body.Mode != "" && body.Limit > 0:
+		return errors.New("holdfast: Shared and Semaphore cannot be combined")
+	case body.Permits > body.Limit:
+		return fmt.Errorf("holdfast: Permits(%d) needs a Semaphore with at least as many", body.Permits)
+	case body.MaxHold > 0 && body.MinHold > body.MaxHold:
+		return errors.New("holdfast: MinHold cannot exceed MaxHold")
+	}
+	return nil
+}
+
+// TTL sets how long the lock outlives a crashed holder, from one second to one
+// day. It does not limit the work. The default is 30 seconds.
+func TTL(d time.Duration) Option {
+	return func(o *options) error {
+		o.body.TTL = toMillis(d)
+		return inRange("TTL", d, time.Second, day)
+	}
+}
+
+// MaxWait limits the wait for a busy lock, after which the call fails with
+// [ErrHeld]. Unlike a deadline of the context, it does not limit the work.
+// MaxWait(0) tries once. It does not apply to [Client.Lead].
+func MaxWait(d time.Duration) Option {
+	return func(o *options) error {
+		o.maxWait = &d
+		if o.recipe == recipeLead {
+			return errors.New("MaxWait does not apply to Lead, which campaigns until its context ends")
+		}
+		return inRange("MaxWait", d, 0, 365*day)
+	}
+}
+
+// MaxHold ends the grant after d, regardless of renewals.
+func MaxHold(d time.Duration) Option {
+	return func(o *options) error {
+		o.body.MaxHold = toMillis(d)
+		return inRange("MaxHold", d, time.Second, day)
+	}
+}
+
+// MinHold keeps the lock unavailable for d after the grant, even if it is
+// released earlier.
+func MinHold(d time.Duration) Option {
+	return func(o *options) error {
+		o.body.MinHold = toMillis(d)
+		return inRange("MinHold", d, 0, day)
+	}
+}
+
+// LockDelay keeps the lock unavailable for d after its holder has lost it
+// without releasing it.
+func LockDelay(d time.Duration) Option {
+	return func(o *options) error {
+		o.body.LockDelay = toMillis(d)
+		return inRange("LockDelay", d, 0, time.Hour)
+	}
+}
+
+// Shared acquires the lock as a reader of a read-write lock.
+func Shared() Option {
+	return func(o *options) error {
+		o.body.Mode = "shared"
+		return o.require(recipeLock, "Shared")
+	}
+}
+
+// Semaphore makes the lock a semaphore with limit permits. All its holders and
+// waiters must use the same limit.
+func Semaphore(limit int) Option {
+	return func(o *options) error {
+		o.body.Limit = limit
+		return errors.Join(o.require(recipeLock, "Semaphore"), inRange("Semaphore", limit, 1, 1_000_000))
+	}
+}
+
+// Permits sets how many permits of a [Semaphore] to acquire. The default is 1.
+func Permits(n int) Option {
+	return func(o *options) error {
+		o.body.Permits = n
+		return inRange("Permits", n, 1, 1_000_000)
+	}
+}
+
+// Value makes [Client.Lead] publish the JSON encoding of v, such as the
+// leader's address, as [Holder.Value]. It is limited to 4 KiB.
+func Value(v any) Option {
+	return func(o *options) (err error) {
+		if o.body.Metadata, err = json.Marshal(map[string]any{"value": v}); err != nil {
+			return fmt.Errorf("invalid Value: %w", err)
+		}
+		return errors.Join(o.require(recipeLead, "Value"), inRange("size of Value", len(o.body.Metadata), 0, 4096))
+	}
+}
+
+// OnError makes [Client.Lead] pass the errors after which it campaigns again to
+// f, instead of logging them. The campaign waits until f returns.
+func OnError(f func(error)) Option {
+	return func(o *options) error {
+		o.onError = f
+		return o.require(recipeLead, "OnError")
+	}
+}
+
+// MaxAttempts gives up a run of [Client.Once] after n failed attempts. The
+// default is 3.
+func MaxAttempts(n int) Option {
+	return func(o *options) error {
+		o.body.MaxAttempts = n
+		return errors.Join(o.require(recipeOnce, "MaxAttempts"), inRange("MaxAttempts", n, 1, 1000))
+	}
+}
+
+// RetryDelay sets the backoff after the first failed attempt at a run of
+// [Client.Once]. It doubles with each further one. The default is 15 seconds.
+func RetryDelay(d time.Duration) Option {
+	return func(o *options) error {
+		o.body.RetryDelay = toMillis(d)
+		return errors.Join(o.require(recipeOnce, "RetryDelay"), inRange("RetryDelay", d, 0, day))
+	}
+}
+
+// KeepRun never evicts a run of [Client.Once] from its job's history. Use it
+// for migrations.
+func KeepRun() Option {
+	return func(o *options) error {
+		o.body.Keep = true
+		return o.require(recipeOnce, "KeepRun")
+	}
+}
+
+func (o *options) require(r recipe, option string) error {
+	if o.recipe != r {
+		return fmt.Errorf("%s applies only to %s", option, r)
+	}
+	return nil
+}
+
+func inRange[T int | time.Duration](option string, value, lowest, highest T) error {
+	if value < lowest || value > highest {
+		return fmt.Errorf("invalid %s %v: it must be from %v to %v", option, value, lowest, highest)
+	}
+	return nil
+}

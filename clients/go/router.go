@@ -1,0 +1,181 @@
+package holdfast
+
+import (
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A router chooses the endpoint for each attempt, follows membership changes,
+// and detects responses from another cluster.
+//
+// Responses list the members, so that a client outlives the nodes that it was
+// configured with. The router uses that list only after it has reached a member
+// directly, because behind a proxy the members' addresses may lead nowhere.
+type router struct {
+	configured    []string
+	followMembers bool
+	needsTLS      bool // whether a learned address must prove its identity
+	now           clock
+	newEndpoint   func(origin string) *endpoint
+
+	mu sync.Mutex
+	// All calls use the first endpoint. One that fails moves to the end.
+	endpoints []*endpoint
+	cluster   string
+	votes     map[string]string // the cluster of each configured endpoint
+	members   []string
+	refreshAt time.Time // when the member list is old
+	followAt  time.Time // when to return to a leader that failed
+
+	membersHeader, leaderHeader string
+}
+
+func newRouter(origins []string, config Config, now clock, newEndpoint func(string) *endpoint) *router {
+	r := &router{
+		configured:    origins,
+		followMembers: !config.IgnoreMembers,
+		needsTLS:      config.Key != "" || config.KeyFile != "" || !slices.ContainsFunc(origins, isCleartext),
+		now:           now,
+		newEndpoint:   newEndpoint,
+		votes:         map[string]string{},
+	}
+	// Clients start at different nodes, which spreads the load.
+	for _, i := range rand.Perm(len(origins)) {
+		r.endpoints = append(r.endpoints, newEndpoint(origins[i]))
+	}
+	return r
+}
+
+// pick returns the endpoint to use, the ID of its cluster if that is known, and
+// the number of endpoints.
+func (r *router) pick() (e *endpoint, cluster string, count int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.endpoints[0], r.cluster, len(r.endpoints)
+}
+
+func (r *router) failOver(failed *endpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.move(failed.origin, len(r.endpoints)-1)
+}
+
+// learn reads the headers of a response. It returns the ID of the cluster in
+// use, and whether the response came from that cluster.
+func (r *router) learn(origin string, header http.Header) (cluster string, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	cluster = header.Get("Holdfast-Cluster")
+	if slices.Contains(r.configured, origin) {
+		if cluster == "" { // Some proxies strip the header.
+			return r.cluster, true
+		}
+		r.vote(origin, cluster)
+	}
+	if cluster != r.cluster {
+		return "", false
+	}
+	if list := header.Get("Holdfast-Members"); r.followMembers && list != "" && list != r.membersHeader {
+		if members := r.parseMembers(list); r.members != nil || slices.Contains(members, origin) {
+			r.setMembers(list, members)
+		}
+	}
+	// Calling the leader saves a network hop, but its address may be unreachable from here.
+	now := r.now()
+	if leader := header.Get("Holdfast-Leader"); r.members != nil && (leader != r.leaderHeader || now.After(r.followAt)) {
+		r.leaderHeader, r.followAt = leader, now.Add(5*time.Minute)
+		r.move(parseOrigin(leader, "http"), 0)
+	}
+	r.refreshAt = now.Add(refreshInterval)
+	return cluster, true
+}
+
+// vote switches to another cluster once most configured endpoints belong to it,
+// because a restore creates a new cluster at the same addresses.
+func (r *router) vote(origin, cluster string) {
+	r.votes[origin] = cluster
+	votes := 0
+	for _, vote := range r.votes {
+		if vote == cluster {
+			votes++
+		}
+	}
+	if cluster != r.cluster && (r.cluster == "" || votes*2 > len(r.configured)) {
+		r.cluster = cluster
+		r.setMembers("", nil)
+	}
+}
+
+func (r *router) parseMembers(list string) (members []string) {
+	const membersMax = 16
+	for address := range strings.SplitSeq(list, ",") {
+		origin := parseOrigin(address, "http")
+		if origin != "" && len(members) < membersMax && (!r.needsTLS || !isCleartext(origin)) {
+			members = append(members, origin)
+		}
+	}
+	return members
+}
+
+// setMembers adds the new members. It drops former ones, or tries them last if
+// they are configured.
+func (r *router) setMembers(header string, members []string) {
+	for _, origin := range members {
+		if r.index(origin) < 0 {
+			r.endpoints = append(r.endpoints, r.newEndpoint(origin))
+		}
+	}
+	for _, e := range slices.Clone(r.endpoints) {
+		if slices.Contains(r.members, e.origin) && !slices.Contains(members, e.origin) {
+			r.move(e.origin, len(r.endpoints)-1)
+			if !slices.Contains(r.configured, e.origin) {
+				r.endpoints = r.endpoints[:len(r.endpoints)-1]
+				e.close()
+			}
+		}
+	}
+	r.membersHeader, r.members = header, members
+}
+
+func (r *router) index(origin string) int {
+	return slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return e.origin == origin })
+}
+
+func (r *router) move(origin string, to int) {
+	if i := r.index(origin); i >= 0 {
+		e := r.endpoints[i]
+		r.endpoints = slices.Insert(slices.Delete(r.endpoints, i, i+1), to, e)
+	}
+}
+
+// hasReplaced reports whether the router has switched from the given cluster to another.
+func (r *router) hasReplaced(cluster string) bool {
+	_, current, _ := r.pick()
+	return cluster != "" && cluster != current
+}
+
+const refreshInterval = 20 * time.Second
+
+// claimRefresh returns true to one caller when the member list is old. That
+// caller should make a call of any kind.
+func (r *router) claimRefresh() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isDue := r.members != nil && r.now().After(r.refreshAt)
+	if isDue {
+		r.refreshAt = r.now().Add(refreshInterval)
+	}
+	return isDue
+}
+
+func (r *router) close() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range r.endpoints {
+		e.close()
+	}
+}

@@ -1,0 +1,35 @@
+// Lints the Go client, and runs its own tests and a few short conformance cells. The release tier runs all cells.
+import t from 'tap'
+import { join } from 'node:path'
+import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
+import type { Plan } from '../conformance/external/driver.ts'
+import { startSecureNode } from '../python/secure-node.ts'
+import { root } from '../support/compiled.ts'
+import { buildAdapter, editedFiles, run } from './go.ts'
+import { mutants } from './mutants.ts'
+
+// With empty caches, Go first compiles the standard library.
+t.setTimeout(900_000)
+const options = { timeout: 900_000 }
+
+t.test('golangci-lint accepts the source, with `go vet` and gofmt', options, async (t) => {
+  const linter = join(root, 'node_modules/.cache/holdfast-golangci-lint/bin/golangci-lint')
+  t.equal(await run([linter, 'run', '--allow-parallel-runners']), '0 issues.\n')
+})
+
+t.test('the tests pass under the race detector, on virtual time and with a real node', options, async (t) => {
+  const { url, key, file } = await startSecureNode(t)
+  const flags = [`-node=${url}`, `-key=${key}`, `-ca=${file('ca.pem')}`]
+  t.match(await run(['go', 'test', '-vet=off', '-v', '.', '-args', ...flags]), /^--- PASS: TestRealNode /m)
+})
+
+t.test('the client passes the cells that wait for no lease', options, async (t) => {
+  const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'reserved characters in a name']
+  const select = (plans: readonly Plan[]) =>
+    plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
+  await runMatrix(t, await startTestbed(t), { name: 'Go', command: await buildAdapter(t), select })
+})
+
+t.test('every mutant still applies', async (t) => {
+  for (const { name, edits } of mutants) t.doesNotThrow(() => editedFiles(edits), name)
+})

@@ -1,0 +1,108 @@
+// Deliberate defects in the Go client, each with the conformance cell that must find it.
+import type { ClientMutant } from '../conformance/external/client-mutants.ts'
+
+type GoMutant = Omit<ClientMutant, 'client'>
+
+const mutant = (
+  name: string,
+  fault: GoMutant['fault'],
+  ...edits: [file: string, find: string, put: string][]
+): GoMutant => ({
+  name,
+  fault,
+  edits: edits.map(([file, find, put]) => ({ file, find, put })),
+})
+
+export const mutants: readonly GoMutant[] = [
+  mutant(
+    'stops its work only when asked',
+    'outage longer than the TTL',
+    ['lock.go', '\tl.watch()\n', ''],
+    ['lock.go', ' && l.currentLoss() == nil {', ' {'],
+    ['lock.go', 'revive the lock.\n\tl.checkLocked()', ''],
+  ),
+  mutant('has no safety margin', 'safety margin', ['grant.go', 'Sub(now) - l.margin()', 'Sub(now)']),
+  mutant(
+    'counts a deadline from the arrival of the response',
+    'late response before an outage',
+    ['transport.go', '\t\treturn resp, nil\n', '\t\tresp.sentAt = t.now()\n\t\treturn resp, nil\n'],
+    // Otherwise the client abandons the late response.
+    ['transport.go', 'patience += poll', 'patience += poll + 8*time.Second'],
+  ),
+  mutant(
+    'starts its work under an expired grant',
+    'grant that expires while the client is paused',
+    [
+      'acquire.go',
+      '\tc := a.client\n\tif resp.MustConfirm {',
+      '\tc := a.client\n\tif !resp.MustConfirm {\n\t\treturn g, nil\n\t} else {',
+    ],
+    ['transport.go', 'patience += poll', 'patience += poll + time.Hour'],
+  ),
+  mutant('derives the next renewal from a capped deadline', 'renewals under a maximum hold time', [
+    'grant.go',
+    'resp.sentAt.Add(resp.RenewIn.duration())',
+    'l.deadline.Add(-l.ttl * 2 / 3)',
+  ]),
+  mutant('gives all its requests one ID', 'two callers of one client', [
+    'acquire.go',
+    'rand.Text()',
+    'fmt.Sprint("one-id-for-all-", len(rand.Text()))',
+  ]),
+  mutant('truncates tokens', 'tokens above 32 bits', [
+    'lock.go',
+    'return l.grant.token',
+    'return int64(uint32(l.grant.token))',
+  ]),
+  mutant(
+    'does not escape a percent sign in a name',
+    'reserved characters in a name',
+    ['acquire.go', 'url.PathEscape(name)', 'strings.ReplaceAll(url.PathEscape(name), "%25", "%")'],
+    ['acquire.go', '"slices"', '"slices"\n\t"strings"'],
+  ),
+  mutant('does not retry a 5xx', '503 responses', ['transport.go', ' && status < http.StatusInternalServerError', '']),
+  mutant('does not withdraw a request in doubt', 'rejected retry of an acquire that took effect', [
+    'acquire.go',
+    ' || acquire.isInDoubt',
+    '',
+  ]),
+  mutant('does not confirm the grant of a run', 'grant that never arrives', ['work.go', 'Confirm: true, ', '']),
+  mutant('takes its own retried release for a loss', 'lost response to a release', [
+    'lock.go',
+    ' && !release.isInDoubt',
+    '',
+  ]),
+  mutant('repeats work whose release failed', 'outage during release', [
+    'lock.go',
+    'if hasRunOut &&',
+    'if false && hasRunOut &&',
+  ]),
+  mutant('gives up a lock when its key is denied', 'renewals with a rejected key', [
+    'lock.go',
+    'rejection.Code == "token_stale" &&',
+    'rejection.Code != "" &&',
+  ]),
+  mutant('does not fail over', 'one of two nodes is down', ['transport.go', 't.router.failOver(e)', '']),
+  mutant('never waits longer for a slow cluster', 'slow cluster', ['transport.go', '3*patience', 'patience']),
+  mutant('retries on pooled connections', 'hung node behind a balancer, while holding', [
+    'endpoint.go',
+    'e.reconnectedAt = time.Now()\n\t\te.dropIdleLocked()',
+    '',
+  ]),
+  mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
+    'acquire.go',
+    'longPoll = 3',
+    'longPoll = 50',
+  ]),
+  mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster, ', '']),
+  mutant('names no cluster in its requests', 'release in a replaced cluster', [
+    'endpoint.go',
+    'if r.cluster != "" {',
+    'if false {',
+  ]),
+  mutant('releases the lock of running work when it closes', 'closed', [
+    'lock.go',
+    '\tl.watch()\n',
+    '\tl.watch()\n\tcontext.AfterFunc(c.open, func() { _ = l.Release() })\n',
+  ]),
+]
