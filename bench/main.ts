@@ -26,6 +26,7 @@ import { measurePartitions } from './partitions.ts'
 import { measureDeployment } from './peers/deployment.ts'
 import { measureEveryday } from './peers/everyday.ts'
 import { measureFootprint } from './peers/footprint.ts'
+import { measureGoClients } from './peers/go-clients.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
 import { measureSlowLeader } from './peers/slow-leader.ts'
 import { publish } from './publish.ts'
@@ -112,6 +113,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
+  go: {
+    measure: measureGoClients,
+    about: "the Go client beside plain HTTP and etcd's Go client; it needs Go; --only Holdfast or etcd",
+    defaults: { rounds: 11, loadSeconds: 1 },
+    present: printTable('Callers', 'System', 'Client'),
+  },
   allocations: {
     measure: measureAllocations,
     about: 'bytes allocated and system calls per pair, which repeat on a busy machine',

@@ -129,6 +129,10 @@ export class EtcdCluster implements ReplicatedSystem {
     return this.#addresses.indexOf(await this.#leader())
   }
 
+  async leaderUrl(): Promise<string> {
+    return `http://${host}:${(await this.#leader()).port}`
+  }
+
   async follower(): Promise<Follower> {
     const address = nodeAt('follower', await this.#leader(), this.#addresses)
     return {

@@ -85,6 +85,11 @@ class HoldfastCluster implements ReplicatedSystem {
     return this.#cluster.nodes.indexOf(await this.#cluster.leader())
   }
 
+  async leaderUrl(): Promise<string> {
+    const { host, port } = (await this.#cluster.leader()).http
+    return `http://${host}:${port}`
+  }
+
   async follower(): Promise<Follower> {
     const node = nodeAt('follower', await this.#cluster.leader(), this.#cluster.nodes)
     return {

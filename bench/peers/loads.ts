@@ -108,6 +108,6 @@ function contendedPair(client: LockingClient, whileHeld?: WhileHeld): Promise<vo
   return client.contendedPair(whileHeld)
 }
 
-function percentilesOf(latenciesMs: readonly number[]): Figures {
+export function percentilesOf(latenciesMs: readonly number[]): Figures {
   return { p50: [percentile(latenciesMs, 0.5), 'ms'], p99: [percentile(latenciesMs, 0.99), 'ms'] }
 }

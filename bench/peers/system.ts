@@ -40,6 +40,8 @@ export interface ReplicatedSystem extends System {
   openSessions(count: number): Promise<readonly Session[]>
   /** Returns the leader's position in `pids`, and in the ports that the `Network` was given. */
   leaderIndex(): Promise<number>
+  /** Returns the leader's address for clients in another process. Only systems with a Go client have it. */
+  leaderUrl?(): Promise<string>
   follower(): Promise<Follower>
 }
 
