@@ -96,9 +96,14 @@ const deadlines = {
     isolated: true,
     async play(cell) {
       const release = await queueBehindHolder(cell, 5000)
-      cell.link.before('response', grant, () => cell.adapter.signal('SIGSTOP'))
+      cell.link.before('response', grant, () => {
+        cell.adapter.signal('SIGSTOP')
+        // A process with several threads does not stop at once, and could still use the grant while it is valid.
+        cell.link.responseDelayMs = 2000
+      })
       await release()
       await cell.rival
+      cell.link.responseDelayMs = 0
       cell.adapter.signal('SIGCONT')
       let report: Report | undefined
       cell.channel.next().then((first) => (report = first), String)
