@@ -40,7 +40,8 @@ async function startSecureCluster(t: Test) {
   const cluster = await ProcessCluster.prepare(t, 3)
   const file = (name: string) => join(cluster.directory, name)
   await holdfast(t, ['tls', 'ca', '--dir', cluster.directory])
-  await holdfast(t, ['tls', 'cert', 'api', '--host', '127.0.0.1', '--dir', cluster.directory])
+  for (const { id } of cluster.nodes)
+    await holdfast(t, ['tls', 'cert', id, '--host', '127.0.0.1', '--dir', cluster.directory])
   const added = await holdfast(t, ['key', 'add', 'billing', '--hold', 'billing/'], {
     HOLDFAST_ACCESS_FILE: file('access.json'),
   })
@@ -52,7 +53,15 @@ async function startSecureCluster(t: Test) {
     headers: { authorization: `Bearer ${added.out.trim()}` },
   } as const
   const start = async (node: ClusterNode) => {
-    node.start({ 'http-cert': file('api.pem'), 'http-key': file('api.key'), 'access-file': file('access.json') })
+    const [cert, key] = [file(`${node.id}.pem`), file(`${node.id}.key`)]
+    const peerTls = { 'peer-cert': cert, 'peer-key': key, 'peer-ca': file('ca.pem') }
+    node.start({
+      ...peerTls,
+      'http-url': urlOf(node),
+      'http-cert': cert,
+      'http-key': key,
+      'access-file': file('access.json'),
+    })
     await until(`${node.id} is ready`, async () => (await call(`${urlOf(node)}/readyz`, request)).status === 200)
   }
   const leader = () =>
