@@ -1,5 +1,5 @@
 // `npm run bench -- [BENCHMARK] [OPTIONS]` runs one benchmark and reports the medians of its rounds. bench/README.md
-// describes the methods. `npm run bench -- publish` regenerates that page's tables and the chart.
+// describes the methods, and CONTRIBUTING.md the usage. `npm run bench -- publish` regenerates the tables and the chart.
 //
 //   --rounds N           how often each load is measured
 //   --seconds N          the duration of one load in one round
