@@ -299,10 +299,12 @@ export class RetryingCall {
 
   #onForeignResponse(endpoint: string, { body }: ExchangeResponse): AttemptOutcome {
     if (isByteStream(body)) body.close()
+    // A node before release 0.6.0 executes the request although it names another cluster.
+    const mayBeDone = !reportsWrongCluster(body)
+    this.mayBeDone ||= mayBeDone
     if (this.#isClusterReplaced) return this.#onClusterReplaced()
     const why = 'this address belongs to another cluster now'
-    // A node before release 0.6.0 executes the request although it names another cluster.
-    if (!reportsWrongCluster(body)) return this.#onBadResponse(endpoint, why)
+    if (mayBeDone) return this.#onBadResponse(endpoint, why)
     return this.#onFailure(endpoint, new ExchangeError('refused', why, { mayBeDone: false }))
   }
 

@@ -79,6 +79,24 @@ t.test('a client follows a new cluster although a proxy strips the header with i
   t.equal(world.sent.length, 3, 'an older node would execute the release, so it is not sent')
 })
 
+t.test('an acquire in a session is withdrawn if an older node of a new cluster has executed it', async (t) => {
+  const { world, operations } = start(() => ({ status: 200, body: {}, cluster: 'new' }), { endpoints: [a] })
+  const acquiring = operations.acquire({ lock: 'x', session: 's-1', cluster: 'old', waitMs: 0 })
+  await t.rejects(world.run(acquiring), { code: 'wrong_cluster' })
+  t.match(world.sent, [
+    { method: 'POST', cluster: 'old' },
+    { method: 'DELETE', path: /^\/v1\/locks\/x\/requests\/.+\?session=s-1$/, cluster: 'new' },
+  ])
+  await world.run(operations.resources.endAll({ timeoutMs: 1000 }))
+})
+
+t.test('an acquire in a session is not withdrawn if the new cluster has rejected it', async (t) => {
+  const { world, operations } = start(() => ({ ...problem(421, 'wrong_cluster'), cluster: 'new' }), { endpoints: [a] })
+  const acquiring = operations.acquire({ lock: 'x', session: 's-1', cluster: 'old', waitMs: 0 })
+  await t.rejects(world.run(acquiring), { code: 'wrong_cluster' })
+  t.equal(world.sent.length, 1)
+})
+
 t.test('once a response names the leader, later calls go there', async (t) => {
   const { world, operations } = start(() => ({ ...released, leader: c }))
   for (let n = 0; n < 3; n++) await world.run(operations.release(heldGrant))
