@@ -9,6 +9,7 @@ import { categoryOf, Proclaimer, runCampaign, Scope, systemClock, systemTimers }
 import type { Campaign, ClientLock, Trouble } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
+import { enclosingCluster } from '../common/enclosing-runs.ts'
 import {
   count,
   graceOption,
@@ -140,7 +141,7 @@ export function addProclaim(program: Command): void {
     .argument('<value>', 'new value, such as an address', plainText)
   withCluster(command, async (cluster, lock: string, token: number, value: string) => {
     await new Proclaimer(cluster.operations.proclaiming, (proclamation) =>
-      cluster.operations.proclaim(lock, token, proclamation),
+      cluster.operations.proclaim(lock, token, { cluster: enclosingCluster(lock, token), ...proclamation }),
     ).proclaim({ value }, {})
     cluster.output.result({ lock, token, value }, () => [])
   })

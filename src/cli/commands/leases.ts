@@ -7,6 +7,7 @@ import { checkLockNames, checkRun, checkShare, elapsedMs, systemClock } from '..
 import type { Instant, NamedGrant, RunOptions } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
+import { enclosingCluster } from '../common/enclosing-runs.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, failureOf } from '../common/failures.ts'
 import { clusterOption, count, duration, ownerOption, ttlOption, withExamples } from '../common/flags.ts'
@@ -161,7 +162,8 @@ async function acquire(cluster: Cluster, lock: string, flags: AcquireFlags): Pro
 
 async function renew(cluster: Cluster, lock: string, token: number, flags: RenewFlags): Promise<void> {
   const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl }
-  const renewed = validity(await cluster.operations.renewLock({ lock, token, cluster: flags.cluster, ...ttl }))
+  const issuer = flags.cluster ?? enclosingCluster(lock, token)
+  const renewed = validity(await cluster.operations.renewLock({ lock, token, cluster: issuer, ...ttl }))
   cluster.output.result({ lock, token, ...renewed }, () => [durationText(renewed.remainingMs)])
 }
 
@@ -169,14 +171,16 @@ async function release(cluster: Cluster, lock: string, token: number, flags: Rel
   const { failed, cause } = flags
   if (cause !== undefined && !failed) throw new Failure('usage', '--cause requires --failed. Nothing was sent')
   const outcome = failed ? 'failed' : undefined
-  await cluster.operations.release({ lock, token, cluster: flags.cluster, outcome, cause })
+  const issuer = flags.cluster ?? enclosingCluster(lock, token)
+  await cluster.operations.release({ lock, token, cluster: issuer, outcome, cause })
   cluster.output.result({ lock, token, released: true }, () => [])
 }
 
 /** Releases multiple locks in one request. Fails if a token is stale, but still releases the other locks. */
 async function releaseAll(cluster: Cluster, locks: readonly NamedGrant[], flags: ReleaseFlags): Promise<void> {
   if (flags.failed) throw new Failure('usage', '--failed cannot be used with multiple locks. Nothing was sent')
-  const confirm = await cluster.operations.releaseAll({ locks, cluster: flags.cluster })
+  const issuer = flags.cluster ?? locks.flatMap(({ lock, token }) => enclosingCluster(lock, token) ?? [])[0]
+  const confirm = await cluster.operations.releaseAll({ locks, cluster: issuer })
   for (const grant of locks) confirm(grant)
   cluster.output.result({ locks, released: true }, () => [])
 }

@@ -4,6 +4,7 @@ import { isHoldfastError } from '../../client/internal.ts'
 import type { BreakResult, RevokeResult } from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
+import { enclosingCluster } from '../common/enclosing-runs.ts'
 import { durationText } from '../output/durations.ts'
 import { Failure, withLockName } from '../common/failures.ts'
 import { count, plainText, withExamples } from '../common/flags.ts'
@@ -26,7 +27,7 @@ export function addRevoke(program: Command): void {
   withCluster(withHolderFlags(command), async (cluster, lock: string, flags: BreakFlags) => {
     const { reason, token } = flags
     const revoked = await cluster.operations
-      .revoke(lock, { reason, token })
+      .revoke(lock, { reason, token, cluster: enclosingCluster(lock, token) })
       .catch(adviseOperator('revoked', lock, flags))
     if (revoked.revoked === 0) reportNotHeld(cluster, lock, flags)
     cluster.output.result({ lock, ...revoked }, () => revokedLines(lock, revoked).map((line) => printable(line)))
@@ -41,7 +42,9 @@ export function addBreak(program: Command): void {
     )
   withCluster(withHolderFlags(command), async (cluster, lock: string, flags: BreakFlags) => {
     const { reason, token } = flags
-    const broken = await cluster.operations.break(lock, { reason, token }).catch(adviseOperator('broken', lock, flags))
+    const broken = await cluster.operations
+      .break(lock, { reason, token, cluster: enclosingCluster(lock, token) })
+      .catch(adviseOperator('broken', lock, flags))
     if (broken.ended === 0) reportNotHeld(cluster, lock, flags)
     cluster.output.result({ lock, ...broken }, () => brokenLines(lock, broken).map((line) => printable(line)))
   })

@@ -1,14 +1,20 @@
 // Tells a nested `holdfast` which locks the `run` and `elect` commands around it hold, so that it can explain why it
-// would wait for itself.
+// would wait for itself, and uses their tokens only in the cluster that issued them.
 
-/** Holds a word of the form `NAME=TOKEN` for each lock, with the name percent-encoded. */
+/**
+ * Holds a word of the form `NAME=TOKEN` for each lock, with the name percent-encoded. If the cluster is known,
+ * `NAME=TOKEN@CLUSTER` follows as a separate word, which older releases ignore.
+ */
 const variable = 'HOLDFAST_ENCLOSING'
 
 /** Returns the variable for a command that runs under these locks, in addition to those around this process. */
 export function enclosingEnvironment(
   locks: readonly { readonly name: string; readonly token: number }[],
+  cluster: string | null,
 ): NodeJS.ProcessEnv {
-  const words = locks.map(({ name, token }) => `${encodeURIComponent(name)}=${token}`)
+  const words = locks
+    .map(({ name, token }) => `${encodeURIComponent(name)}=${token}`)
+    .flatMap((word) => (cluster === null ? word : [word, `${word}@${cluster}`]))
   return { [variable]: [...enclosingWords(), ...words].join(' ') }
 }
 
@@ -20,6 +26,14 @@ export function isInsideRun(): boolean {
 export function isEnclosingRun(lock: string, token?: number): boolean {
   const prefix = `${encodeURIComponent(lock)}=`
   return enclosingWords().some((word) => (token === undefined ? word.startsWith(prefix) : word === `${prefix}${token}`))
+}
+
+/** The cluster that issued the token, if an enclosing `run` holds the lock with it. */
+export function enclosingCluster(lock: string, token: number | undefined): string | undefined {
+  const prefix = `${encodeURIComponent(lock)}=${token}@`
+  return enclosingWords()
+    .findLast((word) => word.startsWith(prefix))
+    ?.slice(prefix.length)
 }
 
 function enclosingWords(): readonly string[] {

@@ -6,7 +6,7 @@
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildProcess } from 'node:child_process'
-import { elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
+import { clusterOfLock, elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
 import type { ClientLock, Lock } from '../../client/internal.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
@@ -342,7 +342,7 @@ function environmentFor(options: CommandOptions): NodeJS.ProcessEnv {
   const { mode, fence = null } = lock
   return {
     ...environmentWithoutKey(),
-    ...enclosingEnvironment(lock.locks ?? [lock]),
+    ...enclosingEnvironment(lock.locks ?? [lock], clusterOfLock(lock.locks?.[0] ?? lock)),
     HOLDFAST_LOCK: lock.name,
     HOLDFAST_TOKEN: String(lock.token),
     // An undefined value also removes the variable if it was inherited from an enclosing `holdfast run`.
