@@ -7,6 +7,7 @@ const inMatrix = { breaks, tests: ['conformance/node'] }
 const inFailures = { breaks, tests: ['client/locks/failures'] }
 const keepsLocks = 'the liveness of a client that can reach a quorum'
 const inStalls = { breaks: keepsLocks, tests: ['client/calls/stalls'] }
+const inReplacedCluster = { breaks: 'S1', tests: ['client/replaced-cluster'] }
 const inLatency = { breaks: keepsLocks, tests: ['testing/latency'] }
 
 export const clientMutants: readonly Mutant[] = [
@@ -18,6 +19,12 @@ export const clientMutants: readonly Mutant[] = [
   }),
   ...mutantsOf('src/client/calls/call.ts', inLatency, {
     'a slow leader never gets the time to respond': ['!this.#hasTimedOut', 'true'],
+  }),
+  ...mutantsOf('src/client/calls/call.ts', inReplacedCluster, {
+    'a release does not name its cluster': [
+      'const cluster = this.#settings.cluster ??',
+      "const cluster = attempt.path.endsWith('/release') ? null : this.#settings.cluster ??",
+    ],
   }),
   ...mutantsOf('src/client/calls/node-monitor.ts', inLatency, {
     'one slow probe cancels a wait': ['const isHopeless = ', "const isHopeless = finding === 'silent' || "],

@@ -17,6 +17,12 @@ export const serviceMutants: readonly Mutant[] = [
     tests,
   },
   {
+    name: 'the service executes a call that names another cluster',
+    breaks: 'S1',
+    edits: [{ file: 'src/service/service.ts', find: 'this.#checkCluster(input.cluster);', put: ';' }],
+    tests: ['http/wrong-cluster'],
+  },
+  {
     name: 'the service keeps the grant of a client that has disconnected',
     breaks: 'H14',
     edits: [
