@@ -110,6 +110,33 @@ for (const [signal, runtime] of [
   })
 }
 
+for (const shell of ['sh', 'bash'])
+  t.test(`a script of ${shell} that passes on a reload signal is the only one to send it`, async (t) => {
+    const directory = temporaryDirectory(t)
+    writeFileSync(join(directory, 'server'), server)
+    const script = `trap 'kill -HUP $!' HUP; echo $$ >main; perl server HUP >out & while :; do wait; done`
+    writeFileSync(join(directory, 'script'), script)
+    const { supervised, warnings } = await supervise(t, `exec ${shell} script`, { directory })
+    const main = await pidIn(join(directory, 'main'))
+    const sent = t.capture(process, 'kill', process.kill.bind(process))
+    supervised.deliver('SIGHUP')
+    t.same(sent.args(), [[main, 'SIGHUP']])
+    await until('the server has reloaded', async () => readFileSync(join(directory, 'out'), 'utf8') === 'HUP\n')
+    t.same(warnings, [])
+  })
+
+for (const name of ['rsync', 'ssh'])
+  t.test(`a script that traps SIGHUP keeps its ${name}, which catches the signal only to exit`, async (t) => {
+    const directory = temporaryDirectory(t)
+    writeFileSync(join(directory, 'server'), server)
+    const script = `trap : HUP; cp "$(command -v perl)" ${name}; ./${name} server HUP >out; true`
+    const { supervised, pid, warnings } = await supervise(t, script, { directory })
+    const sent = t.capture(process, 'kill', process.kill.bind(process))
+    supervised.deliver('SIGHUP')
+    t.notOk(sent.args().some(([target]) => target < 0 || target === pid))
+    t.match(warnings, [new RegExp(`might harm: ${name} \\(pid ${pid}\\)\\. `)])
+  })
+
 t.test('a program that handles a reload signal decides itself which of its children get it', async (t) => {
   const directory = temporaryDirectory(t)
   writeFileSync(join(directory, 'server'), server)

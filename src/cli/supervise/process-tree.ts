@@ -155,6 +155,11 @@ export class ProcessTree {
     return this.#processes?.executableOf(pid) ?? null
   }
 
+  /** As in `ProcFs`. */
+  stdinOf(pid: number): string | null {
+    return this.#processes?.stdinOf(pid) ?? null
+  }
+
   /** Whether the member runs under a nested `holdfast run`, which forwards signals to it. */
   isNested({ pid }: Member): boolean {
     const found = this.#known.get(pid)

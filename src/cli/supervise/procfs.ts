@@ -1,5 +1,5 @@
 // Reads process information from Linux's /proc (see proc(5)). Reads are not atomic: processes start and exit meanwhile.
-import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
+import { closeSync, constants, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 import { basename } from 'node:path'
 
 /** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
@@ -96,6 +96,14 @@ export class ProcFs {
   executableOf(pid: number): string | null {
     // The kernel appends this text once an upgrade has replaced the file.
     return orNull(() => basename(readlinkSync(`${this.#directory}/${pid}/exe`)).replace(/ \(deleted\)$/, ''))
+  }
+
+  /** Names the stdin of a process by its file and its append flag (see inheritance.ts). Returns null if it cannot be read. */
+  stdinOf(pid: number): string | null {
+    return orNull(() => {
+      const [, flags = '0'] = /^flags:\s*(\d+)/m.exec(readFileSync(`${this.#directory}/${pid}/fdinfo/0`, 'utf8')) ?? []
+      return `${Number.parseInt(flags, 8) & constants.O_APPEND} ${readlinkSync(`${this.#directory}/${pid}/fd/0`)}`
+    })
   }
 
   /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */

@@ -2,7 +2,9 @@
 // signal ends a process, so a command that handles it must not lose the workers that do not.
 //
 // A program that handles the signal decides itself which of its children get it. A shell cannot, because it runs no trap
-// until its foreground command has ended. So the signal also goes to the programs that a wrapper script has started.
+// until its foreground command has ended. So the signal also goes to the programs that a wrapper script runs in the
+// foreground. Those share the script's stdin. A shell gives /dev/null to a program in the background, and its trap can
+// signal that program itself.
 import { constants } from 'node:os'
 import type { Member } from './process-tree.ts'
 
@@ -17,13 +19,19 @@ const fatalSignals: Partial<Record<NodeJS.Signals, readonly NodeJS.Signals[]>> =
   SIGUSR2: ['SIGILL', 'SIGPIPE', 'SIGXCPU'],
 }
 
-const shells = new Set(['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'ksh93', 'mksh', 'zsh'])
+/** These also catch the signals only to exit, but catch none of the fatal ones. */
+const exitingPrograms = new Set(['rsync', 'ssh'])
+
+/** zsh is missing, because its background programs can share its stdin too. */
+const shells = new Set(['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'ksh93', 'mksh'])
 
 export interface CommandProcesses {
   readonly members: readonly Member[]
   readonly mainPid: number
   /** Returns the file name of a process's executable, or null if it cannot be read. */
   executableOf(pid: number): string | null
+  /** Returns a value that is equal for processes that share their stdin, or null if it cannot be read. */
+  stdinOf(pid: number): string | null
 }
 
 export interface Reload {
@@ -39,8 +47,13 @@ export function planReload(signal: NodeJS.Signals, command: CommandProcesses): R
   const main = command.members.find(({ pid }) => pid === command.mainPid)
   if (fatal === undefined || main === undefined || !mayHandle(main)) return null
   const wrapped = startedByShell(main, command).filter(mayHandle)
-  const doubtful = wrapped.filter((member) => member.isHidden || fatal.some((other) => catches(member, other)))
-  return { recipients: [main, ...wrapped.filter((member) => !doubtful.includes(member))], doubtful }
+  const mayBeHarmed = (member: Member): boolean =>
+    member.isHidden ||
+    fatal.some((other) => catches(member, other)) ||
+    exitingPrograms.has(command.executableOf(member.pid) ?? '')
+  const stdin = command.stdinOf(main.pid)
+  const foreground = wrapped.filter((member) => !mayBeHarmed(member) && command.stdinOf(member.pid) === stdin)
+  return { recipients: [main, ...foreground], doubtful: wrapped.filter(mayBeHarmed) }
 }
 
 /** Returns the children of a shell, and those of the shells among them. Any other program has none. */
