@@ -93,6 +93,14 @@ export function checkoutOf(database: unknown): (() => Promise<PooledConnection>)
   return manager === null || manager.queryRunner !== undefined ? null : () => checkOutRunner(manager, database)
 }
 
+/** Whether this is a pool of pg-promise or TypeORM that is limited to one connection. */
+export function isPoolOfOne(database: unknown): boolean {
+  const manager = entityManagerOf(database)
+  const pool =
+    manager === null ? Object(database).$pool : Object(manager.dataSource ?? manager.connection).driver?.master
+  return pool?.options?.max === 1
+}
+
 /** A data source of TypeORM. `guardedTransaction` passes its work the entity manager of a new query runner. */
 export interface TypeOrmDataSource<Manager> {
   createQueryRunner(): { readonly manager: Manager }

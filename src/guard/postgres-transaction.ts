@@ -19,7 +19,7 @@ import {
   probeAndMark,
 } from './postgres-connection.ts'
 import type { PostgresPool, PostgresQueries } from './postgres-connection.ts'
-import { adaptQuery, checkoutOf, isKnownConnection, queriesOf } from './postgres-libraries.ts'
+import { adaptQuery, checkoutOf, isKnownConnection, isPoolOfOne, queriesOf } from './postgres-libraries.ts'
 import type { PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
 
 export interface GuardedTransaction extends Fence {
@@ -62,6 +62,11 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
   const checkOut = checkoutOf(database)
   if (checkOut === null) return runTransaction(database as Client, checked, work)
+  if (work.length === 0 && isPoolOfOne(database)) {
+    // Such work can reach the connection only through the pool, so taking it from there would block the work.
+    warnOfSharedConnection(database)
+    return runTransaction(database as Client, checked, work)
+  }
   if (work.length === 0) {
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
@@ -76,6 +81,18 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
     await connection.release(true)
     throw error
   }
+}
+
+const warnedPools = new WeakSet<object>()
+
+function warnOfSharedConnection(pool: object): void {
+  if (warnedPools.has(pool)) return
+  warnedPools.add(pool)
+  process.emitWarning(
+    'guardedTransaction uses a pool of size one as a connection, so a rollback can undo unrelated writes, and writes ' +
+      'after a reconnect are not guarded: let the work take the connection as its parameter, and use only that',
+    'HoldfastWarning',
+  )
 }
 
 async function runTransaction<Client extends PostgresQueries, Result>(

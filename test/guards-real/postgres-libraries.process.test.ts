@@ -134,7 +134,30 @@ for (const [name, given] of Object.entries(smallPools)) {
     t.same(await stored(), [2])
   })
 
-  t.test(`work that ignores the connection from ${name} is rejected`, async (t) => {
+  t.test(`work without a parameter can use ${name} as its connection, and gets one warning`, async (t) => {
+    const warnings = t.capture(process, 'emitWarning')
+    const by = (token: number, work: () => Promise<unknown>) =>
+      guardedTransaction(given, { resource: `all of ${name}`, token }, work)
+    await by(34, () => given.query(insert(1)))
+    await t.rejects(
+      by(33, () => given.query(insert(2))),
+      { code: 'token_stale' },
+    )
+    await t.rejects(
+      by(34, () => given.query(insert(3)).then(() => Promise.reject(new Error('the work failed')))),
+      /the work failed/,
+    )
+    t.same(await stored(), [1])
+    t.match(warnings.args(), [[/take the connection as its parameter/, 'HoldfastWarning']])
+  })
+}
+
+const largePools: Readonly<Record<string, PostgresQueries>> = {
+  'a data source of TypeORM': source,
+  'a database of pg-promise': promised,
+}
+for (const [name, given] of Object.entries(largePools)) {
+  t.test(`work that ignores the connection from ${name} with several connections is rejected`, async (t) => {
     const ignoring = guardedTransaction(given, { resource: name, token: 34 }, () => given.query(insert(1)))
     await t.rejects(ignoring, { code: 'invalid_option', message: /must take the connection/ })
     t.same(await stored(), [])
