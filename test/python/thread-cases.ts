@@ -13,6 +13,8 @@ import { startPython } from './python.ts'
 export interface ThreadCase {
   readonly title: string
   readonly waits: boolean
+  /** Whether the client warns that it does not wait for the function. */
+  readonly warns?: true
   /** Runs before the block. */
   readonly before?: string
   /** Runs in the block, which `enter` acquires. */
@@ -23,8 +25,11 @@ export interface ThreadCase {
 }
 
 const harness = `
-import concurrent.futures, contextvars, types
+import concurrent.futures, contextvars, logging, types
 holdfast._request._WITHDRAWAL_GRACE = 0.2
+
+warnings = []
+logging.getLogger("holdfast").addFilter(lambda record: warnings.append(record.getMessage()) or True)
 
 class Step:
     def __init__(self): self.began, self.may_end = threading.Event(), threading.Event()
@@ -35,6 +40,7 @@ class Step:
 async def run_case(title, before, enter, inside, outside):
     global loop, client, name, pool, spawn, occupy, held, step, started
     clock.stop()
+    warnings.clear()
     loop, client, name = asyncio.get_running_loop(), holdfast.AsyncClient(ttl=600, timeout=600), f"{os.getpid()}/{title}"
     pool, held, entered = concurrent.futures.ThreadPoolExecutor(1), types.SimpleNamespace(), asyncio.Event()
     work, blocker, tasks = Step(), Step(), []
@@ -66,7 +72,8 @@ async def run_case(title, before, enter, inside, outside):
         waits = bool((await observer.inspect(name)).holders)
         work.may_end.set()
         await closing
-        print(f"{title}: {'waits' if waits else 'passes on'}", *(await observer.inspect(name)).holders)
+        warns = ["with a warning" for each in warnings if "does not wait" in each]
+        print(f"{title}: {'waits' if waits else 'passes on'}", *warns, *(await observer.inspect(name)).holders)
     await asyncio.gather(*tasks, return_exceptions=True)
     pool.shutdown()
 
@@ -89,8 +96,8 @@ export async function checkThreadCases(
     python,
     env: { HOLDFAST_ENDPOINTS: url },
   })
-  for (const { title, waits } of cases)
-    t.equal(await program.line(), `${title}: ${waits ? 'waits' : 'passes on'}`, title)
+  for (const { title, waits, warns } of cases)
+    t.equal(await program.line(), `${title}: ${waits ? 'waits' : 'passes on'}${warns ? ' with a warning' : ''}`, title)
   t.same(await program.rest(), [])
 }
 
@@ -100,7 +107,7 @@ export function poolCases(pool: string, call: (work: string) => string): ThreadC
   return [
     { title: `${pool} in the block`, waits: true, inside: `await ${step}` },
     { title: `${pool} in a task of the block`, waits: true, inside: `async def task(): await ${step}\nspawn(task())` },
-    { title: `${pool} in an unrelated task`, waits: false, outside: `spawn(${step})` },
+    { title: `${pool} in an unrelated task`, waits: false, warns: true, outside: `spawn(${step})` },
     {
       title: `${pool} in an unrelated task that uses the lock`,
       waits: true,
@@ -109,6 +116,7 @@ export function poolCases(pool: string, call: (work: string) => string): ThreadC
     {
       title: `${pool} in an unrelated task, on a worker that used the lock earlier`,
       waits: false,
+      warns: true,
       inside: `await ${call('held.lock.check')}\nheld.is_checked = True`,
       outside: `while not hasattr(held, "is_checked"): await asyncio.sleep(0.001)\nspawn(${step})`,
     },
@@ -122,7 +130,21 @@ export const standardCases: readonly ThreadCase[] = [
   {
     title: 'to_thread in an unrelated task that was canceled',
     waits: false,
+    warns: true,
     outside: 'task = spawn(asyncio.to_thread(step))\nawait started()\ntask.cancel()',
+  },
+  {
+    title: 'work that the block has handed to an older task',
+    waits: false,
+    warns: true,
+    before:
+      'held.jobs = asyncio.Queue()\nasync def consume(): await asyncio.to_thread(await held.jobs.get())\nspawn(consume())',
+    inside: 'held.jobs.put_nowait(step)',
+  },
+  {
+    title: 'to_thread in an unrelated task, since before the block',
+    waits: false,
+    before: 'spawn(asyncio.to_thread(step))\nawait started()',
   },
   {
     title: 'a queued job of the block',

@@ -18,7 +18,7 @@ from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._errors import HoldfastError, LockBusy
+from ._errors import HoldfastError, LockBusy, logger
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -272,6 +272,12 @@ def _outlasting_threads(request: Request) -> Iterator[None]:
         by_client = request.is_stopped() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
         if (by_client or cancellation is not None) and not request.is_finished():
             request.leftover = threads.leftover(users_only=not by_client)
+            if by_client and threads.may_have_delegated():
+                logger.warning(
+                    "the release of lock %r does not wait for a function that another task runs in a thread. "
+                    "If that function works under the lock, call lock.check() in it",
+                    request.name,
+                )
         request.threads = None
 
 

@@ -96,6 +96,15 @@ class BlockThreads:
         work = ThreadWork(frames, queued)
         return work if work.is_running() else None
 
+    def may_have_delegated(self) -> bool:
+        """Whether the release ignores a job that a task outside all blocks has started since this block began."""
+        return any(
+            (context := _trace(job)[1]) is not None and not context.get(_blocks)
+            for thread, stack in _stacks(_application_threads()).items()
+            if (job := _job(stack)) and not _is_idle(stack)
+            if job[-1] not in self._earlier_jobs and self._own_frame(thread, stack) is None
+        )
+
     def _own_queued(self, queue: SimpleQueue[Any]) -> Iterator[Future[Any]]:
         newer = itertools.takewhile(lambda item: item.future not in self._last_queued, _queued(queue))
         return (item.future for item in newer if not self._is_outside(_submitter(item)))
