@@ -3,7 +3,7 @@
 // A cache is executable code, so it is stored only beside its bundle: a user who can replace it can replace the bundle
 // too. It fits one build of Node.js, so the npm packages contain none, and the first command that the owner of the directory
 // runs writes it, as Python writes `__pycache__`. Without a valid cache, the bundle is compiled as usual.
-import { accessSync, constants, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { accessSync, chmodSync, constants, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 import { Script } from 'node:vm'
@@ -23,8 +23,9 @@ const loaded = new Map<string, ReturnType<NodeJS.Require>>()
 export function requireBundle<Exports>(filename: string): Exports {
   if (loaded.has(filename)) return loaded.get(filename)
   const bundle = readBundle(filename)
-  // V8 rejects a cache that was made with other flags, so such a cache must not take the place of the usual one.
-  const hasFlags = process.execArgv.length > 0 || Boolean(process.env['NODE_OPTIONS'])
+  // V8 rejects a cache that was made with other flags, and one that was made for coverage has counters in its bytecode.
+  // Such a cache must not take the place of the usual one.
+  const hasFlags = process.execArgv.length > 0 || ['NODE_OPTIONS', 'NODE_V8_COVERAGE'].some((name) => process.env[name])
   const script = compile(bundle, readCache(bundle) ?? (hasFlags ? undefined : tryToWriteCache(bundle)))
   const requirePlain = createRequire(filename)
   const require = (name: string): unknown =>
@@ -95,8 +96,9 @@ function writeCache(bundle: Bundle): Buffer {
   const file = cacheFileOf(bundle)
   const temporary = `${file}.${Math.random().toString(36).slice(2)}.cache`
   try {
-    // The mode keeps a permissive umask from letting other users change the code.
-    writeFileSync(temporary, Buffer.concat([checksum, data]), { flag: 'wx', mode: 0o644 })
+    // Whatever the umask is, other users can read the cache, and at no time change it.
+    writeFileSync(temporary, Buffer.concat([checksum, data]), { flag: 'wx', mode: 0o600 })
+    chmodSync(temporary, 0o644)
     renameSync(temporary, file)
   } finally {
     rmSync(temporary, { force: true })

@@ -33,7 +33,7 @@ const loader = join(scripts, 'loader.cjs')
 writeFileSync(
   loader,
   `require('./spy.cjs')
-  process.umask(0)
+  process.umask(process.env.UMASK ?? 0)
   if (process.env.RELEASE) Object.defineProperty(process.versions, 'node', { value: process.env.RELEASE })
   console.log(require(${JSON.stringify(compiled('bundled/cli/code-cache.js'))}).requireBundle(process.argv[2]).read())`,
 )
@@ -60,7 +60,9 @@ class Bundle {
   /** Returns all output, including warnings. */
   run({ flags = [], env = {} }: { flags?: string[]; env?: NodeJS.ProcessEnv } = {}): string {
     const args = [...flags, loader, join(this.directory, 'bundle.js')]
-    const { stdout, stderr } = spawnSync(process.execPath, args, { env, encoding: 'utf8' })
+    // Node.js would pass on the variable of a test run with coverage.
+    const options = { env: { NODE_V8_COVERAGE: '', ...env }, encoding: 'utf8' } as const
+    const { stdout, stderr } = spawnSync(process.execPath, args, options)
     return `${stdout}${stderr}`.trim().replace('\n', ' ')
   }
 }
@@ -76,6 +78,15 @@ t.test('the first start writes a cache that only its owner can change, and later
   t.equal(statSync(cache).ino, ino)
   renameSync(bundle.directory, (bundle.directory += '-moved'))
   t.match(bundle.run(), /^cached +at .*bundled-moved\/bundle\.js:2:22\)$/, 'stack traces have the present location')
+})
+
+t.test('other users can read a cache that was written under a strict umask', async (t) => {
+  const bundle = new Bundle(t)
+  bundle.run({ env: { UMASK: '077' } })
+  t.same(
+    bundle.caches.map((cache) => statSync(cache).mode & 0o777),
+    [0o644],
+  )
 })
 
 t.test('a stale or damaged cache is replaced', async (t) => {
@@ -98,6 +109,7 @@ t.test('a process with flags writes no cache, and compiles the bundle if V8 reje
   const flag = '--max-old-space-size=200'
   t.equal(bundle.run({ flags: [flag] }), 'compiled one')
   t.equal(bundle.run({ env: { NODE_OPTIONS: flag } }), 'compiled one')
+  t.equal(bundle.run({ env: { NODE_V8_COVERAGE: scripts } }), 'compiled one')
   t.equal(bundle.run(), 'cached one')
   t.equal(bundle.run({ flags: ['--no-lazy'] }), 'rejected one')
 })
