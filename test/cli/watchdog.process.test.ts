@@ -1,13 +1,16 @@
-// Tests the watchdog process on its own, by sending it the messages of `holdfast run`.
+// Tests the watchdog process on its own: how it is spawned, and what it does with the messages of `holdfast run`.
 import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
+import { assert } from '../../src/base/assert.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { markVariable } from '../../src/cli/supervise/process-tree.ts'
 import { writeMessage } from '../../src/cli/supervise/watchdog-messages.ts'
 import type { WatchdogMessage } from '../../src/cli/supervise/watchdog-messages.ts'
+import { spawnWatchdogEarly, takeWatchdog } from '../../src/cli/supervise/watchdog-process.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 
@@ -18,6 +21,35 @@ async function startWatchdog(t: Test, words: readonly WatchdogMessage[]): Promis
   for (const word of words) watchdog.stdin.write(writeMessage(word))
   return watchdog
 }
+
+/** Returns the early watchdog, without taking it. */
+function spawnEarly(t: Test): ChildProcess {
+  const spawned: ChildProcess[] = []
+  const add = (message: unknown): void => void spawned.push((message as { process: ChildProcess }).process)
+  subscribe('child_process', add)
+  t.teardown(() => {
+    unsubscribe('child_process', add)
+    for (const child of spawned) child.kill('SIGKILL')
+  })
+  spawnWatchdogEarly()
+  assert(spawned[0] !== undefined, 'no watchdog was spawned')
+  return spawned[0]
+}
+
+t.test('the early watchdog is taken only once', async (t) => {
+  const early = spawnEarly(t)
+  t.equal(takeWatchdog().pid, early.pid)
+  t.not(takeWatchdog().pid, early.pid)
+})
+
+t.test('an early watchdog that has ended is not taken', async (t) => {
+  for (const end of [(early: ChildProcess) => early.kill('SIGKILL'), (early: ChildProcess) => early.stdin?.end()]) {
+    const early = spawnEarly(t)
+    end(early)
+    await once(early, 'exit')
+    t.not(takeWatchdog().pid, early.pid)
+  }
+})
 
 t.test('a command that was being started when run was killed dies, however long its start takes', async (t) => {
   const mark = randomBytes(16).toString('hex')
