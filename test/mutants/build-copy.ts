@@ -73,14 +73,17 @@ export class BuildCopy implements Disposable {
   /** Nodes and the CLI run from bundles of the sources, so the mutated text stands in for its source meanwhile. */
   async bundle(): Promise<void> {
     const sources = this.#edits.map(({ file }) => file).filter((file) => file.endsWith('.ts'))
-    if (sources.length === 0 || this.#isBundled) return
+    const bundles = `(await import('./scripts/pack/program-bundles.mjs'))`
+    // On Node.js 20, the code caches of the original are stale in a copy.
+    if (sources.length === 0) return this.#evaluate(`${bundles}.writeCodeCaches('.')`)
+    if (this.#isBundled) return
     this.#isBundled = true
     this.#detach('src')
     for (const source of sources) {
       const text = readFileSync(join(this.root, compiledPath(source)), 'utf8')
       writeFileSync(join(this.root, source), text.replaceAll(/((?:from |import[ (])['"]\.[^'"]*)\.js/g, '$1.ts'))
     }
-    await this.#evaluate(`(await import('./scripts/pack/program-bundles.mjs')).bundlePrograms()`)
+    await this.#evaluate(`${bundles}.bundlePrograms()`)
     for (const source of sources) this.#restore(source)
   }
 
