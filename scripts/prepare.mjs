@@ -4,14 +4,14 @@ import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { bundlePrograms } from './pack/program-bundles.mjs'
+import { bundlePrograms, cliDirectory } from './pack/program-bundles.mjs'
 import { makeCommonJs } from './pack/commonjs.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
 // npm also runs `prepare` for every `npx holdfast` in a clone. Skip the build then: it takes seconds and rewrites files
 // that other processes are loading.
-const isOnlyRun = process.env.npm_command === 'exec' && existsSync('build/src/cli/main.js')
+const isOnlyRun = process.env.npm_command === 'exec' && existsSync(join(cliDirectory, 'main.js'))
 if (existsSync(compiler) && !isOnlyRun) {
   const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
   if (status !== 0) process.exit(status ?? 1)
