@@ -2,7 +2,7 @@
 // wait for each other. With --no-compile it only installs.
 import { spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
-import { chmodSync, existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -11,21 +11,17 @@ import { bundlePrograms } from './pack/program-bundles.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 
-const program = 'build/src/cli/main.js'
-
 await acquireSetupLock()
 if (!isInstalled()) {
   say('installing packages (only the first time; this can take minutes)')
   run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
 }
 if (!process.argv.includes('--no-compile')) {
-  if (!existsSync(program)) say('compiling')
+  if (!existsSync('build/src/cli/main.js')) say('compiling')
   run('node_modules/.bin/tsc', ['-p', '.'])
   // Remove stale output after compiling, because incremental tsc does not rewrite a file that it believes exists.
   for (const directory of ['src', 'test', 'bench']) removeStaleOutput(directory)
   await bundlePrograms()
-  // npx sets the executable bit only on first use of this directory, not after every compilation.
-  chmodSync(program, 0o755)
 }
 
 /** Acquires a lock file that excludes other setup runs in this clone until this process exits. */

@@ -53,7 +53,8 @@ export async function bundleCli() {
   // A cached bundle cannot use `import()`, so its loader passes it a replacement.
   const rewrite = (text) => text.replaceAll(/\bimport\((?=\s*")/g, 'importModule(')
   const inputs = await bundleProgram(cliDirectory, { entryPoints, rewrite }, loadOnDemand)
-  chmodSync(join(cliDirectory, 'main.js'), 0o755)
+  // npm makes only the installed command executable, and only once. Scripts also start the compiled one.
+  for (const directory of [cliDirectory, 'build/src/cli']) chmodSync(join(directory, 'main.js'), 0o755)
   return inputs
 }
 
@@ -61,7 +62,8 @@ export async function bundleCli() {
 export function writeCodeCaches(root, node = process.execPath) {
   const script = `for (const name of process.argv.slice(1)) require('./code-cache.js').updateCache(path.resolve(name))`
   const names = Object.keys(cachedBundles).map((name) => `${name}.js`)
-  const { NODE_OPTIONS: _flags, ...env } = process.env
+  // Node.js passes NODE_V8_COVERAGE on unless it is empty.
+  const env = { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: '' }
   execFileSync(node, ['-e', script, ...names], { cwd: join(root, cliDirectory), env })
 }
 
@@ -82,12 +84,22 @@ async function bundleLibraries() {
     sourcemap: true,
     sourcesContent: false,
     plugins: [{ name: embedWorker.name, setup: embedWorker }],
+    rewrite: restoreClassNames,
   })
   update(join(librariesDirectory, 'renewal-worker.js'), worker)
   markAsCommonJs(librariesDirectory)
   // The name of a chunk changes with its content.
   for (const name of readdirSync(librariesDirectory))
     if (name.startsWith('chunk-') && !outputs.includes(name)) rmSync(join(librariesDirectory, name))
+}
+
+/**
+ * esbuild turns a class that refers to itself into `Name = class _Name`, which users would see in logs and snapshots. Its
+ * option `keepNames` would add a call for every closure. A space replaces the underscore, so the source map stays valid.
+ */
+function restoreClassNames(text) {
+  const renamed = new Set(Array.from(text.matchAll(/\b(\w+)=\s*class\s+_\1\b/g), ([, name]) => name))
+  return text.replaceAll(/\b_(\w+)/g, (word, name) => (renamed.has(name) ? ` ${name}` : word))
 }
 
 function bundleNode() {

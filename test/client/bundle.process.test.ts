@@ -37,6 +37,14 @@ t.test('all entry points share one client, whether they are imported or required
     t.same(Object.keys(require(`holdfast/${name}`)), Object.keys(await import(`../../src/${name}/index.js`)), name)
 })
 
+t.test('classes and functions have their own names, which logs and snapshots show', async (t) => {
+  for (const entry of ['client', 'guard', 'otel', 'testing'])
+    for (const [name, value] of Object.entries(await import(`holdfast/${entry}`)))
+      if (typeof value === 'function') t.equal(value.name, name)
+  await using cluster = await TestCluster.start({ nodes: 1 })
+  t.equal((await cluster.client().session()).constructor.name, 'HeldSession')
+})
+
 t.test('a bundled application renews its locks while its event loop is blocked', async (t) => {
   const directory = t.testdir()
   await using cluster = await TestCluster.start({ nodes: 1 })
