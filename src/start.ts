@@ -3,6 +3,7 @@
 // then. Unless the process is stopped gracefully, it exits with one explanatory line on stderr and an exit code from
 // server/exit-codes.ts.
 import { writeSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { isatty } from 'node:tty'
 import { AccessFileError } from './access/access-file.ts'
@@ -334,7 +335,8 @@ async function openResettableState(config: Config, log: Log): Promise<Pick<NodeD
   const options = {
     rules: { hashRecord, expiredKeyRanges },
     observer: observerOf('state', config, log),
-    preloading: defaultPreloadOptions,
+    // On one core, a second thread would only add work.
+    ...(availableParallelism() > 1 && { preloading: defaultPreloadOptions }),
   }
   const reopen = async (): Promise<StateStore> => {
     await wipeState(directory)

@@ -29,11 +29,12 @@ await Promise.all(Array.from({ length: 500 }, fill)).finally(() => transports.cl
 await until('there is a checkpoint', async () => first.log.includes('made a checkpoint'))
 await first.stop()
 
-/** Starts the node with a new log file. Its loading thread first runs `source`. */
-function restart(name: string, source: string): ClusterNode {
+/** Starts the node with a new log file, as if on that many cores. Its loading thread first runs `source`. */
+function restart(name: string, source: string, cores = 2): ClusterNode {
   const file = join(cluster.directory, `${name}.cjs`)
   const prelude = "const { isMainThread, parentPort } = require('node:worker_threads'), fs = require('node:fs')"
-  writeFileSync(file, `${prelude}\nif (!isMainThread) { ${source} }`)
+  const machine = `require('node:os').availableParallelism = () => ${cores}`
+  writeFileSync(file, `${prelude}\n${machine}\nif (!isMainThread) { ${source} }`)
   const through = ['env', `NODE_OPTIONS=--require ${JSON.stringify(file)}`]
   const flags = { data: first.directory }
   const node = new ClusterNode(first.place, cluster.members, cluster.directory, { name, through, flags })
@@ -52,6 +53,14 @@ t.test('a node whose thread crashes warns, and keeps its locks', async (t) => {
   t.match(node.log, failure)
   t.match(node.log, /sabotaged/)
   t.notMatch(node.log, /damaged/)
+  t.equal(await node.stop(), 0)
+})
+
+t.test('a node with one core starts no thread', async (t) => {
+  const node = restart('one-core', "throw new Error('the thread ran')", 1)
+  await node.ready()
+  t.ok(await isHeld(node, 'lock-0'))
+  t.notMatch(node.log, /the thread ran/)
   t.equal(await node.stop(), 0)
 })
 
