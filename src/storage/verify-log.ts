@@ -126,9 +126,12 @@ async function readEntries(directory: string, database: Database, start: Tip): P
     highWaterMarkBytes: chunkBytes,
   })
   try {
-    for (;;) {
-      const chunk = await iterator.nextv(chunkEntries)
+    for (let reading = iterator.nextv(chunkEntries); ;) {
+      const chunk = await reading
       if (chunk.length === 0) return { tip, spans, notes, bytes }
+      // LevelDB reads the next chunk while this one is hashed. If this one is damaged, that read is never awaited.
+      reading = iterator.nextv(chunkEntries)
+      reading.catch(() => {})
       for (const [key, value] of chunk) {
         const index = entryIndex(key)
         if (index === null) throw unknownKey(directory, key)

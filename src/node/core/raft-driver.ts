@@ -150,7 +150,8 @@ export class RaftDriver {
   #execute(effect: Effect): void {
     if (effect.kind === 'apply' && this.#isDraining && this.raft.role.kind === 'follower')
       return this.#deferredApply.add(effect.entries, this.raft.now)
-    if (effect.kind !== 'persist' && effect.kind !== 'send') this.#applyDeferred()
+    // The disk and the network can work while entries are applied. Every other effect may depend on the lock table.
+    if (effect.kind !== 'persist' && effect.kind !== 'loadEntries' && effect.kind !== 'send') this.#applyDeferred()
     switch (effect.kind) {
       case 'persist':
         return this.disk.persist(effect)

@@ -5,6 +5,7 @@ import { RaftDriver } from '../../../src/node/core/raft-driver.ts'
 import type { RaftDriverEvents } from '../../../src/node/core/raft-driver.ts'
 import { DiskWriter } from '../../../src/node/core/disk-writer.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
+import { shrinkWindow } from '../../../src/raft/log.ts'
 import type { AppendEntries, Message } from '../../../src/raft/message.ts'
 import { createRaft } from '../../../src/raft/start.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
@@ -61,6 +62,10 @@ class Harness {
     }
     this.core = new RaftDriver({ raft, host, store, disk, events })
     this.completeDisk()
+  }
+
+  get diskOperations(): number {
+    return this.#pending.length
   }
 
   /** Completes the pending disk operations. */
@@ -254,6 +259,23 @@ t.test('entries that are only on disk are read back before they are applied', as
   harness.completeDisk()
   harness.turn()
   t.same(harness.applied, [1, 2, 3])
+})
+
+t.test('a follower that replays its log reads the next entries while it applies the previous ones', async (t) => {
+  const harness = new Harness({ appendBytesMax: 100 })
+  const entries = [1, 2, 3, 4].map((index) => ({ ...entry, index: asIndex(index) }))
+  const atEnd = { prevLogIndex: asIndex(4), prevLogTerm: asTerm(1) }
+  harness.append({ round: 1, entries })
+  harness.turn()
+  harness.completeDisk()
+  // As after a restart, the entries are only on disk.
+  shrinkWindow(harness.core.raft.log, { bytesMax: 0, keepAbove: asIndex(4) })
+  harness.append({ round: 2, ...atEnd, leaderCommit: asIndex(4) })
+  harness.turn()
+  harness.completeDisk()
+  harness.whenApplied = () => t.equal(harness.diskOperations, 1, 'the second entry is being read')
+  harness.turn()
+  t.same(harness.applied, [1])
 })
 
 t.test('an entry that cannot be read back stops the process', async (t) => {
