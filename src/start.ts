@@ -36,10 +36,11 @@ import type { ExitReason } from './server/exit-codes.ts'
 import { usage } from './server/flags.ts'
 import {
   connectionsMaxByFiles,
+  disablePretenuring,
   expectRecords,
   limitHeapGrowth,
   notifySystemdWhenReady,
-  tuneForServing,
+  optimizeEarlyWhen,
 } from './server/process-setup.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
@@ -85,6 +86,8 @@ const handshakeLimits = {
 }
 /** During shutdown, the time for sending the last responses before all connections are closed. */
 const drainMs = 1000
+/** A smaller log is replayed within tens of milliseconds, so the node optimizes early from its start. */
+const longLogBytes = 1024 * 1024
 
 interface Process {
   readonly config: Config
@@ -185,13 +188,23 @@ async function assemble(): Promise<Process> {
   const redis = config.redis === null ? null : await serveRedis(config.redis, service, httpTls)
   if (config.noBootstrap && node.bootstrapRecord === null) log.warn(whyNotReady(node))
   limitHeapGrowth()
-  node.start(tuneForServing)
+  node.start(() => {
+    disablePretenuring()
+    optimizeEarlyWhen(() => store.bytes < longLogBytes || hasApplied(node, store.stored.lastIndex))
+  })
   notifySystemdWhenReady(
     () => node.replica?.fitness.canServeClients === true,
     (error) => log.warn({ err: error }, 'failed to notify systemd that this node is ready'),
   )
   const files = [accessFile ?? [], tlsPorts.map(({ setup }) => setup.credentials)].flat()
   return { config, log, node, server, redis, wire, files }
+}
+
+/** Whether the node has applied its log up to `index`, or up to its end if a leader has since truncated it. */
+function hasApplied({ replica }: HoldfastNode, index: number): boolean {
+  if (replica === null) return false
+  const { appliedIndex, log } = replica.core.raft
+  return appliedIndex >= Math.min(index, log.lastIndex)
 }
 
 async function serveHttp(service: Service, config: Config, tls: TlsPort | null): Promise<App> {

@@ -51,10 +51,14 @@ function planNextCollection(): void {
   setFlagsFromString(usedBytes > largeHeapBytes ? '--no-incremental-marking-task' : '--incremental-marking-task')
 }
 
-/** Call once the lock table has been loaded, when the node begins to serve. */
-export function tuneForServing(): void {
-  disablePretenuring()
-  for (const flag of earlyOptimizationFlags(process.versions.v8)) setFlagsFromString(flag)
+/**
+ * Sets the flags for early optimization once the log is replayed. A replay is hot enough without them, and they would
+ * make V8's compiler threads compete with it for the cores, at 8 % of the CPU time of a restart.
+ */
+export function optimizeEarlyWhen(isReplayed: () => boolean): void {
+  runWhen(isReplayed, () => {
+    for (const flag of earlyOptimizationFlags(process.versions.v8)) setFlagsFromString(flag)
+  })
 }
 
 /**
@@ -77,9 +81,10 @@ export function earlyOptimizationFlags(v8Version: string): readonly string[] {
  * Turns off V8's allocation-site pretenuring. Code that allocated long-lived objects at startup (the table,
  * connections) would otherwise keep allocating in the old generation, even for per-call objects. Dead objects there
  * retain everything that they reference until the next full collection, which costs five times the live memory and a
- * quarter of the CPU time. The objects of a lock table that is being loaded do benefit from it.
+ * quarter of the CPU time. The objects of a lock table that is being loaded do benefit from it, so call this
+ * after the load.
  */
-function disablePretenuring(): void {
+export function disablePretenuring(): void {
   setFlagsFromString('--no-allocation-site-pretenuring')
 }
 
@@ -101,8 +106,6 @@ export function connectionsMaxByFiles(): number {
   return typeof filesMax === 'number' ? Math.max(1, Math.floor(filesMax * clientsShare) - reservedFiles) : Infinity
 }
 
-const readyPollMs = 100
-
 /**
  * Notifies systemd when the node is ready, so that a rolling restart with `Type=notify` waits for each node. Does
  * nothing outside such a unit, and calls `failed` if the notification cannot be sent. Node.js has no Unix datagram
@@ -110,12 +113,16 @@ const readyPollMs = 100
  */
 export function notifySystemdWhenReady(isReady: () => boolean, failed: (error: Error) => void): void {
   if (process.env['NOTIFY_SOCKET'] === undefined) return
-  const timer = setInterval(() => {
-    if (!isReady()) return
-    clearInterval(timer)
+  runWhen(isReady, () => {
     execFile('systemd-notify', ['--ready'], (error) => {
       if (error !== null) failed(error)
     })
-  }, readyPollMs)
-  timer.unref()
+  })
+}
+
+const pollMs = 100
+
+function runWhen(condition: () => boolean, action: () => void): void {
+  if (condition()) action()
+  else setTimeout(runWhen, pollMs, condition, action).unref()
 }
