@@ -125,6 +125,14 @@ for (const [how, file, reason] of failures) {
   })
 }
 
+t.test('a thread that crashes after the last record does no harm', async (t) => {
+  const late = workerOf(`${sending([])} parentPort.on('message', (request) => {
+    if (request === 'stop') throw new Error('crashed') })`)
+  const preload = startPreload(late, { directory: smallDirectory, generation: 0, checkpoint: largeCheckpoint })
+  t.equal(await new Promise((resolve) => preload.load(() => {}, resolve)), null)
+  await preload.stop()
+})
+
 t.test('the thread is asked for a bounded number of chunks ahead, and each chunk has its own turn', async (t) => {
   const threads = threadsOf(t)
   // The thread reports the number of requests in its exit code.
