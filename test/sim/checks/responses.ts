@@ -62,8 +62,11 @@ export class ResponseChecks {
     if (response.kind === 'notDone') this.definitelyNotDone(tag, response.problem.code)
     else if (response.kind === 'rejected')
       this.#checkLogged(tag, response.problem, (logged) => isSameRejection(logged, response.problem))
-    else if ('body' in response)
-      this.answered(tag, Object(response.body).locks?.[0] ?? withLoggedPause(Object(response.body)))
+    else if ('body' in response) {
+      // The service adds `renewInMs`, so the log does not have it.
+      const { renewInMs: _, ...outcome } = Object(response.body).locks?.[0] ?? Object(response.body)
+      this.answered(tag, withLoggedPause(outcome))
+    }
   }
 
   /** Checks that the result that a client received is one that the log produced for that attempt. */
