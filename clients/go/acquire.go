@@ -41,7 +41,7 @@ func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Loc
 
 // TryAcquire is like [Client.Acquire], but fails with [ErrHeld] if the lock is busy.
 func (c *Client) TryAcquire(ctx context.Context, name string, opts ...Option) (*Lock, error) {
-	return c.Acquire(ctx, name, append(slices.Clip(opts), MaxWait(0))...)
+	return c.Acquire(ctx, name, append(slices.Clip(opts), tryOnce)...)
 }
 
 // acquire waits for a grant. The caller must pass it to hold, because Close

@@ -58,22 +58,24 @@ func TestInvalidOptions(t *testing.T) {
 			_, err := c.Once(ctx, "job", run, succeed, opts...)
 			return err
 		}
+		_, tryErr := c.TryAcquire(ctx, "lock", MaxWait(time.Second))
 		for want, err := range map[string]error{
+			"not apply to TryAcquire":                     tryErr,
 			"invalid TTL 30ns: it must be from 1s to 24h": lock(TTL(30)),
-			"invalid MaxWait":                  lock(MaxWait(-time.Second)),
-			"invalid Semaphore 0":              lock(Semaphore(0)),
-			"cannot be combined":               lock(Shared(), Semaphore(2)),
-			"Permits(3) needs a Semaphore":     lock(Semaphore(2), Permits(3)),
-			"MinHold cannot exceed MaxHold":    lock(MinHold(time.Hour), MaxHold(time.Minute)),
-			"MaxAttempts applies only to Once": lock(MaxAttempts(1)),
-			"Value applies only to Lead":       lock(Value(1)),
-			"an option is nil":                 lock(nil),
-			"invalid lock name":                c.WithLock(ctx, "..", succeed),
-			"invalid run name":                 once(""),
-			"Shared applies only to":           once("run", Shared()),
-			"MaxWait does not apply":           lead(MaxWait(0)),
-			"invalid Value":                    lead(Value(func() {})),
-			"invalid size of Value":            lead(Value(slices.Repeat([]int{1}, 4096))),
+			"invalid MaxWait":                             lock(MaxWait(-time.Second)),
+			"invalid Semaphore 0":                         lock(Semaphore(0)),
+			"cannot be combined":                          lock(Shared(), Semaphore(2)),
+			"Permits(3) needs a Semaphore":                lock(Semaphore(2), Permits(3)),
+			"MinHold cannot exceed MaxHold":               lock(MinHold(time.Hour), MaxHold(time.Minute)),
+			"MaxAttempts applies only to Once":            lock(MaxAttempts(1)),
+			"Value applies only to Lead":                  lock(Value(1)),
+			"an option is nil":                            lock(nil),
+			"invalid lock name":                           c.WithLock(ctx, "..", succeed),
+			"invalid run name":                            once(""),
+			"Shared applies only to":                      once("run", Shared()),
+			"MaxWait does not apply":                      lead(MaxWait(0)),
+			"invalid Value":                               lead(Value(func() {})),
+			"invalid size of Value":                       lead(Value(slices.Repeat([]int{1}, 4096))),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got the error %v, want one with %q", err, want)

@@ -93,6 +93,14 @@ func MaxWait(d time.Duration) Option {
 	}
 }
 
+// tryOnce is the last option of TryAcquire.
+func tryOnce(o *options) error {
+	if o.maxWait != nil && *o.maxWait > 0 {
+		return errors.New("MaxWait does not apply to TryAcquire, which never waits: use Acquire")
+	}
+	return MaxWait(0)(o)
+}
+
 // MaxHold ends the grant after d, regardless of renewals.
 func MaxHold(d time.Duration) Option {
 	return func(o *options) error {
