@@ -69,11 +69,17 @@ func (l *Lock) Attempt() int { return l.grant.attempt }
 // Context returns a context that ends when the work must stop. Its cause
 // matches [ErrLost], [ErrClosed] or [ErrReleased], unless the context that was
 // passed along with the [Work] ended first.
+//
+// Its methods read the clock, so they report a loss at once after a pause of the
+// process. A context that is derived from it follows within half a second.
 func (l *Lock) Context() context.Context { return lockContext{l.ctx, l} }
 
 // Err returns nil while the work may continue, and afterwards the cause of
 // [Lock.Context]. It reads the clock, and sends no request.
-func (l *Lock) Err() error { return context.Cause(l.Context()) }
+func (l *Lock) Err() error {
+	l.check()
+	return context.Cause(l.ctx)
+}
 
 // Release releases the lock, and must be called only after the work has ended.
 // It returns a [LostError] if the lock did not protect the work to its end.

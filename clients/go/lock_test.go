@@ -64,6 +64,16 @@ func TestSuspensionCounts(t *testing.T) {
 	}
 }
 
+// Before Go 1.26, context.Cause reads the cause before it calls Err.
+func TestFirstCheckAfterASuspensionReportsTheLoss(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		synctest.Wait()
+		f.change(func(s *fakeState) { s.suspended = time.Minute })
+		wantErr(t, lock.Err(), ErrLost)
+	})
+}
+
 func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
