@@ -90,6 +90,7 @@ func parseEndpoints(list string) ([]string, error) {
 }
 
 var (
+	defaultPorts   = map[string]string{"http": "80", "https": "443"}
 	addressPattern = regexp.MustCompile(`^(?:(https?)://)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?/?$`)
 	keyPattern     = regexp.MustCompile(`^(hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$`)
 	secretPattern  = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN`)
@@ -102,7 +103,7 @@ func parseOrigin(address, defaultScheme string) string {
 	if m == nil {
 		return ""
 	}
-	port, err := strconv.ParseUint(cmp.Or(m[3], map[string]string{"http": "80", "https": "443"}[m[1]]), 10, 16)
+	port, err := strconv.ParseUint(cmp.Or(m[3], defaultPorts[m[1]]), 10, 16)
 	if err != nil || port == 0 {
 		return ""
 	}

@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -23,7 +22,13 @@ var (
 	errConnect = errors.New("cannot connect")
 	// errStale says nothing about a node's health, because nodes and proxies close idle connections.
 	errStale = errors.New("an idle connection was closed")
+	// errSilent replaces the cause of an attempt's context. That cause can be any
+	// error, even the rejection of another call, and must not pass for a response.
+	errSilent = errors.New("no response in time")
 )
+
+// idleTimeout frees connections, which count toward the identity's quota.
+const idleTimeout = 90 * time.Second
 
 // A network is the system's, except in tests.
 type network struct {
@@ -39,6 +44,8 @@ type network struct {
 // two others, and an acquire with its release then takes 55% more CPU time.
 type endpoint struct {
 	origin  string
+	address string // host:port
+	host    string // the Host header
 	network network
 	rootCAs func() *x509.CertPool
 	// generation increases when the endpoint drops its connections, and selects
@@ -56,6 +63,7 @@ type conn struct {
 	socket     net.Conn // closing it never blocks, unlike closing a TLS connection
 	reader     *bufio.Reader
 	generation uint32
+	idleTimer  *time.Timer // closes the socket, and runs only while it is idle
 }
 
 type request struct {
@@ -66,6 +74,9 @@ type request struct {
 
 func newEndpoint(origin string, network network, rootCAs func() *x509.CertPool) *endpoint {
 	e := &endpoint{origin: origin, network: network, rootCAs: rootCAs}
+	scheme, address, _ := strings.Cut(origin, "://")
+	// Some proxies do not match a host name that is followed by the default port.
+	e.address, e.host = address, strings.TrimSuffix(address, ":"+defaultPorts[scheme])
 	e.generation.Store(rand.Uint32())
 	return e
 }
@@ -77,7 +88,7 @@ func (e *endpoint) roundTrip(ctx context.Context, req request, read func(*http.R
 	wasIdle := c != nil
 	if !wasIdle {
 		if c, err = e.connect(ctx); err != nil {
-			return fmt.Errorf("%w: %w", errConnect, cmp.Or(context.Cause(ctx), err))
+			return fmt.Errorf("%w: %w", errConnect, orSilence(ctx, err))
 		}
 	}
 	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
@@ -86,12 +97,10 @@ func (e *endpoint) roundTrip(ctx context.Context, req request, read func(*http.R
 		if !stop() || !isReusable || !e.putIdle(c) {
 			c.socket.Close()
 		}
-		if err != nil {
-			err = cmp.Or(context.Cause(ctx), err)
-		}
+		err = orSilence(ctx, err)
 	}()
 
-	if _, err = c.Write(req.encode(e.address())); err == nil {
+	if _, err = c.Write(req.encode(e.host)); err == nil {
 		_, err = c.reader.Peek(1)
 	}
 	if err != nil && wasIdle {
@@ -99,11 +108,25 @@ func (e *endpoint) roundTrip(ctx context.Context, req request, read func(*http.R
 	} else if err != nil {
 		return err
 	}
-	resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // Closing the body would wait for the end of a stream.
-	if err == nil {
-		err = read(resp)
+	for {
+		resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // Closing the body would wait for the end of a stream.
+		if err != nil {
+			return err
+		}
+		// A proxy may send informational responses first.
+		if resp.StatusCode >= http.StatusOK {
+			err = read(resp)
+			isReusable = err == nil && !resp.Close && c.reader.Buffered() == 0
+			return err
+		}
 	}
-	isReusable = err == nil && !resp.Close && resp.StatusCode >= http.StatusOK && c.reader.Buffered() == 0
+}
+
+// orSilence returns errSilent if the end of ctx explains err.
+func orSilence(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return errSilent
+	}
 	return err
 }
 
@@ -123,13 +146,8 @@ func (r request) encode(host string) []byte {
 	return append(append(b, "\r\n"...), r.body...)
 }
 
-func (e *endpoint) address() string {
-	_, address, _ := strings.Cut(e.origin, "://")
-	return address
-}
-
 func (e *endpoint) connect(ctx context.Context) (*conn, error) {
-	host, port, _ := net.SplitHostPort(e.address()) // An origin always has a port.
+	host, port, _ := net.SplitHostPort(e.address) // An origin always has a port.
 	ips, err := e.network.lookup(ctx, host)
 	if err != nil {
 		return nil, err
@@ -155,16 +173,21 @@ func (e *endpoint) connect(ctx context.Context) (*conn, error) {
 		c.Conn = secure
 	}
 	c.reader = bufio.NewReader(c.Conn)
+	c.idleTimer = time.AfterFunc(idleTimeout, func() { c.socket.Close() })
+	c.idleTimer.Stop()
 	return c, nil
 }
 
-func (e *endpoint) takeIdle() (c *conn) {
+// takeIdle returns the connection that was used last, or nil.
+func (e *endpoint) takeIdle() *conn {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if last := len(e.idle) - 1; last >= 0 {
-		c, e.idle = e.idle[last], e.idle[:last]
+	for i, c := range slices.Backward(e.idle) {
+		if e.idle = e.idle[:i]; c.idleTimer.Stop() {
+			return c
+		}
 	}
-	return c
+	return nil
 }
 
 func (e *endpoint) putIdle(c *conn) (isKept bool) {
@@ -174,6 +197,7 @@ func (e *endpoint) putIdle(c *conn) (isKept bool) {
 	if e.isClosed || c.generation != e.generation.Load() || len(e.idle) == idleMax {
 		return false
 	}
+	c.idleTimer.Reset(idleTimeout)
 	e.idle = append(e.idle, c)
 	return true
 }
@@ -199,6 +223,7 @@ func (e *endpoint) close() {
 
 func (e *endpoint) dropIdleLocked() {
 	for _, c := range e.idle {
+		c.idleTimer.Stop()
 		c.socket.Close()
 	}
 	e.idle = nil

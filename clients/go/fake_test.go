@@ -32,6 +32,7 @@ type fakeCluster struct {
 type fakeState struct {
 	id, members, leader string
 	isOldRelease        bool // ignores the cluster of a request, and sends no renewInMs
+	sendsHints          bool // precedes each response with an informational one
 	tls                 *tls.Config
 	suspended           time.Duration
 	// fault may respond instead of a node. Without a response, the node hangs.
@@ -50,6 +51,7 @@ type object = map[string]any
 
 type fakeRequest struct {
 	node, action, key string
+	host              string
 	RequestID         string
 	Token             int64
 	TTLMs, PollMs     millis
@@ -132,7 +134,7 @@ func problem(code, endedBy string) object {
 
 func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	conn := req.Context().Value(http.LocalAddrContextKey).(*nodeAddr)
-	r := fakeRequest{node: conn.node, action: path.Base(req.URL.Path), key: req.Header.Get("Authorization")}
+	r := fakeRequest{node: conn.node, action: path.Base(req.URL.Path), key: req.Header.Get("Authorization"), host: req.Host}
 	body, _ := io.ReadAll(req.Body)
 	_ = json.Unmarshal(body, &r)
 	if req.Method == http.MethodDelete {
@@ -145,6 +147,9 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	s := f.state()
+	if s.sendsHints {
+		w.WriteHeader(http.StatusEarlyHints)
+	}
 	w.Header().Set("Holdfast-Cluster", s.id)
 	w.Header().Set("Holdfast-Members", s.members)
 	w.Header().Set("Holdfast-Leader", s.leader)

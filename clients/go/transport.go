@@ -17,7 +17,6 @@ import (
 )
 
 var (
-	errSilent          = errors.New("no response in time")
 	errForeign         = errors.New("the node belongs to another cluster")
 	errKeyRotated      = errors.New("the key was rotated during the call")
 	errClusterReplaced = errors.New("the endpoints now belong to another cluster")
@@ -141,7 +140,7 @@ func (t *transport) attempt(ctx context.Context, e *endpoint, cluster string, c 
 		req.body, _ = json.Marshal(body) // All bodies are plain structs.
 		patience += poll
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, errSilent)
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	resp := &response{sentAt: t.now()}
 	var raw *http.Response

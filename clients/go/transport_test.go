@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -79,6 +80,44 @@ func TestConnectionsAreReusedUntilTheNodeClosesThem(t *testing.T) {
 		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
 		wantEqual(t, "nodes", f.nodesOf("acquire"), "aa")
 	})
+}
+
+func TestIdleConnectionsAreClosed(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		for range 3 {
+			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+			time.Sleep(time.Minute)
+		}
+		wantEqual(t, "connections for a call each minute", len(f.state().conns), 1)
+		time.Sleep(time.Minute)
+		wantErr(t, f.state().conns[0].SetDeadline(time.Time{}), io.ErrClosedPipe)
+
+		// An attempt on the closed connection would be in doubt, and need a withdrawal.
+		f.fail(http.StatusLocked, "lock_held", always)
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), ErrHeld)
+		wantErr(t, c.Close(), nil)
+		wantEqual(t, "withdrawals", len(f.received("withdraw")), 0)
+	})
+}
+
+func TestInformationalResponsesAreSkipped(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.change(func(s *fakeState) { s.sendsHints = true })
+		wantErr(t, f.client(Config{}, "a").WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
+		wantEqual(t, "connections", len(f.state().conns), 1)
+	})
+}
+
+func TestHostHasNoDefaultPort(t *testing.T) {
+	for endpoint, want := range map[string]string{"http://a": "a", "https://a": "a", "a:8080": "a:8080", "http://[::1]": "[::1]"} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			file := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), f.newCertificate("a"))
+			c := f.client(Config{Endpoints: []string{endpoint}, CAFile: file})
+			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+			wantEqual(t, "host of "+endpoint, f.received("acquire")[0].host, want)
+		})
+	}
 }
 
 func TestOutageNamesItsCauses(t *testing.T) {

@@ -98,7 +98,7 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 			if c.now().Sub(electedAt) > time.Minute {
 				failures = 0
 			}
-		} else if asAPIError(err).Code != "quota_exceeded" {
+		} else if ctx.Err() != nil || asAPIError(err).Code != "quota_exceeded" {
 			return err
 		}
 		o.onError(err)

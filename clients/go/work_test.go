@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -105,6 +106,23 @@ func TestLeadEnds(t *testing.T) {
 		leader := inBackground(func() error { return c.Lead(t.Context(), "lock", untilStopped, onError) })
 		wantErr(t, c.Close(), nil)
 		wantErr(t, <-leader, ErrClosed)
+	})
+}
+
+// An errgroup cancels its context with the first error, which can be a rejection of another call.
+func TestCauseOfAContextIsNotARejection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, cause := f.client(Config{}, "a"), &APIError{Status: http.StatusTooManyRequests, Code: "quota_exceeded"}
+		defer acquire(t, c).Release() //nolint:errcheck // The lock only makes the candidate wait.
+		ctx, cancel := context.WithCancelCause(t.Context())
+		candidate := inBackground(func() error {
+			return c.Lead(ctx, "lock", succeed, OnError(func(err error) { t.Fatalf("Lead campaigns again after %v", err) }))
+		})
+		cancel(cause)
+		synctest.Wait()
+		wantEqual(t, "withdrawals", len(f.received("withdraw")), 1)
+		wantEqual(t, "Lead has returned", len(candidate), 1)
+		wantErr(t, <-candidate, cause)
 	})
 }
 
