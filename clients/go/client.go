@@ -58,7 +58,8 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 
 // Close cancels all waits and the contexts of all locks with the cause
 // [ErrClosed]. It then waits until each lock's work has returned, or its holder
-// has called [Lock.Release], and the lock is released.
+// has called [Lock.Release], and the lock is released. It may return before the
+// work of a lost lock has ended.
 //
 // Close never releases a lock whose work may still run. After [Config.Timeout]
 // it leaves the remaining locks to expire, and returns an error. Work must
