@@ -216,7 +216,9 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
  * @param {{ node?: string, env?: object, stdio?: import('node:child_process').StdioOptions }} [options]
  */
 export function run(args, { node = process.execPath, env = {}, stdio = 'inherit' } = {}) {
-  const PATH = `${dirname(node)}${delimiter}${process.env.PATH}`
+  // A directory such as /usr/bin must keep its place, or its other programs would hide those that the suites need.
+  const directories = process.env.PATH.split(delimiter)
+  const PATH = (directories.includes(dirname(node)) ? directories : [dirname(node), ...directories]).join(delimiter)
   const child = spawn(node, args, { stdio, env: { ...process.env, PATH, ...env } })
   children.add(child)
   return { child, status: exitOf(child).finally(() => children.delete(child)) }
