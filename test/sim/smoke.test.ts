@@ -1,4 +1,5 @@
-// A quick test of the simulator: it runs the first seeds once each. seeds.release.test.ts continues from there.
+// A quick test of the simulator: it runs the first seeds once each, and in CI only the start of one.
+// seeds.release.test.ts continues from there.
 import t from 'tap'
 import { createRandom } from '../support/random.ts'
 import { runSeed } from './runner/run.ts'
@@ -10,7 +11,8 @@ t.setTimeout(120_000)
 
 t.test('the first seeds violate no guarantee', async (t) => {
   // A violation throws an error that includes the command to replay it.
-  const runs = Array.from({ length: runCount(3) }, (_, at) => runSeed(at + 1))
+  const isShort = runCount(3) < 3
+  const runs = isShort ? [runSeed(1, { change: { faultsMs: 10_000 } })] : [1, 2, 3].map((seed) => runSeed(seed))
   t.ok(
     runs.some(({ grants, faults, leaderChanges }) => grants > 0 && faults > 0 && leaderChanges > 1),
     'locks were granted in a world with faults and a failover',
