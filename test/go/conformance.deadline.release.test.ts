@@ -23,7 +23,7 @@ t.test('the cells find every mutant', options, async (t) => {
   for (const mutant of mutants) subjects.push({ ...mutant, command: await buildAdapter(t, mutant.edits) })
   t.jobs = subjects.length
   for (const subject of subjects)
-    void t.test(`a client that ${subject.name} fails "${subject.fault}"`, options, (t) =>
+    void t.test(`a client that ${subject.name} fails "${subject.fault}"`, { ...options, buffered: true }, (t) =>
       expectDefect(t, testbed, subject),
     )
 })
