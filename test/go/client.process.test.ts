@@ -5,7 +5,8 @@ import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
 import { root } from '../support/compiled.ts'
-import { buildAdapter, editedFiles, run } from './go.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
 import { mutants } from './mutants.ts'
 
 // With empty caches, Go first compiles the standard library.
@@ -14,7 +15,9 @@ const options = { timeout: 900_000 }
 
 t.test('golangci-lint accepts the source, with `go vet` and gofmt', options, async (t) => {
   const linter = join(root, 'node_modules/.cache/holdfast-golangci-lint/bin/golangci-lint')
-  t.equal(await run([linter, 'run', '--allow-parallel-runners']), '0 issues.\n')
+  // The linter's shared cache would report the files of another checkout with the same source, even a deleted one.
+  const env = { GOLANGCI_LINT_CACHE: temporaryDirectory(t) }
+  t.equal(await run([linter, 'run', '--allow-parallel-runners'], moduleDirectory, env), '0 issues.\n')
 })
 
 t.test('the tests pass under the race detector, on virtual time and with a real node', options, async (t) => {
