@@ -2,14 +2,14 @@
 import { once } from 'node:events'
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
-import { holdfast, isAlive, RunningProcess, start } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast, isAlive, RunningProcess, start } from '../support/processes/command-line.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { callCluster } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-const here = { HOLDFAST_ENDPOINTS: url }
+const here = environmentFor(url)
 /** The TTL is so long that no renewal happens during a test, so only a renewal hint can notify a holder. */
 const client = new LockClient({ endpoints: [url], ttlMs: 3_600_000 })
 t.teardown(() => client.close())
