@@ -41,8 +41,8 @@ export const defaultPreloadOptions: PreloadOptions = {
   recordsMin: 20_000,
 }
 
-/** A chunk has about 256 KiB at most. */
-export const chunksAhead = 64
+/** A chunk has about 256 KiB at most. A thread that ran further ahead would take the CPU from the loading of modules. */
+export const chunksAhead = 4
 /** The thread keeps only its current chunk. */
 const resourceLimits = { maxOldGenerationSizeMb: 64 }
 
