@@ -123,12 +123,13 @@ t.test('removal leaves only the data, which a new installation reuses', async (t
 })
 
 t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
-  // 0.1.0 had no Debian package, so build one. It also did not notify systemd when it was ready.
+  // 0.1.0 had no Debian package, so build one. It had no bundles, and did not notify systemd when it was ready.
   await hostShell(`cd '${packages}'; dpkg-deb --raw-extract holdfast_*.deb former
     rm -r former/usr/lib/holdfast/{build,node_modules,src} former/DEBIAN/md5sums
     cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
     (cd former/usr/lib/holdfast; npm ci --omit=dev --prefer-offline --no-audit --no-fund --loglevel=error)
     sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
+    sed -i 's|build/bundled/cli|build/src/cli|' former/usr/bin/holdfast
     sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)
   await debian(`rm -r /var/lib/holdfast; apt-get install -y ./former.deb; echo '# mine' >>/etc/holdfast/node.conf`)
