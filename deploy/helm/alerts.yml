@@ -182,15 +182,18 @@ groups:
         annotations:
           summary: 'partitions of {{ or $labels.group "a group" }} are not running'
       # The delay covers a deployment that stops all workers first. A group whose partitions are all paused needs no workers.
-      # The averages detect workers that keep crashing, and so are never gone for the whole delay.
+      # The averages detect workers that keep crashing, and so are never gone for the whole delay. They also count the time
+      # in which a crashed worker's session blocks its partitions, because that is part of the same outage.
       - alert: HoldfastGroupHasNoWorkers
         expr: >-
           (max by (job, namespace, group) (holdfast_group_workers) == 0
-          or min by (job, namespace, group) (avg_over_time((holdfast_group_workers == bool 0)[10m:30s]) > 0.5
+          or min by (job, namespace, group) (
+          avg_over_time(((holdfast_group_workers == bool 0) + holdfast_group_partitions_not_running > bool 0)[10m:30s]) > 0.5
           and changes((holdfast_group_workers == bool 0)[10m:30s]) > 3))
           and min by (job, namespace, group) (holdfast_group_partitions - holdfast_group_partitions_paused) > 0
           or min by (job, namespace) (holdfast_groups_without_workers_unlisted) > 0
-          or min by (job, namespace) (avg_over_time((holdfast_groups_without_workers_unlisted > bool 0)[10m:30s]) > 0.5
+          or min by (job, namespace) (
+          avg_over_time((holdfast_groups_without_workers_unlisted + holdfast_groups_unlisted > bool 0)[10m:30s]) > 0.5
           and changes((holdfast_groups_without_workers_unlisted > bool 0)[10m:30s]) > 3)
         for: 3m
         labels: { severity: warning }

@@ -489,9 +489,28 @@ tests:
         }
       - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="loop"}', values: '9x15' }
       - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="loop"}', values: '0x15' }
+      - {
+          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="loop"}',
+          values: '0x15',
+        }
+      # This worker runs for a third of the time, blocks its partitions for a third, and is gone for a third.
+      - {
+          series: 'holdfast_group_workers{job="holdfast", instance="n1", group="quick"}',
+          values: '1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1',
+        }
+      - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="quick"}', values: '9x15' }
+      - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="quick"}', values: '0x15' }
+      - {
+          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="quick"}',
+          values: '0 9 0 0 9 0 0 9 0 0 9 0 0 9 0 0',
+        }
       - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="back"}', values: '1 0x12 1 1' }
       - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="back"}', values: '9x15' }
       - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="back"}', values: '0x15' }
+      - {
+          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="back"}',
+          values: '0x15',
+        }
       - {
           series: 'holdfast_group_workers{job="holdfast", instance="n1", group="deployed"}',
           values: '1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1',
@@ -499,8 +518,16 @@ tests:
       - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="deployed"}', values: '9x15' }
       - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="deployed"}', values: '0x15' }
       - {
+          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="deployed"}',
+          values: '0x15',
+        }
+      - {
           series: 'holdfast_groups_without_workers_unlisted{job="holdfast", instance="n1"}',
-          values: '0 1 1 0 1 1 0 1 1 0 1 1 0 1 1 0',
+          values: '0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0',
+        }
+      - {
+          series: 'holdfast_groups_unlisted{job="holdfast", instance="n1"}',
+          values: '0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0',
         }
     alert_rule_test:
       - eval_time: 15m
@@ -508,6 +535,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warning, job: holdfast, group: loop }
             exp_annotations: { summary: 'loop has lost all its workers' }
+          - exp_labels: { severity: warning, job: holdfast, group: quick }
+            exp_annotations: { summary: 'quick has lost all its workers' }
           - exp_labels: { severity: warning, job: holdfast }
             exp_annotations: { summary: 'a group has lost all its workers' }
 
