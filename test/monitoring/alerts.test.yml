@@ -489,10 +489,7 @@ tests:
         }
       - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="loop"}', values: '9x15' }
       - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="loop"}', values: '0x15' }
-      - {
-          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="loop"}',
-          values: '0x15',
-        }
+      - { series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="loop"}', values: '0x15' }
       # This worker runs for a third of the time, blocks its partitions for a third, and is gone for a third.
       - {
           series: 'holdfast_group_workers{job="holdfast", instance="n1", group="quick"}',
@@ -507,10 +504,7 @@ tests:
       - { series: 'holdfast_group_workers{job="holdfast", instance="n1", group="back"}', values: '1 0x12 1 1' }
       - { series: 'holdfast_group_partitions{job="holdfast", instance="n1", group="back"}', values: '9x15' }
       - { series: 'holdfast_group_partitions_paused{job="holdfast", instance="n1", group="back"}', values: '0x15' }
-      - {
-          series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="back"}',
-          values: '0x15',
-        }
+      - { series: 'holdfast_group_partitions_not_running{job="holdfast", instance="n1", group="back"}', values: '0x15' }
       - {
           series: 'holdfast_group_workers{job="holdfast", instance="n1", group="deployed"}',
           values: '1 1 0 1 1 0 1 1 0 1 1 0 1 1 0 1',
@@ -525,10 +519,7 @@ tests:
           series: 'holdfast_groups_without_workers_unlisted{job="holdfast", instance="n1"}',
           values: '0 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0',
         }
-      - {
-          series: 'holdfast_groups_unlisted{job="holdfast", instance="n1"}',
-          values: '0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0',
-        }
+      - { series: 'holdfast_groups_unlisted{job="holdfast", instance="n1"}', values: '0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0' }
     alert_rule_test:
       - eval_time: 15m
         alertname: HoldfastGroupHasNoWorkers
