@@ -140,7 +140,7 @@ export const suites = [
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
     directory: 'go/',
-    budget: 0.1,
+    budget: 0.15,
     // The race detector needs a C compiler.
     needs: [
       go,
