@@ -50,7 +50,7 @@ export function withBlocks(page: string, blocks: Blocks): string {
     const [start, end] = [`<!-- ${name} -->`, `<!-- /${name} -->`]
     const [from, to] = [text.indexOf(start), text.indexOf(end)]
     if (from < 0 || to < from) throw new Error(`the page lacks the markers ${start} and ${end}`)
-    return `${text.slice(0, from)}${start}\n${block}\n${text.slice(to)}`
+    return `${text.slice(0, from)}${start}\n\n${block}\n\n${text.slice(to)}`
   }, page)
 }
 

@@ -59,7 +59,7 @@ t.test('other builds are not published', async (t) => {
 })
 
 t.test('a block replaces only the text between its markers', async (t) => {
-  t.equal(withBlocks('a\n<!-- x -->\nold\n<!-- /x -->\nb', { x: '$&' }), 'a\n<!-- x -->\n$&\n<!-- /x -->\nb')
+  t.equal(withBlocks('a\n<!-- x -->\nold\n<!-- /x -->\nb', { x: '$&' }), 'a\n<!-- x -->\n\n$&\n\n<!-- /x -->\nb')
   t.throws(() => withBlocks('a', { x: 'new' }), /lacks the markers/)
   for (const name of ['peers', 'capacity', 'deployment', 'failover', 'slow-leader', 'footprint', 'startup'])
     t.not(withBlocks(page, { [name]: 'new' }), page, name)
