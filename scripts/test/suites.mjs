@@ -140,7 +140,7 @@ export const suites = [
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
     directory: 'go/',
-    budget: 0.15,
+    budget: 0.2,
     // The race detector needs a C compiler.
     needs: [
       go,
@@ -164,7 +164,7 @@ export const suites = [
     name: 'redis',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
     directory: 'redis/',
-    budget: 0.1,
+    budget: 0.12,
     needs: [debian('redis-server')],
     releaseNeeds: [
       conda('holdfast-python/redis', 'python', ['python=3.13', 'redis-py=7', 'django-redis']),
