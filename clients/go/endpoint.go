@@ -133,7 +133,7 @@ func orSilence(ctx context.Context, err error) error {
 // encode needs no escaping, because all its parts are already escaped or validated.
 func (r request) encode(host string) []byte {
 	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.body))
-	b = fmt.Appendf(b, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: holdfast-go\r\nHoldfast-Api: 6\r\n", r.method, r.path, host)
+	b = fmt.Appendf(b, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: holdfast-go\r\nHoldfast-Api: 7\r\n", r.method, r.path, host)
 	if r.cluster != "" {
 		b = fmt.Appendf(b, "Holdfast-Cluster: %s\r\n", r.cluster)
 	}

@@ -51,7 +51,7 @@ type object = map[string]any
 
 type fakeRequest struct {
 	node, action, key string
-	host              string
+	host, apiVersion  string
 	RequestID         string
 	Token             int64
 	TTLMs, PollMs     millis
@@ -135,6 +135,7 @@ func problem(code, endedBy string) object {
 func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	conn := req.Context().Value(http.LocalAddrContextKey).(*nodeAddr)
 	r := fakeRequest{node: conn.node, action: path.Base(req.URL.Path), key: req.Header.Get("Authorization"), host: req.Host}
+	r.apiVersion = req.Header.Get("Holdfast-Api")
 	body, _ := io.ReadAll(req.Body)
 	_ = json.Unmarshal(body, &r)
 	if req.Method == http.MethodDelete {
@@ -206,7 +207,7 @@ func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 		return http.StatusPreconditionFailed, problem("token_stale", "revoked")
 	}
 	s.expiry = time.Now().Add(s.ttl)
-	if body["validForMs"] = toMillis(waited + s.ttl); !s.isOldRelease {
+	if body["validForMs"] = toMillis(waited + s.ttl); !s.isOldRelease && r.apiVersion == "7" {
 		body["renewInMs"] = toMillis(waited + s.ttl/4)
 	}
 	return http.StatusOK, body

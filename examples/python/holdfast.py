@@ -196,7 +196,7 @@ class Client:
             connection = http.client.HTTPSConnection(url.netloc, timeout=timeout, context=self._tls)
         else:
             connection = http.client.HTTPConnection(url.netloc, timeout=timeout)
-        headers = {"Holdfast-Api": "6"} | ({"Holdfast-Cluster": cluster} if cluster else {})
+        headers = {"Holdfast-Api": "7"} | ({"Holdfast-Cluster": cluster} if cluster else {})
         # Every attempt reads the file, because the key may be rotated.
         if key := pathlib.Path(self._key_file).read_text().strip() if self._key_file else self._key:
             headers["Authorization"] = f"Bearer {key}"

@@ -35,8 +35,8 @@ export const ValidForMs = count(
 )
 export const RenewInMs = Type.Optional(
   count(
-    'when the next renewal is due, measured from the same moment as `validForMs`. Absent for a lock in a session, and ' +
-      'before release 0.6.0',
+    'when the next renewal is due, measured from the same moment as `validForMs`. Only with `Holdfast-Api` 7 or more, ' +
+      'from release 0.6.0 on, and not for a lock in a session',
   ),
 )
 export const Mode = oneOf(modes)

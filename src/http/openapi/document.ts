@@ -86,7 +86,8 @@ const apiVersionHeader = {
   in: 'header',
   description:
     'The cluster version whose enum values the client knows; 1 if absent. `mode` and `endedBy` report a newer value as ' +
-    'the closest older one. `actualMode` and `actualEndedBy` always have the real value.',
+    'the closest older one. `actualMode` and `actualEndedBy` always have the real value. From 7 on, grants and ' +
+    'renewals have `renewInMs`.',
   schema: { type: 'integer', minimum: 1 },
 }
 

@@ -20,15 +20,15 @@ import { ok } from '../core/responder.ts'
 import type { Result } from '../core/responder.ts'
 import { amountText, limitTable } from '../limits/limit-table.ts'
 import type { Call } from './operation.ts'
-import { firstRenewalMs, nextRenewalMs } from './renewal-times.ts'
+import { firstRenewalMs, nextRenewalMs, withRenewalTime } from './renewal-times.ts'
 import { endedByFields, showHolders, showPause, showPauseField, showRun } from './views.ts'
 
 export function resultOf(outcome: FinalResult, call: Call): Result {
   switch (outcome.kind) {
     case 'granted':
-      return ok(outcome.session === null ? { renewInMs: firstRenewalMs(outcome), ...outcome } : outcome)
+      return ok(outcome.session === null ? withRenewalTime(outcome, firstRenewalMs(outcome), call) : outcome)
     case 'grantRenewed':
-      return ok({ renewInMs: nextRenewalMs(outcome), ...outcome })
+      return ok(withRenewalTime(outcome, nextRenewalMs(outcome), call))
     case 'downgraded':
     case 'proclaimed':
     case 'requestCancelled':
@@ -50,8 +50,10 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
       const stale = outcome.stale.map((grant) => ({ ...grant, ...endedByFields(grant.endedBy, call) }))
       return ok({ released: outcome.released, stale })
     }
-    case 'sessionOpened':
-      return { status: outcome.repeated ? 'ok' : 'created', body: { renewInMs: firstRenewalMs(outcome), ...outcome } }
+    case 'sessionOpened': {
+      const body = withRenewalTime(outcome, firstRenewalMs(outcome), call)
+      return { status: outcome.repeated ? 'ok' : 'created', body }
+    }
     case 'stillWaiting':
       // Programs written for 0.1.0 do not know that a request without a session can be polled.
       if (outcome.session === null && !('pollMs' in Object(call.body)))
@@ -63,7 +65,7 @@ export function resultOf(outcome: FinalResult, call: Call): Result {
     case 'done':
       return { status: 'empty', body: undefined }
     case 'sessionsRenewed':
-      return ok(renewalsBody(outcome))
+      return ok(renewalsBody(outcome, call))
     case 'detached':
       return { problem: unknownOutcome(outcome.requestId) }
     case 'rejected':
@@ -78,9 +80,9 @@ function releasedBody({ lock, token, repeated, late }: ReleaseResult): object {
   return repeated === undefined ? { lock, token, released: true } : { lock, token, released: true, repeated }
 }
 
-function renewalsBody({ renewals }: SessionsRenewed): object {
+function renewalsBody({ renewals }: SessionsRenewed, call: Call): object {
   const renewed = renewals.flatMap((renewal) =>
-    'rejection' in renewal ? [] : { renewInMs: nextRenewalMs(renewal), ...renewal },
+    'rejection' in renewal ? [] : withRenewalTime(renewal, nextRenewalMs(renewal), call),
   )
   const rejected = renewals.filter((renewal) => 'rejection' in renewal)
   const gone = rejected.filter(({ rejection }) => rejection !== 'not_owner').map(({ session }) => session)

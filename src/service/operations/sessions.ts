@@ -15,7 +15,7 @@ import { ok } from '../core/responder.ts'
 import { cursorOf, metadataText, pageLimit, requestIdOf, sequenceAfter } from './inputs.ts'
 import { operation } from './operation.ts'
 import type { Call } from './operation.ts'
-import { nextRenewalMs } from './renewal-times.ts'
+import { nextRenewalMs, withRenewalTime } from './renewal-times.ts'
 import { noSession, notOwner, resultOf } from './results.ts'
 import { modeFields, parseMetadata } from './views.ts'
 
@@ -53,7 +53,7 @@ export const renewSession = operation({
   result: (outcome, call) => {
     const renewal = outcome.kind === 'sessionsRenewed' ? outcome.renewals[0] : undefined
     if (renewal === undefined) return resultOf(outcome, call)
-    if (!('rejection' in renewal)) return ok({ renewInMs: nextRenewalMs(renewal), ...renewal })
+    if (!('rejection' in renewal)) return ok(withRenewalTime(renewal, nextRenewalMs(renewal), call))
     return {
       problem: renewal.rejection === 'not_owner' ? notOwner : noSession(renewal.rejection, renewal.session, renewal),
     }

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { request, STATUS_CODES } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { clientApiVersion } from '../../../src/client/calls/exchange.ts'
+import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { call, tokenIn } from '../../support/processes/http-client.ts'
 import type { HttpResponse } from '../../support/processes/http-client.ts'
@@ -198,7 +198,10 @@ class Recorder {
 
   constructor(cluster: TestCluster) {
     this.#cluster = cluster
-    this.#headers = { authorization: `Bearer ${cluster.keyOf('worker-1')}`, 'holdfast-api': clientApiVersion }
+    this.#headers = {
+      authorization: `Bearer ${cluster.keyOf('worker-1')}`,
+      'holdfast-api': String(newestClusterVersion),
+    }
   }
 
   /** Throws if the response has another status than expected. */

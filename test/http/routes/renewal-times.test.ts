@@ -1,11 +1,15 @@
 // `renewInMs` in grants, sessions and their renewals.
 import t from 'tap'
 import { firstRenewalMs, nextRenewalMs } from '../../../src/service/operations/renewal-times.ts'
-import { acquire, lockPath, post } from '../../support/http/calling.ts'
+import { ask, lockPath } from '../../support/http/calling.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
 
 const { app, ...member } = await startOneMember()
 t.teardown(() => member[Symbol.asyncDispose]())
+
+const post = (url: string, body?: object, headers: Record<string, string> = { 'holdfast-api': '7' }) =>
+  ask(app, { method: 'POST', url, body, headers })
+const acquire = (name: string, body?: object) => post(lockPath(name, 'acquire'), body)
 
 t.test('the first renewal is due when two thirds of the TTL are left', (t) => {
   t.equal(firstRenewalMs({ ttlMs: 3000, validForMs: 2991 }), 991)
@@ -22,26 +26,43 @@ t.test('a later renewal is never due before a third of the TTL', (t) => {
 })
 
 t.test('grants and their renewals say when to renew', async (t) => {
-  const { body } = await acquire(app, 'one')
+  const { body } = await acquire('one')
   t.equal(body['renewInMs'], Number(body.validForMs) - 20_000)
-  t.match((await post(app, lockPath('one', 'renew'), { token: body.token })).body, { renewInMs: 10_000 })
-  const all = (await post(app, '/v1/locks/acquire', { locks: ['a', 'b'] })).body
+  t.match((await post(lockPath('one', 'renew'), { token: body.token })).body, { renewInMs: 10_000 })
+  const all = (await post('/v1/locks/acquire', { locks: ['a', 'b'] })).body
   t.equal(all['renewInMs'], Number(all.validForMs) - 20_000)
 })
 
 t.test('a maximum hold time does not make renewals more frequent', async (t) => {
-  const { body } = await acquire(app, 'limited', { maxHoldMs: 15_000 })
+  const { body } = await acquire('limited', { maxHoldMs: 15_000 })
   t.match(body, { renewInMs: 10_000 })
-  t.match((await post(app, lockPath('limited', 'renew'), { token: body.token })).body, { renewInMs: 10_000 })
+  t.match((await post(lockPath('limited', 'renew'), { token: body.token })).body, { renewInMs: 10_000 })
 })
 
 t.test('a session says when to renew, and its locks do not', async (t) => {
-  const { body } = await post(app, '/v1/sessions', {})
+  const { body } = await post('/v1/sessions', {})
   const { session } = body
   t.equal(body['renewInMs'], Number(body.validForMs) - 20_000)
-  t.match((await post(app, `/v1/sessions/${session}/renew`)).body, { renewInMs: 10_000 })
-  t.match((await post(app, '/v1/sessions/renew', { sessions: [session] })).body, { renewed: [{ renewInMs: 10_000 }] })
-  const single = await acquire(app, 'inside', { session })
-  const multiple = await post(app, '/v1/locks/acquire', { locks: ['c', 'd'], session })
+  t.match((await post(`/v1/sessions/${session}/renew`)).body, { renewInMs: 10_000 })
+  t.match((await post('/v1/sessions/renew', { sessions: [session] })).body, { renewed: [{ renewInMs: 10_000 }] })
+  const single = await acquire('inside', { session })
+  const multiple = await post('/v1/locks/acquire', { locks: ['c', 'd'], session })
   for (const grant of [single, multiple]) t.same([grant.status, 'renewInMs' in grant.body], [200, false])
+})
+
+t.test('callers written for earlier releases get no new field', async (t) => {
+  for (const [name, headers] of Object.entries({ bare: {}, recent: { 'holdfast-api': '6' } })) {
+    const grant = await post(lockPath(name, 'acquire'), {}, headers)
+    const opened = await post('/v1/sessions', {}, headers)
+    const { session } = opened.body
+    const responses = [
+      grant,
+      opened,
+      await post(lockPath(name, 'renew'), { token: grant.body.token }, headers),
+      await post('/v1/locks/acquire', { locks: [`${name}/a`, `${name}/b`] }, headers),
+      await post(`/v1/sessions/${session}/renew`, {}, headers),
+      await post('/v1/sessions/renew', { sessions: [session] }, headers),
+    ]
+    for (const { text } of responses) t.same([text.includes('validForMs'), text.includes('renewInMs')], [true, false])
+  }
 })
