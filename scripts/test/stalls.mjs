@@ -9,6 +9,10 @@ const stallMs = 3000
 /** An environment variable with a unique value for each job. It identifies the processes whose parents have ended. */
 export const jobVariable = 'TEST_JOB'
 
+/** The processes of each stall in progress. An interrupted run must continue them, or they could never end. */
+const stalled = new Set()
+process.on('exit', () => stalled.forEach(resume))
+
 /**
  * Stalls a job repeatedly until `signal` aborts. Resolves with the start of each stall, in seconds since the call.
  * @param {{ pid: number, id: string, name: string }} job `id` is its value of `jobVariable`.
@@ -33,6 +37,7 @@ export async function stallRepeatedly(job, { seed, everySeconds }, signal) {
  */
 async function stall(job) {
   const [seen, stopped] = [new Set(), []]
+  stalled.add(stopped)
   for (let generation = rootsOf(job); generation.length > 0;) {
     for (const pid of generation) {
       seen.add(pid)
@@ -43,7 +48,12 @@ async function stall(job) {
     generation = allPids().filter((pid) => !seen.has(pid) && seen.has(parentOf(pid)))
   }
   await sleep(stallMs)
+  resume(stopped)
+}
+
+function resume(stopped) {
   for (const pid of stopped.toReversed()) send(pid, 'SIGCONT')
+  stalled.delete(stopped)
 }
 
 /** The job's own process, and its orphans. */

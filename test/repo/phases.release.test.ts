@@ -1,7 +1,7 @@
 // Tests how the runner treats the phases: which jobs run alone, which it stalls, and that a budget only warns.
 import t from 'tap'
 import type { Test } from 'tap'
-import { execFile } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -46,6 +46,18 @@ t.test('a stall stops orphans too, and does not continue a process that the test
   const output = await runStalled(t, [{ phase: 'processes', body }])
   t.match(output, /^With --stall 1, its process was stopped after [\d.]+(, [\d.]+)* s\.$/m)
   t.match(output, /^1 passed, 1 failed$/m)
+})
+
+t.test('a run that ends during a stall leaves no process stopped', async (t) => {
+  const job = spawn('sleep', ['600'])
+  t.teardown(() => job.kill('SIGKILL'))
+  const program = `
+    import { readFileSync } from 'node:fs'
+    import { stallRepeatedly } from './scripts/test/stalls.mjs'
+    stallRepeatedly({ pid: ${job.pid}, id: 'own', name: '' }, { seed: '1', everySeconds: 0.01 }, new AbortController().signal)
+    setInterval(() => /^State:.T/m.test(readFileSync('/proc/${job.pid}/status', 'utf8')) && process.exit(), 10)`
+  await promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], { cwd: root })
+  t.notMatch(readFileSync(`/proc/${job.pid}/status`, 'utf8'), /^State:\s+T/m)
 })
 
 t.test('tests of deadlines run after all others, one at a time and without stalls', async (t) => {
