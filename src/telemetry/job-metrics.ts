@@ -8,11 +8,7 @@ import type { JobHealth } from '../lockfsm/views/jobs.ts'
 const jobsExportedMax = 200
 
 /** `now` is Unix time in milliseconds. */
-export function jobMetricsText(
-  state: LockState | null,
-  now: number,
-  isReadable: (job: string) => boolean,
-): Promise<string> {
+export function jobMetricsText(state: LockState, now: number, isReadable: (job: string) => boolean): Promise<string> {
   const registry = new Registry()
   const { failing, failures, succeeded, overdue, paused, due, failingUnlisted, overdueUnlisted } =
     createMetrics(registry)
@@ -20,7 +16,7 @@ export function jobMetricsText(
   const rank = (job: JobHealth): number =>
     job.isFailing || isOverdue(job, now) ? 0 : job.schedule === null && !job.isPaused ? 2 : 1
   const exportedByOwner = new Map<string | null, number>()
-  for (const job of (state === null ? [] : jobHealth(state)).toSorted((a, b) => rank(a) - rank(b))) {
+  for (const job of jobHealth(state).toSorted((a, b) => rank(a) - rank(b))) {
     const exported = exportedByOwner.get(job.owner) ?? 0
     const isLate = isOverdue(job, now)
     if (exported === jobsExportedMax || !isReadable(job.job)) {

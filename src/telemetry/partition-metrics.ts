@@ -14,10 +14,9 @@ const groupsExportedMax = 200
 
 const notRunningIn = ({ workerCount, notRunning }: GroupSummary): number => (workerCount === 0 ? 0 : notRunning)
 
-export function partitionMetricsText(state: LockState | null, isReadable: (lock: string) => boolean): Promise<string> {
+export function partitionMetricsText(state: LockState, isReadable: (lock: string) => boolean): Promise<string> {
   const registry = new Registry()
   const { partitions, notRunning, paused, workers, unlisted, withoutWorkersUnlisted } = createMetrics(registry)
-  if (state === null) return registry.metrics()
   const { names, withWorkers } = groupNames(state, { prefix: '', after: null })
   const readable = new Set(names.filter((name) => isReadable(`${name}/`)))
   // The search can stop at its limit. Finished groups accumulate, so they come last, and must displace no others.

@@ -104,9 +104,14 @@ export const metrics = operation({
   responses: { ok: api.MetricsText },
   run: async ({ auth, backend: { metrics, quotas, node, wallClock } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
-    const jobs = jobMetricsText(node.replica?.table ?? null, wallClock(), (job) => auth.permissions.on('read', job))
-    const groups = partitionMetricsText(node.replica?.table ?? null, (lock) => auth.permissions.on('read', lock))
-    const texts = await Promise.all([metrics.text(), usageMetricsText(usage), jobs, groups])
+    const isReadable = (lock: string): boolean => auth.permissions.on('read', lock)
+    const table = node.replica?.table
+    // Some alerts need all nodes to agree, so a node without a lock table must not report zeros for it.
+    const ofTable =
+      table === undefined
+        ? []
+        : [jobMetricsText(table, wallClock(), isReadable), partitionMetricsText(table, isReadable)]
+    const texts = await Promise.all([metrics.text(), usageMetricsText(usage), ...ofTable])
     done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },
 })

@@ -225,3 +225,11 @@ t.test('a histogram counts every call in all buckets whose bound it does not exc
   )
   t.equal(counts.at(-1), 5)
 })
+
+t.test('a node without state exports no zeros that would hide the alerts on which all nodes must agree', async (t) => {
+  const app = await serve(createNode())
+  t.teardown(() => app.close())
+  const { text } = await get(app, '/metrics')
+  t.match(text, /^holdfast_\w+ \d+$/m)
+  t.notMatch(text, /^holdfast_\w+_unlisted /m)
+})
