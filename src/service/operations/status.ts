@@ -105,12 +105,10 @@ export const metrics = operation({
   run: async ({ auth, backend: { metrics, quotas, node, wallClock } }, done) => {
     const usage = auth.permissions.onAll('read') ? quotas.usage() : anonymize(quotas.usage())
     const isReadable = (lock: string): boolean => auth.permissions.on('read', lock)
-    const table = node.replica?.table
+    const table = node.replica?.hasState === true ? node.replica.table : null
     // Some alerts need all nodes to agree, so a node without a lock table must not report zeros for it.
     const ofTable =
-      table === undefined
-        ? []
-        : [jobMetricsText(table, wallClock(), isReadable), partitionMetricsText(table, isReadable)]
+      table === null ? [] : [jobMetricsText(table, wallClock(), isReadable), partitionMetricsText(table, isReadable)]
     const texts = await Promise.all([metrics.text(), usageMetricsText(usage), ...ofTable])
     done(ok(new RawBody(metrics.contentType, texts.join('\n'))))
   },

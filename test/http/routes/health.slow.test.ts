@@ -3,7 +3,7 @@ import t from 'tap'
 import { defaultCompaction } from '../../../src/node/checkpoints/compaction.ts'
 import { acquire, eventually, get, isProblem, lockPath, openSession, post } from '../../support/http/calling.ts'
 import type { Body } from '../../support/http/calling.ts'
-import { createNode, serve, startOneMember } from '../../support/http/one-member.ts'
+import { createNode, serve, serveReplica, startOneMember } from '../../support/http/one-member.ts'
 
 t.test('/v1/cluster shows the cluster as the node sees it', async (t) => {
   const member = await startOneMember()
@@ -227,9 +227,10 @@ t.test('a histogram counts every call in all buckets whose bound it does not exc
 })
 
 t.test('a node without state exports no zeros that would hide the alerts on which all nodes must agree', async (t) => {
-  const app = await serve(createNode())
-  t.teardown(() => app.close())
-  const { text } = await get(app, '/metrics')
-  t.match(text, /^holdfast_\w+ \d+$/m)
-  t.notMatch(text, /^holdfast_\w+_unlisted /m)
+  const apps = [await serve(createNode()), await serveReplica({ hasState: false }), await serveReplica({})]
+  t.teardown(() => Promise.all(apps.map((app) => app.close())))
+  const texts = await Promise.all(apps.map(async (app) => (await get(app, '/metrics')).text))
+  for (const text of texts) t.match(text, /^holdfast_has_leader /m)
+  const counts = texts.map((text) => text.match(/^holdfast_\w+_unlisted /gm)?.length ?? 0)
+  t.same(counts, [0, 0, 4], 'before the bootstrap, while it waits for a snapshot, and with state')
 })
