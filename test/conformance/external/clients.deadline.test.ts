@@ -10,6 +10,8 @@ import { runMatrix, startTestbed } from './driver.ts'
 import type { Plan } from './driver.ts'
 import { faults, outages } from './faults.ts'
 import { testMutant } from './mutant-test.ts'
+import { hasFeature } from './protocol.ts'
+import type { Hello } from './protocol.ts'
 
 t.setTimeout(600_000)
 
@@ -38,6 +40,13 @@ t.test('the clients handle every event and fault', async (t) => {
   t.jobs = subjects.length + cheapMutants.length
   for (const subject of subjects) void t.test(subject.name, (t) => runMatrix(t, testbed, subject))
   for (const mutant of cheapMutants) testMutant(t, testbed, mutant)
+})
+
+t.test('an adapter runs the cells for modes and for closing unless it opts out', async (t) => {
+  const featuresOf = (hello: Hello) =>
+    (['endpoints', 'modes', 'close', 'shiftClock'] as const).filter((feature) => hasFeature(hello, feature))
+  t.same(featuresOf({ recipes: [] }), ['modes', 'close'])
+  t.same(featuresOf({ recipes: [], features: ['endpoints'], without: ['modes'] }), ['endpoints', 'close'])
 })
 
 t.test('every fault has a client mutant, and every mutant still applies', async (t) => {

@@ -14,7 +14,7 @@ import { events, needsOwnClient } from './events.ts'
 import { faults } from './faults.ts'
 import type { Fault } from './faults.ts'
 import { Link } from './link.ts'
-import { recipes } from './protocol.ts'
+import { hasFeature, recipes } from './protocol.ts'
 import type { Feature, Hello } from './protocol.ts'
 
 /** Cells mostly wait for leases. The limit keeps a client that starts a thread per instance from starving itself. */
@@ -125,7 +125,7 @@ export async function runMatrix(t: Test, testbed: Testbed, subject: Subject): Pr
   const work = async (): Promise<void> => {
     for (let plan = pending.shift(); plan !== undefined; plan = pending.shift()) {
       const { title, needs } = plan
-      const missing = needs?.find((feature) => adapter.features?.includes(feature) !== true)
+      const missing = needs?.find((feature) => !hasFeature(adapter, feature))
       if (missing !== undefined) {
         const skip = `the adapter lacks the feature ${missing}`
         if (subject.lacks?.includes(missing) === true) t.comment(`${title}: left out, because ${skip}`)

@@ -3,9 +3,17 @@
 export const recipes = ['acquire', 'withLock', 'once', 'lead'] as const
 export type Recipe = (typeof recipes)[number]
 
-/** The optional parts of the protocol. The driver skips the cells that need one that the adapter lacks. */
-export const features = ['endpoints', 'modes', 'close', 'shiftClock'] as const
-export type Feature = (typeof features)[number]
+/** The parts of the protocol that an adapter has only if it lists them in `features`. */
+export const features = ['endpoints', 'shiftClock'] as const
+/** The parts that an adapter has unless it lists them in `without`. */
+const defaultFeatures = ['modes', 'close'] as const
+export type Feature = (typeof features | typeof defaultFeatures)[number]
+
+/** The driver skips the cells that need a feature that the adapter lacks. */
+export function hasFeature(adapter: Hello, feature: Feature): boolean {
+  const declared = [...defaultFeatures, ...(adapter.features ?? [])]
+  return declared.includes(feature) && adapter.without?.includes(feature) !== true
+}
 
 export interface Start {
   readonly recipe: Recipe
@@ -39,6 +47,7 @@ export type Report =
 export interface Hello {
   readonly recipes: readonly string[]
   readonly features?: readonly string[]
+  readonly without?: readonly string[]
 }
 
 /** Every other line, in both directions, names its cell. */

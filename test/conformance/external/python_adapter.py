@@ -37,7 +37,7 @@ class Cell:
 
     clients = {}
     recipes = ("acquire", "withLock", "once", "lead")
-    features = ("endpoints", "modes", "close", "shiftClock")
+    without: tuple[str, ...] = ()
 
     def __init__(self, start):
         self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
@@ -121,7 +121,7 @@ class BlockingCell(Cell):
 
 class ExampleCell(BlockingCell):
     recipes = ("withLock",)
-    features = ("endpoints", "shiftClock")
+    without = ("modes", "close")
 
 
 class AsyncCell(Cell):
@@ -177,7 +177,7 @@ class AsyncCell(Cell):
 kind = {"blocking": BlockingCell, "asyncio": AsyncCell, "example": ExampleCell}[sys.argv[1]]
 in_thread(AsyncCell.loop.run_forever)
 cells = {}
-write(recipes=kind.recipes, features=kind.features)
+write(recipes=kind.recipes, features=["endpoints", "shiftClock"], without=kind.without)
 for line in map(json.loads, sys.stdin):
     if line["command"] == "start":
         cells[line["cell"]] = kind(line)

@@ -30,7 +30,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "modes", "close"},
+		"features": []string{"endpoints"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
