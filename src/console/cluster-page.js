@@ -14,7 +14,7 @@ import { IdlePartitions } from './partitions-page.js'
 import { Pauses } from './pauses.js'
 import { Quotas } from './quotas.js'
 
-/** @import { Caller, Cluster } from './responses.d.ts' */
+/** @import { Caller, Cluster, LockSummary } from './responses.d.ts' */
 
 const contendedLink = '#/locks?only=contended&sort=-waiters'
 const noWaiters = 'No locks have waiters.'
@@ -107,13 +107,18 @@ function FailedJobs() {
 function ContendedLocks() {
   return loaded(useLocks({ only: 'contended' }, locksRankedMax), ({ locks: all, cursor }) => {
     // The candidates of an election wait by design.
-    const locks = all.filter(({ holders: [first] }) => Object.keys(first?.metadata ?? {})[0] !== 'value')
+    const locks = all.filter((lock) => !isElection(lock))
     if (all.length === 0) return empty(noWaiters)
     const ranked = locks.toSorted((a, b) => waiterCount(b) - waiterCount(a) || (b.waitedMs ?? 0) - (a.waitedMs ?? 0))
     const partial = cursor && `Only the first ${number(all.length)} contended locks by name were ranked.`
     const rows = locks.length === 0 ? empty('Only elections have waiters.') : lockTable(ranked.slice(0, rowsShown))
     return [rows, footnote(locks.length, partial)]
   })
+}
+
+/** The rule by which the server lists elections. @param {LockSummary} lock */
+function isElection({ holders: [first] }) {
+  return first?.mode === 'exclusive' && Object.hasOwn(first.metadata ?? {}, 'value')
 }
 
 /**

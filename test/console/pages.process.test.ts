@@ -90,3 +90,20 @@ t.test('markup in names, owners, metadata, values, runs and reasons is rendered 
   t.equal(await page.locator('q').textContent(), markup)
   t.equal(await page.title(), `${markup} · Holdfast`)
 })
+
+t.test('the overview leaves out the locks that the elections page lists, and no others', async (t) => {
+  const { url: fresh } = (await ProcessCluster.start(t, 1)).node('n1')
+  const session = await openSession(fresh, 'web-1', {})
+  for (const [lock, options] of Object.entries({
+    election: { metadata: { zone: 'a', value: 1 } },
+    nested: { metadata: { zone: { value: 1 } } },
+    shared: { mode: 'shared', metadata: { value: 1 } },
+  })) {
+    await take(fresh, lock, options)
+    await take(fresh, lock, { session })
+  }
+  const page = await open(t, browser, fresh)
+  t.same((await column(page, 'Locks', 1)).toSorted(), ['nested', 'shared'])
+  await visit(page, pages.elections)
+  t.same(await column(page, 'Elections', 1), ['election'])
+})
