@@ -98,7 +98,8 @@ export function suiteTable(results, groups, quickCpu) {
     const totals = ['passed', 'failed', 'seconds', 'cpu'].map((field) => sum(ofSuite, field))
     const long = ofSuite.filter(({ tier }) => tier === 'long')
     const { budget = 0 } = groups.find((group) => group.name === name) ?? {}
-    const cost = long.length > 0 && quickCpu > 0 ? sum(long, 'cpu') / quickCpu : null
+    // The cost is compared as it is printed, or a warning could name two equal figures.
+    const cost = long.length > 0 && quickCpu > 0 ? Number((sum(long, 'cpu') / quickCpu).toFixed(2)) : null
     rows.push(row(name, ...totals, ...(cost === null ? [] : [cost.toFixed(2), budget.toFixed(2)])))
     if (cost > budget)
       warnings.push(
