@@ -83,13 +83,13 @@ t.test('tests of deadlines run after all others, one at a time and without stall
 
 t.test('a suite gets a warning only if its files in the long tier exceed its budget', async (t) => {
   const result = (suite: string, tier: string, cpu: number) => ({ suite, tier, cpu, passed: 1, failed: 0, seconds: 1 })
-  const results = [result('lean', 'long', 50.4), result('lean', 'release', 900), result('costly', 'long', 51)]
+  const results = [result('lean', 'long', 504), result('lean', 'release', 900), result('costly', 'long', 510)]
   const groups = ['lean', 'costly'].map((name) => ({ name, budget: 0.5 }))
   const warnings = (quickCpu: number) =>
     suiteTable(results, groups, quickCpu)
       .join('\n')
       .match(/(?<=Warning: the suite )\w+/g)
-  t.strictSame(warnings(100), ['costly'])
-  t.equal(warnings(200), null, 'on a slower machine')
+  t.strictSame(warnings(1000), ['costly'])
+  t.equal(warnings(2000), null, 'on a slower machine')
   t.equal(warnings(0), null, 'before the quick tier has run')
 })
