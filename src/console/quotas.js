@@ -12,7 +12,7 @@ const rowsShown = 10
 /** Hidden while there are none. */
 export function Quotas() {
   /** @type {import('./live.js').Live<{ usage: Usage[] }>} */
-  const live = useLive((read) => read('/v1/usage'), [], { hasEvents: false })
+  const live = useLive((read) => read('v1/usage'), [], { hasEvents: false })
   const usage = live.data?.usage.filter((row) => fractionOf(row) > 0.5) ?? []
   if (live.data === null ? live.failure === null : usage.length === 0) return null
   return html`<${Card} title="Quotas" note="More than half used">

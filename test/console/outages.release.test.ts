@@ -2,11 +2,13 @@
 import { createServer, request } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
+import type { Test } from 'tap'
 import { TestCluster } from '../../src/testing/index.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { authority, certificate, days, writeCredentials } from '../support/tls/test-certificates.ts'
 import { column, launch, open, sizes, visit } from './browser.ts'
+import { enterKey, keys, startKeyedConsole } from './keyed-node.ts'
 import { openSession, pages, take } from './sample-data.ts'
 import { findings } from './accessibility.ts'
 
@@ -153,13 +155,16 @@ t.test('the console falls back to the plain cluster view if a node rejects `deta
   await t.resolves(page.getByRole('heading', { name: 'The only member is up' }).waitFor())
 })
 
-t.test("the console works under a proxy's path prefix", async (t) => {
-  const cluster = await TestCluster.start({ nodes: 1 })
-  t.teardown(() => cluster.stop())
-  const [url = ''] = cluster.endpoints
+/** Serves the node at `url` under a path prefix, and records the requests for any other path. */
+async function startProxy(t: Test, url: string): Promise<{ url: string; outside: string[] }> {
+  const prefix = '/tools/locks'
+  const outside: string[] = []
   const proxy = createServer(({ url: path = '', method, headers }, response) => {
-    if (!path.startsWith('/tools/locks/')) return void response.writeHead(404).end()
-    const passed = request(url + path.slice('/tools/locks'.length), { method, headers }, (got) => {
+    if (!path.startsWith(`${prefix}/`)) {
+      outside.push(path)
+      return void response.writeHead(404).end()
+    }
+    const passed = request(url + path.slice(prefix.length), { method, headers }, (got) => {
       response.writeHead(got.statusCode ?? 502, got.headers)
       got.pipe(response)
     })
@@ -169,12 +174,31 @@ t.test("the console works under a proxy's path prefix", async (t) => {
   })
   await new Promise<void>((resolve) => proxy.listen(0, '127.0.0.1', resolve))
   t.teardown(() => void proxy.close())
-  const { port } = proxy.address() as AddressInfo
-  const page = await open(t, browser, `http://127.0.0.1:${port}/tools/locks/`, { polls: false })
+  return { url: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}${prefix}/`, outside }
+}
+
+t.test("the console works under a proxy's path prefix", async (t) => {
+  const cluster = await TestCluster.start({ nodes: 1 })
+  t.teardown(() => cluster.stop())
+  const [url = ''] = cluster.endpoints
+  const page = await open(t, browser, (await startProxy(t, url)).url, { polls: false })
   await page.getByRole('heading', { name: 'The only member is up' }).waitFor()
   await page.getByRole('link', { name: 'Locks' }).click()
   await page.getByText('No locks are in use.').waitFor()
   await page.getByText('· live').waitFor()
   await take(url, 'new')
   t.same(await column(page, 'Locks', 1), ['new'])
+})
+
+t.test("no page sends a request, and with it the access key, outside a proxy's path prefix", async (t) => {
+  const { node, take: takeAsAdmin } = await startKeyedConsole(t, browser)
+  const session = await takeAsAdmin('import/orders', 'web-1')
+  const proxy = await startProxy(t, node.url)
+  const page = await open(t, browser, proxy.url)
+  const usageRead = page.waitForResponse(/\/v1\/usage/)
+  await enterKey(page, keys.admin.key)
+  t.equal((await usageRead).status(), 200, 'the overview reads the quotas')
+  const { cluster: _, ...others } = { ...pages, session: { ...pages.session, place: `session?id=${session}` } }
+  for (const other of Object.values(others)) await visit(page, other)
+  t.same(proxy.outside, [])
 })
