@@ -2,8 +2,8 @@
 // has 16 times as much of everything. Both exceed the budget, so their entries are charged for the same work. A function
 // that scans records therefore takes 16 times as many steps in the large table, and a binary search about twice as many.
 import { deepStrictEqual, ok } from 'node:assert'
+import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { Worker } from 'node:worker_threads'
 import t from 'tap'
 import { compiled } from '../support/compiled.ts'
 import { fc } from '../support/fast-check.ts'
@@ -17,8 +17,17 @@ const growthMax = 3
 /** For functions that hardly run in the small table. */
 const slackSteps = 64
 
-async function countSteps(counter: Worker, plan: Plan, scale: number): Promise<readonly CountedEntry[]> {
-  counter.postMessage({ plan, scale }, [])
+// V8 omits a function from its report if it ran only as optimized code, so the optimizing compilers are turned off. The
+// empty environment keeps the coverage recorder of the test run away from the counters.
+const counter = fork(compiled('test/lockfsm/step-counter.js'), {
+  execArgv: ['--max-opt=1'],
+  env: {},
+  serialization: 'advanced',
+})
+t.teardown(() => void counter.kill())
+
+async function countSteps(plan: Plan, scale: number): Promise<readonly CountedEntry[]> {
+  counter.send({ plan, scale })
   const [entries] = await once(counter, 'message')
   return entries
 }
@@ -37,12 +46,17 @@ function findGrowth(small: readonly CountedEntry[], large: readonly CountedEntry
   return [...found.values()]
 }
 
+t.test('the counts do not change once the code is hot', async (t) => {
+  const cold = await countSteps(fullPlan, 1)
+  await countSteps(fullPlan, 4)
+  deepStrictEqual(await countSteps(fullPlan, 1), cold)
+  t.pass()
+})
+
 t.test('H74 the steps of an entry do not grow with anything that its budget does not charge', async (t) => {
-  const counter = new Worker(compiled('test/lockfsm/step-counter.js'), { execArgv: [] })
-  t.teardown(() => counter.terminate())
   await fc.assert(
     fc.asyncProperty(anyPlan, async (plan) => {
-      deepStrictEqual(findGrowth(await countSteps(counter, plan, 1), await countSteps(counter, plan, scaleMax)), [])
+      deepStrictEqual(findGrowth(await countSteps(plan, 1), await countSteps(plan, scaleMax)), [])
     }),
     { examples: [[fullPlan]], numRuns: runCount(5) },
   )

@@ -1,9 +1,7 @@
-// A worker thread that plays large tables and counts the steps of `apply` with the counters of V8's block coverage. The
+// A child process that plays large tables and counts the steps of `apply` with the counters of V8's block coverage. The
 // lock table therefore needs no hook, and the counts do not depend on the machine. The counters see every loop and
-// callback, but not the inside of a built-in function such as `splice`. A thread has its own counters, so a coverage
-// report of the test run is not affected.
+// callback, but not the inside of a built-in function such as `splice`.
 import { Session } from 'node:inspector'
-import { parentPort } from 'node:worker_threads'
 import { asClusterTime } from '../../src/base/ids.ts'
 import type { NumberedCommand } from '../../src/lockfsm/state/command.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
@@ -47,7 +45,7 @@ class UncheckedTable extends Table {
   }
 }
 
-parentPort?.on('message', ({ plan, scale }: { plan: Plan; scale: number }) => {
+process.on('message', ({ plan, scale }: { plan: Plan; scale: number }) => {
   const table = new UncheckedTable({ phaseWorkMax })
   const entries: CountedEntry[] = []
   play(table, plan, scale, (applyEntry) => {
@@ -56,7 +54,7 @@ parentPort?.on('message', ({ plan, scale }: { plan: Plan; scale: number }) => {
     applyEntry()
     entries.push({ time: table.state.time, steps: takeSteps(), exemptSteps: exemptStepsAfter(table.lastCommands) })
   })
-  parentPort?.postMessage(entries, [])
+  process.send?.(entries)
 })
 
 /** Returns the steps since the last call. A session with its own thread responds synchronously. */
