@@ -8,7 +8,7 @@ import t from 'tap'
 import { compiled } from '../support/compiled.ts'
 import { fc } from '../support/fast-check.ts'
 import { runCount } from '../support/run-count.ts'
-import { anyPlan, fullPlan } from './large-table-plans.ts'
+import { anyPlan, backoffsPlan, fullPlan } from './large-table-plans.ts'
 import { scaleMax } from './large-tables.ts'
 import type { Plan } from './large-tables.ts'
 import type { CountedEntry } from './step-counter.ts'
@@ -58,7 +58,7 @@ t.test('H74 the steps of an entry do not grow with anything that its budget does
     fc.asyncProperty(anyPlan, async (plan) => {
       deepStrictEqual(findGrowth(await countSteps(plan, 1), await countSteps(plan, scaleMax)), [])
     }),
-    { examples: [[fullPlan]], numRuns: runCount(5) },
+    { examples: [[fullPlan], [backoffsPlan]], numRuns: 1 + runCount(5) },
   )
   t.pass()
 })

@@ -10,3 +10,6 @@ export const anyPlan: fc.Arbitrary<Plan> = fc.record({
 
 /** Has every part. The many withheld scopes come first by name, so every backlog lies behind them. */
 export const fullPlan: Plan = { parts: partNames, nameOrder: partNames }
+
+/** The backoffs end while the indexes that each of them must search are large, and no other trigger is as costly. */
+export const backoffsPlan: Plan = { parts: ['backoffs', 'pauses', 'sessions'], nameOrder: partNames }

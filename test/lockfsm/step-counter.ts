@@ -88,7 +88,7 @@ function watchExemptScans(state: LockState): (commands: readonly NumberedCommand
     const scans = [
       64 * scopeChanges * (pauses.length + quarantinedScopes.length + awaited),
       ready > 0 ? 2 * awaited : 0,
-      32 * Math.max(0, backoffs - state.jobs.backoffs.size),
+      64 * Math.max(0, backoffs - state.jobs.backoffs.size),
       cleanups > 0 || count('closeSession') > 0 ? 2 * (waiting + held) + 64 * awaited : 0,
       2 * count('breakLock') * held,
     ]

@@ -159,6 +159,18 @@ export const runMutants: readonly Mutant[] = [
     edits: [{ file: 'src/lockfsm/rules/runs.ts', find: '2 ** Math.min(attempt - 1, backoffDoublingsMax)', put: '1' }],
   },
   {
+    name: 'each backoff that ends searches those that ended before it',
+    breaks: 'H74',
+    tests: ['lockfsm/bounded-work'],
+    edits: [
+      {
+        file: 'src/lockfsm/rules/backlog.ts',
+        find: 'names.add(run.lock)',
+        put: 'if (![...names].some((name) => name === run.lock)) names.add(run.lock)',
+      },
+    ],
+  },
+  {
     name: 'an unconfirmed grant uses up an attempt of its run',
     breaks: 'H53',
     tests: ['lockfsm/rules/run-history'],
