@@ -48,7 +48,7 @@ try {
 /** Creates a copy of the compiled server with the named mutant applied. */
 async function serverWith(name: string): Promise<Disposable & { readonly program: string }> {
   const mutant = mutants.find((each) => each.name === name)
-  checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/*.ts`)
+  checkFlag(mutant !== undefined, `there is no mutant "${name}"; their names are in test/mutants/catalog`)
   const workshop = new BuildCopy()
   workshop.apply(mutant.edits)
   await workshop.bundle()

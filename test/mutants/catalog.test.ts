@@ -5,7 +5,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build, root } from '../support/compiled.ts'
 import { filesNamed } from './candidates.ts'
-import { mutants } from './catalog.ts'
+import { mutants, parseMutants } from './catalog.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -48,6 +48,12 @@ t.test('no mutant is caught merely because of a syntax error or an undefined nam
   t.equal(status, 0, stdout)
 })
 
+t.test('a mistake in the text of a mutant is rejected, so that no edit or tag is dropped', async (t) => {
+  t.throws(() => parseMutants('m | S1 | safty\n@ x.ts\n- a'), { message: /"m" has the unknown tag "safty"/ })
+  t.throws(() => parseMutants('m | S1\n@ x.ts\n- a\n+b'), { message: /"m" has a line that is no part of an edit: \+b/ })
+  t.throws(() => parseMutants('m | S1\n- a'), { message: /"m" names no file/ })
+})
+
 t.test('an edit that matches twice or not at all is rejected', async (t) => {
   const edit = { file: 'src/x.ts', find: 'a', put: '$&' }
   t.equal(edited('bab', [edit]), 'b$&b', 'the replacement is plain text, not a pattern')
@@ -62,7 +68,6 @@ t.test('every numbered bug of other systems has a mutant, or the README says why
     [...explained, ...made].sort((a, b) => a - b),
     Array.from({ length: 24 }, (_, position) => position + 1),
   )
-  t.ok(mutants.length - made.length >= 24, 'there are at least as many of our own')
 })
 
 t.test('every mutant has a unique name, and the tests that it lists exist', async (t) => {

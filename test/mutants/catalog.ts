@@ -1,68 +1,55 @@
-// Lists all mutants, from one file per topic. README.md says which known bugs of other systems do not apply to
-// Holdfast.
-import { backlogMutants } from './backlogs.ts'
-import { muxMutants } from './mux.ts'
-import { capacityMutants } from './capacity.ts'
-import { clientMutants } from './client.ts'
-import { commandMutants } from './commands.ts'
-import { diskMutants } from './disks.ts'
-import { electionMutants } from './elections.ts'
-import { eventMutants } from './events.ts'
-import { fixMutants } from './fixes.ts'
-import { ownerMutants } from './owners.ts'
-import { holdTimeMutants } from './hold-times.ts'
-import { identityMutants } from './identities.ts'
-import { keyMutants } from './keys.ts'
-import { leaseMutants } from './leases.ts'
-import { lockMutants } from './lockfsm.ts'
-import { memberMutants } from './members.ts'
-import type { Mutant } from './mutant.ts'
-import { nodeMutants } from './node.ts'
-import { partitionMutants } from './partitions.ts'
-import { quotaMutants } from './quotas.ts'
-import { replicationMutants } from './replication.ts'
-import { pauseMutants } from './pauses.ts'
-import { recoveryMutants } from './recovery.ts'
-import { redisMutants } from './redis.ts'
-import { revokingMutants } from './revoking.ts'
-import { runMutants } from './runs.ts'
-import { multiLockMutants } from './multi-lock.ts'
-import { serviceMutants } from './service.ts'
-import { sharedModeMutants } from './shared-modes.ts'
-import { slowNodeMutants } from './slow-nodes.ts'
-import { storageMutants } from './storage.ts'
-import { timeMutants } from './time.ts'
+// Reads the mutants from the text files in catalog/. README.md describes their format.
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { assert } from '../../src/base/assert.ts'
+import { root } from '../support/compiled.ts'
+import type { Edit, Mutant } from './mutant.ts'
 
-export const mutants: readonly Mutant[] = [
-  ...electionMutants,
-  ...replicationMutants,
-  ...diskMutants,
-  ...memberMutants,
-  ...timeMutants,
-  ...lockMutants,
-  ...sharedModeMutants,
-  ...holdTimeMutants,
-  ...revokingMutants,
-  ...ownerMutants,
-  ...quotaMutants,
-  ...runMutants,
-  ...partitionMutants,
-  ...multiLockMutants,
-  ...keyMutants,
-  ...redisMutants,
-  ...backlogMutants,
-  ...commandMutants,
-  ...nodeMutants,
-  ...eventMutants,
-  ...serviceMutants,
-  ...muxMutants,
-  ...clientMutants,
-  ...leaseMutants,
-  ...capacityMutants,
-  ...storageMutants,
-  ...recoveryMutants,
-  ...identityMutants,
-  ...pauseMutants,
-  ...slowNodeMutants,
-  ...fixMutants,
-]
+const directory = join(root, 'test/mutants/catalog')
+const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy
+const tagPattern = /^(?:past fix|safety|number \d+|tests .+)$/
+
+export const mutants = readdirSync(directory).flatMap((name) =>
+  parseMutants(readFileSync(join(directory, name), 'utf8')),
+)
+
+export function parseMutants(text: string): readonly Mutant[] {
+  return text
+    .replaceAll(/^#.*\n/gm, '')
+    .trim()
+    .split(/\n{2,}/)
+    .map(parseMutant)
+}
+
+function parseMutant(paragraph: string): Mutant {
+  const [heading = '', ...lines] = paragraph.split('\n')
+  const [name = '', breaks, ...tags] = heading.split(' | ')
+  assert(breaks !== undefined, `the mutant "${name}" does not say what it breaks`)
+  for (const tag of tags) assert(tagPattern.test(tag), `the mutant "${name}" has the unknown tag "${tag}"`)
+  const wordsOf = (tag: string) => tags.flatMap((each) => (each.startsWith(tag) ? each.split(' ').slice(1) : []))
+  const [number] = wordsOf('number')
+  return {
+    name,
+    breaks,
+    edits: parseEdits(name, `${lines.join('\n')}\n`),
+    tests: wordsOf('tests'),
+    ...(number !== undefined && { number: Number(number) }),
+    ...(tags.includes('past fix') && { isPastFix: true }),
+    ...(tags.includes('safety') && { isSafety: true }),
+  }
+}
+
+function parseEdits(name: string, text: string): readonly Edit[] {
+  const [unparsed] = text.replaceAll(editPattern, '').match(/.*\n/) ?? []
+  assert(unparsed === undefined, `the mutant "${name}" has a line that is no part of an edit: ${unparsed}`)
+  let file: string | undefined
+  return Array.from(text.matchAll(editPattern), ([, path, find = '', put = '']) => {
+    file = path ?? file
+    assert(file !== undefined, `the mutant "${name}" names no file`)
+    return { file, find: textOf(find), put: textOf(put) }
+  })
+}
+
+function textOf(lines: string): string {
+  return lines.replaceAll(/^.(?: (.*)|"(.*)")$/gm, '$1$2').slice(0, -1)
+}

@@ -28,15 +28,6 @@ export interface Mutant {
   readonly isSafety?: true | undefined
 }
 
-/** Mutants of one file of the client, by name. */
-export function mutantsOf(
-  file: string,
-  { breaks, tests }: Pick<Mutant, 'breaks'> & { readonly tests: readonly string[] },
-  edits: Readonly<Record<string, readonly [find: string, put: string]>>,
-): readonly Mutant[] {
-  return Object.entries(edits).map(([name, [find, put]]) => ({ name, breaks, tests, edits: [{ file, find, put }] }))
-}
-
 /** The file that runs: the compiled one for TypeScript, and any other file itself. */
 export function compiledPath(file: string): string {
   return file.endsWith('.ts') ? `build/${file.replace(/\.ts$/, '.js')}` : file

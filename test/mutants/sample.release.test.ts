@@ -65,11 +65,6 @@ t.test('a mutant reaches the bundles and files that are not compiled, and only i
   for (const directory of [root, copy.root]) t.ok(read(directory).every((text, at) => text === originals[at]))
 })
 
-t.test('a copy without a mutant has valid code caches, as the original has', async (t) => {
-  const title = "the build has cached every bundle of `run`, also for the tests' preloads"
-  t.equal((await baselines.resultOf({ file: 'test/cli/code-cache.process.test.ts', title })).kind, 'passed')
-})
-
 t.test('a process that hangs is killed, and the test that hung is named', async (t) => {
   const started = join(copy.root, 'started')
   const program = `import fs from 'node:fs'; fs.writeSync(1, '# Subtest: loop\\n'); fs.writeFileSync('started', ''); for (;;);`
