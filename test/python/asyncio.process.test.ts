@@ -205,8 +205,37 @@ with report(): await task`,
       },
     )
 
-  void t.test(`a stopped block waits for its own threads, and for no unrelated one (${version} Python)`, (t) =>
+  void t.test(`a stopped block waits for the threads that may work for it (${version} Python)`, (t) =>
     checkThreadCases(t, standardCases, { python: interpreter, url }),
+  )
+
+  testOnce(
+    'a release that waits for a thread names the function and the option',
+    `
+def write(): clock.start(); input()
+with report():
+    async with client.lock(name):
+        writing = asyncio.create_task(asyncio.to_thread(write))
+        while clock.state[1] > time.monotonic(): await asyncio.sleep(0.001)
+        closing = asyncio.create_task(client.close())
+        await asyncio.Future()`,
+    async (t, program, name) => {
+      await program.logged(/waits for __main__\.write in thread 'asyncio_0'\. .*AsyncClient\(delegates_work=False\)/)
+      t.equal((await operator.inspect(name)).holders.length, 1)
+      program.resume()
+      t.same(await program.rest(), ['ClientClosed closed'])
+      t.match(await operator.inspect(name), free)
+    },
+  )
+
+  testOnce(
+    'a process pool still works after a block with delegates_work=False',
+    `
+import concurrent.futures, multiprocessing
+async with holdfast.AsyncClient(timeout=600, delegates_work=False) as other, other.lock(name):
+    with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+        print(await asyncio.get_running_loop().run_in_executor(pool, abs, -1), await asyncio.to_thread(abs, -2))`,
+    async (t, program) => void t.same(await program.rest(), ['1 2']),
   )
 
   test(

@@ -43,7 +43,7 @@ uvicorn.run(app, host="127.0.0.1", port=${port}, access_log=False)`,
 })
 
 for (const run of ['asyncio.run', 'uvloop.run'])
-  t.test(`under ${run}, a stopped block waits for its own threads in the pools of frameworks`, (t) =>
+  t.test(`under ${run}, a stopped block waits for the pools of frameworks`, (t) =>
     checkThreadCases(
       t,
       [

@@ -7,14 +7,13 @@ import { startPython } from './python.ts'
  * with one worker, and these helpers:
  *
  * - `spawn(awaitable)` starts a task.
- * - `await occupy()` keeps the worker of `pool` busy until the block has ended.
+ * - `blocker.run` keeps a thread busy until the block has ended.
  * - `held.lock` is the block's lock.
  */
 export interface ThreadCase {
   readonly title: string
-  readonly waits: boolean
-  /** Whether the client warns that it does not wait for the function. */
-  readonly warns?: true
+  /** `by default` means unless the client has `delegates_work=False`. */
+  readonly waits: boolean | 'by default'
   /** Runs before the block. */
   readonly before?: string
   /** Runs in the block, which `enter` acquires. */
@@ -25,11 +24,8 @@ export interface ThreadCase {
 }
 
 const harness = `
-import concurrent.futures, contextvars, logging, types
+import concurrent.futures, contextvars, types
 holdfast._request._WITHDRAWAL_GRACE = 0.2
-
-warnings = []
-logging.getLogger("holdfast").addFilter(lambda record: warnings.append(record.getMessage()) or True)
 
 class Step:
     def __init__(self): self.began, self.may_end = threading.Event(), threading.Event()
@@ -37,20 +33,17 @@ class Step:
     async def started(self):
         while not self.began.is_set(): await asyncio.sleep(0.001)
 
-async def run_case(title, before, enter, inside, outside):
-    global loop, client, name, pool, spawn, occupy, held, step, started
+async def run_case(title, delegates_work, before, enter, inside, outside):
+    global loop, client, name, pool, spawn, blocker, held, step, started
     clock.stop()
-    warnings.clear()
-    loop, client, name = asyncio.get_running_loop(), holdfast.AsyncClient(ttl=600, timeout=600), f"{os.getpid()}/{title}"
+    loop, name = asyncio.get_running_loop(), f"{os.getpid()}/{title}"
+    client = holdfast.AsyncClient(ttl=600, timeout=600, delegates_work=delegates_work)
     pool, held, entered = concurrent.futures.ThreadPoolExecutor(1), types.SimpleNamespace(), asyncio.Event()
     work, blocker, tasks = Step(), Step(), []
     step, started = work.run, work.started
     def spawn(awaitable):
         tasks.append(asyncio.ensure_future(awaitable))
         return tasks[-1]
-    async def occupy():
-        pool.submit(blocker.run)
-        await blocker.started()
     async def hold():
         async with contextlib.AsyncExitStack() as stack:
             held.lock = await enter(stack.enter_async_context(client.lock(name)))
@@ -72,8 +65,7 @@ async def run_case(title, before, enter, inside, outside):
         waits = bool((await observer.inspect(name)).holders)
         work.may_end.set()
         await closing
-        warns = ["with a warning" for each in warnings if "does not wait" in each]
-        print(f"{title}: {'waits' if waits else 'passes on'}", *warns, *(await observer.inspect(name)).holders)
+        print(f"{title}: {'waits' if waits else 'passes on'}", *(await observer.inspect(name)).holders)
     await asyncio.gather(*tasks, return_exceptions=True)
     pool.shutdown()
 
@@ -90,14 +82,16 @@ export async function checkThreadCases(
     define('before', before),
     define('inside', inside),
     define('outside', outside),
-    `${run}(run_case(${JSON.stringify(title)}, before, ${enter}, inside, outside))`,
+    `for delegates in True, False: ${run}(run_case(${JSON.stringify(title)}, delegates, before, ${enter}, inside, outside))`,
   ])
   const program = startPython(t, [imports, harness, ...programs].join('\n'), {
     python,
     env: { HOLDFAST_ENDPOINTS: url },
   })
-  for (const { title, waits, warns } of cases)
-    t.equal(await program.line(), `${title}: ${waits ? 'waits' : 'passes on'}${warns ? ' with a warning' : ''}`, title)
+  for (const { title, waits } of cases) {
+    t.equal(await program.line(), `${title}: ${waits === false ? 'passes on' : 'waits'}`, title)
+    t.equal(await program.line(), `${title}: ${waits === true ? 'waits' : 'passes on'}`, `${title}, with the option`)
+  }
   t.same(await program.rest(), [])
 }
 
@@ -107,7 +101,7 @@ export function poolCases(pool: string, call: (work: string) => string): ThreadC
   return [
     { title: `${pool} in the block`, waits: true, inside: `await ${step}` },
     { title: `${pool} in a task of the block`, waits: true, inside: `async def task(): await ${step}\nspawn(task())` },
-    { title: `${pool} in an unrelated task`, waits: false, warns: true, outside: `spawn(${step})` },
+    { title: `${pool} in an unrelated task`, waits: 'by default', outside: `spawn(${step})` },
     {
       title: `${pool} in an unrelated task that uses the lock`,
       waits: true,
@@ -115,8 +109,7 @@ export function poolCases(pool: string, call: (work: string) => string): ThreadC
     },
     {
       title: `${pool} in an unrelated task, on a worker that used the lock earlier`,
-      waits: false,
-      warns: true,
+      waits: 'by default',
       inside: `await ${call('held.lock.check')}\nheld.is_checked = True`,
       outside: `while not hasattr(held, "is_checked"): await asyncio.sleep(0.001)\nspawn(${step})`,
     },
@@ -129,14 +122,12 @@ export const standardCases: readonly ThreadCase[] = [
   ...poolCases('a custom executor', (work) => `loop.run_in_executor(pool, ${work})`),
   {
     title: 'to_thread in an unrelated task that was canceled',
-    waits: false,
-    warns: true,
+    waits: 'by default',
     outside: 'task = spawn(asyncio.to_thread(step))\nawait started()\ntask.cancel()',
   },
   {
     title: 'work that the block has handed to an older task',
-    waits: false,
-    warns: true,
+    waits: 'by default',
     before:
       'held.jobs = asyncio.Queue()\nasync def consume(): await asyncio.to_thread(await held.jobs.get())\nspawn(consume())',
     inside: 'held.jobs.put_nowait(step)',
@@ -147,22 +138,18 @@ export const standardCases: readonly ThreadCase[] = [
     before: 'spawn(asyncio.to_thread(step))\nawait started()',
   },
   {
-    title: 'a queued job of the block',
+    title: 'work that the block has handed to a task of an earlier block',
+    waits: 'by default',
+    before: `held.jobs = asyncio.Queue()
+async def consume(): await asyncio.to_thread(await held.jobs.get())
+async with client.lock(name): spawn(consume())`,
+    inside: 'held.jobs.put_nowait(step)',
+  },
+  {
+    title: 'a job that is queued behind one of the block',
     waits: true,
-    before: 'await occupy()',
-    inside: 'loop.run_in_executor(pool, step)',
-  },
-  { title: 'a queued job of unknown origin', waits: true, before: 'await occupy()', inside: 'pool.submit(step)' },
-  {
-    title: 'a queued job of an unrelated task',
-    waits: false,
-    before: 'await occupy()',
-    outside: 'spawn(loop.run_in_executor(pool, step))',
-  },
-  {
-    title: 'jobs that were queued before the block',
-    waits: false,
-    before: 'await occupy()\npool.map(lambda _: step(), "ab")',
+    inside: 'pool.submit(blocker.run)\npool.submit(step)',
+    outside: 'await blocker.started()',
   },
   { title: 'a job that is older than the block', waits: false, before: 'pool.submit(step)\nawait started()' },
   { title: 'a running job of unknown origin', waits: true, inside: 'pool.submit(step)' },
@@ -195,7 +182,7 @@ export const standardCases: readonly ThreadCase[] = [
   },
   {
     title: 'a concurrent block',
-    waits: false,
+    waits: 'by default',
     outside: `async def other():
     async with client.lock(name + "/other"): await asyncio.to_thread(step)
 spawn(other())`,

@@ -18,7 +18,7 @@ from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._errors import HoldfastError, LockBusy, logger
+from ._errors import HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -212,7 +212,7 @@ class AsyncClient(BaseClient):
         try:
             self._start(request, holder=asyncio.current_task(), delay=delay)
             lock = await self._take(request)
-            with _outlasting_threads(request), _cancel_on_stop(request):
+            with _outlasting_threads(request, delegates_work=self._delegates_work), _cancel_on_stop(request):
                 yield lock
         except BaseException as error:
             await _finish(request, error)
@@ -256,9 +256,9 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _outlasting_threads(request: Request) -> Iterator[None]:
+def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[None]:
     """Delays the release of a canceled block for the work that it may have left in other threads."""
-    threads = request.threads = BlockThreads()
+    threads = request.threads = BlockThreads(delegates_work=delegates_work)
     cancellation: BaseException | None = None
     try:
         yield
@@ -271,13 +271,7 @@ def _outlasting_threads(request: Request) -> Iterator[None]:
         # The client may also have canceled the task because of an inner or an outer lock.
         by_client = request.is_stopped() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
         if (by_client or cancellation is not None) and not request.is_finished():
-            request.leftover = threads.leftover(users_only=not by_client)
-            if by_client and threads.may_have_delegated():
-                logger.warning(
-                    "the release of lock %r does not wait for a function that another task runs in a thread. "
-                    "If that function works under the lock, call lock.check() in it",
-                    request.name,
-                )
+            request.leftover = threads if threads.find_leftover(users_only=not by_client) else None
         request.threads = None
 
 

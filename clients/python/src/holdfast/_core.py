@@ -67,6 +67,7 @@ class BaseClient:
         ttl: Duration = 30,
         timeout: Duration = 15,
         follow_members: bool = True,
+        delegates_work: bool = True,
     ) -> None:
         """Creates a client. It connects when it is first used.
 
@@ -79,10 +80,12 @@ class BaseClient:
             ttl: How long a lock outlives a crashed holder, unless the call gives its own `ttl`.
             timeout: How long a call is retried during an outage, in addition to its `wait`.
             follow_members: Whether to also use the addresses that the cluster reports for its members.
+            delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
         """
         self._endpoints = parse_endpoints(endpoints)
         self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file)
         self._follow_members = follow_members
+        self._delegates_work = delegates_work
         self._owner = owner
         self._ttl = seconds("ttl", ttl, minimum=1)
         self._timeout = seconds("timeout", timeout)

@@ -24,7 +24,7 @@ from collections.abc import Callable, Iterator
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
 from ._connections import Forked, ProcessCancellation
 from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
-from ._threads import BlockThreads, ThreadWork
+from ._threads import BlockThreads
 from ._transport import Call, Json, Response, Transport, lock_path
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
@@ -34,6 +34,7 @@ _WAIT_MAX = 240.0
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
 _WITHDRAWAL_GRACE = 3.0
 _LEFTOVER_CHECK_INTERVAL = 0.05
+_LEFTOVER_WARN_AFTER = 1.0
 # A successful exit cannot complete a run, because a SIGTERM handler exits in the same way.
 _EXIT_WARNING = (
     "run %r of job %r is not done and can be executed again, because sys.exit() interrupted its work. "
@@ -65,7 +66,7 @@ class Request:
         # The threads of an asyncio block, while it runs.
         self.threads: BlockThreads | None = None
         # Work that outlives the block. The release waits for it.
-        self.leftover: ThreadWork | None = None
+        self.leftover: BlockThreads | None = None
         self._transport = transport
         self._wait = wait
         self._timeout = timeout
@@ -361,7 +362,11 @@ class Request:
             # A revoked lock stays held until its deadline, and passes on earlier if the work stops before that.
             if self._loss.ended_by != "revoked" or not self.wait_for(self.is_finished, self._deadline - now()):
                 return
+        warn_at = now() + _LEFTOVER_WARN_AFTER
         while self.leftover is not None and self.leftover.is_running():
+            if now() >= warn_at:
+                warn_at = math.inf
+                logger.warning("the release of lock %r waits for %s", self.name, self.leftover.describe())
             if now() >= self._deadline:
                 logger.warning("lock %r was left to expire, because a thread may still work under it", self.name)
                 return
