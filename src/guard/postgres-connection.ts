@@ -86,13 +86,17 @@ function poolError(): GuardError {
  */
 export class SessionWatch {
   readonly #client: unknown
+  readonly #onEnd: (error: Error) => void
   #end: Error | null = null
   readonly #listener = (error: Error): void => {
-    this.#end ??= error
+    if (this.#end !== null) return
+    this.#end = error
+    this.#onEnd(error)
   }
 
-  constructor(client: unknown) {
+  constructor(client: unknown, onEnd: (error: Error) => void = () => {}) {
     this.#client = client
+    this.#onEnd = onEnd
     if (hasMethod(client, 'on') && hasMethod(client, 'off')) Object(client).on('error', this.#listener)
   }
 
@@ -116,6 +120,8 @@ export interface PostgresError {
 export function errorWithState(state: string, error: unknown): PostgresError | null {
   for (let [found, depth] = [Object(error), 0]; depth < 8; depth++) {
     if (found.code === state) return found
+    // The native engine of Prisma 6 and earlier appends the server's detail to the message.
+    if (found.meta?.code === state) return { message: String(found.meta.message), detail: found.meta.message }
     // Prisma 7 keeps the server's fields in a plain object at `meta.driverAdapterError.cause`.
     found = Object(found.cause ?? found.meta?.driverAdapterError)
   }

@@ -4,7 +4,7 @@ import { checkMethods, hasMethod } from './arguments.ts'
 import type { PostgresQueries } from './postgres-connection.ts'
 
 /**
- * A client or transaction with the `query` method of `pg`, or one of Prisma 7, Prisma 8, Drizzle or postgres.js, in that
+ * A client or transaction with the `query` method of `pg`, or one of Prisma 6 or 7, Prisma 8, Drizzle or postgres.js, in that
  * order.
  */
 export type PostgresDatabase =
@@ -34,7 +34,7 @@ export function adaptQuery(database: unknown): PostgresQueries['query'] | null {
       return library.query(statement.returnsRow({}).build())
     }
   }
-  // Prisma 7
+  // Prisma 7 and earlier
   if (hasMethod(library, '$queryRawUnsafe'))
     return async (text, values = []) => library.$queryRawUnsafe(text, ...values)
   // Drizzle
@@ -62,14 +62,28 @@ export function isKnownConnection(client: PostgresQueries): boolean {
   // The server sends the process id when a connection is established. A client of pg-native does not expose it.
   if (typeof library.processID === 'number') return true
   if ('connectionParameters' in library && hasMethod(library, 'getTypeParser')) return true
-  // A task of pg-promise, or the result of its `connect`.
-  if (hasMethod(library, 'txIf')) return 'ctx' in library || hasMethod(library, 'done')
-  return entityManagerOf(client)?.queryRunner !== undefined
+  return isPgPromiseConnection(client) || queryRunnerOf(client) !== undefined
+}
+
+/** A task of pg-promise, or the result of its `connect`. */
+export interface PgPromiseConnection extends PostgresQueries {
+  tx(work: (transaction: PostgresQueries) => Promise<void>): Promise<unknown>
+}
+
+export function isPgPromiseConnection(client: PostgresQueries): client is PgPromiseConnection {
+  return hasMethod(client, 'txIf') && ('ctx' in client || hasMethod(client, 'done'))
+}
+
+/** Returns the query runner to which this object of TypeORM is bound, if any. */
+export function queryRunnerOf(client: PostgresQueries): QueryRunner | undefined {
+  return entityManagerOf(client)?.queryRunner
 }
 
 /** A connection that was taken from a pool. */
 export interface PooledConnection {
   readonly client: PostgresQueries
+  /** The client of `pg` that `client` uses. */
+  readonly driverClient: unknown
   /** Returns the connection to its pool, or closes it if `destroy` is true. */
   release(destroy: boolean): unknown
 }
@@ -80,25 +94,33 @@ export function checkoutOf(database: unknown): (() => Promise<PooledConnection>)
   if (hasMethod(library, 'connect') && 'totalCount' in library && 'idleCount' in library) {
     return async () => {
       const client = await library.connect()
-      return { client, release: (destroy) => client.release(destroy) }
+      return { client, driverClient: client, release: (destroy) => client.release(destroy) }
     }
   }
   if (hasMethod(library, 'txIf') && '$pool' in library) {
     return async () => {
       const client = await library.connect()
-      return { client, release: (destroy) => client.done(destroy) }
+      return { client, driverClient: client.client, release: (destroy) => client.done(destroy) }
     }
   }
   const manager = entityManagerOf(database)
   return manager === null || manager.queryRunner !== undefined ? null : () => checkOutRunner(manager, database)
 }
 
+/** Returns the `pg.Pool` that a pool of pg-promise or TypeORM uses, and undefined for other objects. */
+function innerPoolOf(database: unknown): { options?: { max?: number }; waitingCount?: number } | undefined {
+  const manager = entityManagerOf(database)
+  return manager === null ? Object(database).$pool : Object(manager.dataSource ?? manager.connection).driver?.master
+}
+
 /** Whether this is a pool of pg-promise or TypeORM that is limited to one connection. */
 export function isPoolOfOne(database: unknown): boolean {
-  const manager = entityManagerOf(database)
-  const pool =
-    manager === null ? Object(database).$pool : Object(manager.dataSource ?? manager.connection).driver?.master
-  return pool?.options?.max === 1
+  return innerPoolOf(database)?.options?.max === 1
+}
+
+/** Whether queries are waiting for a connection of this pool. */
+export function isExhausted(pool: unknown): boolean {
+  return Object(innerPoolOf(pool) ?? pool).waitingCount > 0
 }
 
 /** A data source of TypeORM. `guardedTransaction` passes its work the entity manager of a new query runner. */
@@ -115,8 +137,12 @@ interface EntityManager extends PostgresQueries {
   withRepository(repository: unknown): PostgresQueries
 }
 
-interface QueryRunner {
+export interface QueryRunner {
   readonly manager: EntityManager
+  readonly isTransactionActive: boolean
+  startTransaction(): Promise<void>
+  commitTransaction(): Promise<void>
+  rollbackTransaction(): Promise<void>
   connect(): Promise<{ end(): Promise<void> }>
   release(): Promise<void>
 }
@@ -133,11 +159,13 @@ async function checkOutRunner(manager: EntityManager, database: unknown): Promis
   const runner = (manager.dataSource ?? manager.connection).createQueryRunner()
   const isRepository = 'target' in Object(database)
   const client = isRepository ? runner.manager.withRepository(database) : runner.manager
+  // Work that expects the data source itself reaches the same connection through `source.manager`.
+  Object.defineProperty(runner.manager, 'manager', { value: runner.manager })
   const connection = await runner.connect()
   const release = async (destroy: boolean): Promise<void> => {
     // TypeORM cannot destroy a connection, but its pool discards one that is closing.
     if (destroy) void connection.end()
     await runner.release()
   }
-  return { client, release }
+  return { client, driverClient: connection, release }
 }

@@ -19,8 +19,10 @@ import {
   probeAndMark,
 } from './postgres-connection.ts'
 import type { PostgresPool, PostgresQueries } from './postgres-connection.ts'
-import { adaptQuery, checkoutOf, isKnownConnection, isPoolOfOne, queriesOf } from './postgres-libraries.ts'
-import type { PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
+import { transactionControlOf } from './postgres-control.ts'
+import type { TransactionControl } from './postgres-control.ts'
+import { adaptQuery, checkoutOf, isExhausted, isKnownConnection, isPoolOfOne, queriesOf } from './postgres-libraries.ts'
+import type { PooledConnection, PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
 
 export interface GuardedTransaction extends Fence {
   /**
@@ -37,7 +39,11 @@ const idleMaxMs = 2_147_483_647
  * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
  * calling `work`. `database` is a single connection, or a pool of `pg`, pg-promise or TypeORM from which the guard takes
  * one. `work` must send all its queries through the connection that it receives, and must not use BEGIN, COMMIT or
- * ROLLBACK.
+ * ROLLBACK. TypeORM's `save` and `remove`, and the nested transactions of TypeORM and pg-promise, stay inside the
+ * transaction.
+ *
+ * A query through the pool is not guarded. If `work` waits for one while the pool is exhausted, the server ends the
+ * transaction after `idleMs`. The guard then frees its connection, and rejects with the code 25P03 when `work` has ended.
  *
  * The connection must not be in a transaction already. Any other object with a `query` method must be a single
  * connection. The guard probes it, which can take 200 ms behind PgBouncer. The probe misses a pool with only one
@@ -71,16 +77,43 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
   }
-  const connection = await checkOut()
+  return withPooledConnection(database, await checkOut(), (client) => runTransaction(client as Client, checked, work))
+}
+
+const idleTimeoutState = '25P03'
+
+/**
+ * Work that queries an exhausted pool waits for its own connection. It cannot be told from healthy work on a busy pool
+ * until the server ends the idle transaction. Releasing the dead connection at that moment lets the work end.
+ */
+async function withPooledConnection<Result>(
+  pool: unknown,
+  connection: PooledConnection,
+  use: (client: PostgresQueries) => Promise<Result>,
+): Promise<Result> {
+  let released: Promise<unknown> | undefined
+  const release = (destroy: boolean) => (released ??= (async () => connection.release(destroy))())
+  let wasStarved = false
+  const session = new SessionWatch(connection.driverClient, (error) => {
+    wasStarved = errorWithState(idleTimeoutState, error) !== null && isExhausted(pool)
+    release(true).catch(() => {})
+  })
   try {
-    const result = await runTransaction(connection.client as Client, checked, work)
-    await connection.release(false)
+    const result = await use(connection.client).finally(() => session.stop())
+    await release(false)
     return result
   } catch (error) {
     // As `pool.query` does, close the connection after an error. A ROLLBACK that timed out leaves the transaction open.
-    await connection.release(true)
-    throw error
+    await release(true)
+    throw wasStarved ? exhaustedPoolError(error) : error
   }
+}
+
+function exhaustedPoolError(cause: unknown): Error {
+  const why =
+    'the server rolled back the guarded transaction after idleMs, while the pool had no free connection: if the work ' +
+    'queries the pool, which can block and is not guarded, let it use the connection that it receives instead'
+  return Object.assign(new Error(why, { cause }), { code: idleTimeoutState })
 }
 
 const warnedPools = new WeakSet<object>()
@@ -90,7 +123,7 @@ function warnOfSharedConnection(pool: object): void {
   warnedPools.add(pool)
   process.emitWarning(
     'guardedTransaction uses a pool of size one as a connection, so a rollback can undo unrelated writes, and writes ' +
-      'after a reconnect are not guarded: let the work take the connection as its parameter, and use only that',
+      'after a reconnect, a `save` or a nested transaction are not guarded: let the work take the connection as its parameter, and use only that',
     'HoldfastWarning',
   )
 }
@@ -105,9 +138,9 @@ async function runTransaction<Client extends PostgresQueries, Result>(
     const transaction = await begin(client, fence, idleMs)
     let result: Result
     try {
-      result = await work(client)
+      result = await work(transaction.client as Client)
     } catch (error) {
-      await rollBack(client)
+      await rollBack(transaction.control)
       throw guardErrorOf(error, fence)
     }
     await commit(client, fence, transaction).catch((error: unknown) => {
@@ -152,24 +185,33 @@ function checkedOptions(options: GuardedTransaction): GuardedTransaction {
   throw invalidOption('idleMs', `must be a number of milliseconds from 0 to ${idleMaxMs}`, idleMs)
 }
 
-/** Opens a transaction, checks the token in it, and returns the transaction id. */
-async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<string> {
+interface OpenTransaction {
+  readonly id: string
+  readonly control: TransactionControl
+  /** The object that the work receives. */
+  readonly client: PostgresQueries
+}
+
+/** Opens a transaction, and checks the token in it. */
+async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<OpenTransaction> {
   const mark = randomUUID()
   const marking = isKnownConnection(client) ? markTransaction(client, mark) : probeAndMark(client, mark)
   await marking.catch((error: unknown) => {
     throw errorWithState(failedTransactionState, error) !== null ? alreadyOpen(error) : error
   })
-  await client.query('BEGIN')
+  const control = transactionControlOf(client)
+  const inside = await control.begin(mark)
+  if (inside === null) throw alreadyOpen()
   // If the marker outlived its statement, the caller already had a transaction open. Another guarded transaction may
   // also have begun concurrently, through another object that wraps the same connection.
   const onlyIf = `NOT (${isMarkedOpen}) AND coalesce(current_setting('holdfast.guarded', true), '') = ''`
-  const transaction = await callGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
-    await rollBack(client)
+  const id = await callGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
+    await rollBack(control)
     throw error
   })
   // A transaction was already open, so our BEGIN only caused a warning. It is not ours, so do not roll it back.
-  if (transaction === null) throw alreadyOpen()
-  return transaction
+  if (id === null) throw alreadyOpen()
+  return { id, control, client: inside }
 }
 
 const failedTransactionState = '25P02'
@@ -212,7 +254,7 @@ async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf
   return row === null ? null : String(row['transaction'])
 }
 
-async function commit(client: PostgresQueries, fence: Fence, transaction: string): Promise<void> {
+async function commit(client: PostgresQueries, fence: Fence, { id, control }: OpenTransaction): Promise<void> {
   const details = { resource: fence.resource, token: fence.token }
   const failed = (cause?: unknown): GuardError => {
     const why =
@@ -221,17 +263,17 @@ async function commit(client: PostgresQueries, fence: Fence, transaction: string
   }
   const open = await queryRow(client, 'SELECT pg_current_xact_id_if_assigned()::text AS transaction').catch(
     async (error: unknown) => {
-      await rollBack(client)
+      await rollBack(control)
       throw errorWithState(failedTransactionState, error) !== null ? failed(error) : error
     },
   )
-  if (open?.['transaction'] !== transaction) {
-    await rollBack(client)
+  if (open?.['transaction'] !== id) {
+    await rollBack(control)
     const why =
       'the work ended the transaction itself, so its later writes were not guarded: do not COMMIT or ROLLBACK in the work'
     throw new GuardError('transaction_ended', why, { details })
   }
-  if (!(await isCommitted(client, await client.query('COMMIT'), transaction))) throw failed()
+  if (!(await isCommitted(client, await control.commit(), id))) throw failed()
 }
 
 /**
@@ -246,9 +288,9 @@ async function isCommitted(client: PostgresQueries, result: unknown, transaction
 }
 
 /** Rolls back and ignores errors, so that the original error is reported. A broken connection fails at its next use. */
-async function rollBack(client: PostgresQueries): Promise<void> {
+async function rollBack(control: TransactionControl): Promise<void> {
   try {
-    await client.query('ROLLBACK')
+    await control.rollBack()
   } catch {
     // If the connection is lost, the server rolls back by itself.
   }

@@ -38,8 +38,8 @@ export function knownConnections({ url, source, promised }: Databases): Readonly
   }
 }
 
-/** Runs a guarded transaction. Without a probe, one statement precedes its BEGIN. */
-export async function countStatementsBeforeBegin(client: PostgresQueries): Promise<number> {
+/** Runs a guarded transaction. A probe marks the connection twice. */
+export async function countMarks(client: PostgresQueries): Promise<number> {
   const statements: string[] = []
   const query = client.query.bind(client)
   client.query = (text, values) => {
@@ -47,5 +47,5 @@ export async function countStatementsBeforeBegin(client: PostgresQueries): Promi
     return query(text, values)
   }
   await guardedTransaction(client, { resource: 'counted', token: 1 }, async () => {})
-  return statements.indexOf('BEGIN')
+  return statements.filter((text) => text.includes('pg_backend_pid')).length
 }

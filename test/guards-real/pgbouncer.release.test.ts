@@ -6,7 +6,7 @@ import pgPromise from 'pg-promise'
 import { DataSource } from 'typeorm'
 import { guardedTransaction, installPostgresGuard } from '../../src/guard/index.ts'
 import type { PostgresQueries } from '../../src/guard/index.ts'
-import { countStatementsBeforeBegin, knownConnections } from './known-connections.ts'
+import { countMarks, knownConnections } from './known-connections.ts'
 import type { WithConnection } from './known-connections.ts'
 import { startPgBouncer, startPostgres } from './postgres-server.ts'
 
@@ -36,9 +36,7 @@ t.test('consecutive statements of one connection reach different backends', (t) 
 
 const known = knownConnections({ url, source, promised })
 for (const [name, connected] of Object.entries(known)) {
-  t.test(`${name} is not probed`, (t) =>
-    connected(async (client) => t.equal(await countStatementsBeforeBegin(client), 1)),
-  )
+  t.test(`${name} is not probed`, (t) => connected(async (client) => t.equal(await countMarks(client), 1)))
 }
 
 const connections: Readonly<Record<string, WithConnection>> = {

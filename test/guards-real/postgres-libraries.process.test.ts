@@ -2,10 +2,12 @@
 // transaction.
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
+import type { Test } from 'tap'
 import { CompiledQuery, Kysely, PostgresDialect } from 'kysely'
-import type pg from 'pg'
+import pg from 'pg'
 import pgPromise from 'pg-promise'
 import { DataSource, EntitySchema } from 'typeorm'
+import type { EntityManager } from 'typeorm'
 import {
   guardErrorOf,
   guardOpenTransaction,
@@ -15,7 +17,7 @@ import {
 } from '../../src/guard/index.ts'
 import { keepsHighestTokens } from '../guard/tokens-conformance.ts'
 import type { PostgresDatabase, PostgresQueries } from '../../src/guard/index.ts'
-import { countStatementsBeforeBegin, knownConnections } from './known-connections.ts'
+import { countMarks, knownConnections } from './known-connections.ts'
 import type { WithConnection } from './known-connections.ts'
 import { startPostgres } from './postgres-server.ts'
 
@@ -23,13 +25,14 @@ const server = await startPostgres(t)
 const admin = await server.connect()
 await installPostgresGuard(admin)
 await admin.query('CREATE TABLE orders (id int PRIMARY KEY)')
+await admin.query('CREATE TABLE deferred (id int UNIQUE INITIALLY DEFERRED)')
 
 const order = new EntitySchema({ name: 'orders', columns: { id: { type: 'int', primary: true } } })
 const source = await new DataSource({ type: 'postgres', url: server.url, entities: [order] }).initialize()
 t.teardown(() => source.destroy())
 const promised = pgPromise()(server.url)
 t.teardown(() => promised.$pool.end())
-const kysely = new Kysely<unknown>({ dialect: new PostgresDialect({ pool: server.pool() }) })
+const kysely = new Kysely<{ orders: { id: number } }>({ dialect: new PostgresDialect({ pool: server.pool() }) })
 
 /** Returns the ids of the stored orders and empties the table. */
 async function stored(): Promise<number[]> {
@@ -129,7 +132,7 @@ for (const [name, given] of Object.entries(smallPools)) {
       await postgresTokens(admin).admit({ resource: name, token: 35 })
       await client.query(insert(1))
     })
-    await t.rejects(paused)
+    await t.rejects(paused, { message: /^(?!.*no free connection)/ })
     await given.query(insert(2))
     t.same(await stored(), [2])
   })
@@ -172,6 +175,148 @@ t.test('the work gets the methods of the library whose pool it was given', async
   t.same(await stored(), [1, 2, 3])
 })
 
+/** Runs `guard` twice, starting with the orders 1 and 2. Its work calls `end` last, which throws the first time. */
+async function checkStaysInside(t: Test, guard: (end: () => void) => Promise<unknown>, expected: number[]) {
+  await admin.query('INSERT INTO orders VALUES (1), (2)')
+  await t.rejects(
+    guard(() => {
+      throw new Error('the work failed')
+    }),
+    /the work failed/,
+  )
+  t.same(await stored(), [1, 2], 'the rollback undoes the write')
+  await admin.query('INSERT INTO orders VALUES (1), (2)')
+  await guard(() => {})
+  t.same(await stored(), expected)
+}
+
+const failNested = async (inner: PostgresQueries) => {
+  await inner.query(insert(4))
+  await inner.query(insert(1))
+}
+const inside = { resource: 'inside', token: 34 }
+
+const typeOrmWrites: Readonly<Record<string, [(manager: EntityManager) => Promise<unknown>, number[]]>> = {
+  save: [(manager) => manager.save(order, [{ id: 3 }, { id: 4 }]), [1, 2, 3, 4]],
+  remove: [(manager) => manager.remove(order, { id: 1 }), [2]],
+  'save of a repository': [(manager) => manager.getRepository(order).save({ id: 3 }), [1, 2, 3]],
+  upsert: [(manager) => manager.upsert(order, [{ id: 2 }, { id: 3 }], ['id']), [1, 2, 3]],
+  update: [(manager) => manager.update(order, 1, { id: 3 }), [2, 3]],
+  delete: [(manager) => manager.delete(order, 1), [2]],
+  'query builder with useTransaction': [
+    (manager) => manager.createQueryBuilder().useTransaction(true).delete().from(order).where('id = 1').execute(),
+    [2],
+  ],
+  'nested transaction': [
+    async (manager) => {
+      await manager.transaction((inner) => inner.save(order, { id: 3 }))
+      await manager.transaction(failNested).catch(() => {})
+    },
+    [1, 2, 3],
+  ],
+  'nested transaction that is left open': [
+    async (manager) => {
+      await manager.queryRunner?.startTransaction()
+      await manager.save(order, { id: 3 })
+    },
+    [1, 2, 3],
+  ],
+}
+for (const [name, [write, expected]] of Object.entries(typeOrmWrites)) {
+  t.test(`TypeORM's ${name} stays inside the guarded transaction`, async (t) => {
+    const guard = (given: EntityManager) => (end: () => void) =>
+      guardedTransaction(given, inside, (manager: EntityManager) => write(manager).then(end))
+    await checkStaysInside(t, guard(source.manager), expected)
+    await using runner = source.createQueryRunner()
+    await checkStaysInside(t, guard(runner.manager), expected)
+    t.notOk(runner.isTransactionActive)
+  })
+}
+
+t.test("TypeORM's save stays inside with a data source, a repository and guardOpenTransaction", async (t) => {
+  const save = (manager: EntityManager) => manager.save(order, { id: 3 })
+  const guards: ((end: () => void) => Promise<unknown>)[] = [
+    (end) => guardedTransaction(source, inside, (manager) => save(manager).then(end)),
+    (end) => guardedTransaction(smallSource, inside, (given: DataSource) => save(given.manager).then(end)),
+    (end) => guardedTransaction(source.getRepository(order), inside, (orders) => orders.save({ id: 3 }).then(end)),
+    (end) => source.transaction((manager) => guardOpenTransaction(manager, inside).then(() => save(manager).then(end))),
+  ]
+  for (const guard of guards) await checkStaysInside(t, guard, [1, 2, 3])
+})
+
+t.test('the nested transactions of pg-promise stay inside the guarded transaction', async (t) => {
+  const write = async (connection: pgPromise.IBaseProtocol<unknown>) => {
+    await connection.tx((inner) => inner.none(insert(3)))
+    await connection.tx(failNested).catch(() => {})
+    await connection.txIf((inner) => inner.none(insert(5)))
+    await connection.task((task) => task.tx((inner) => inner.none(insert(6))))
+  }
+  const guard = (given: pgPromise.IBaseProtocol<unknown>) => (end: () => void) =>
+    guardedTransaction(given, inside, (connection) => write(connection).then(end))
+  await checkStaysInside(t, guard(promised), [1, 2, 3, 5, 6])
+  await promised.task((task) => checkStaysInside(t, guard(task), [1, 2, 3, 5, 6]))
+  const connection = await promised.connect()
+  await guardedTransaction(connection, inside, async ({ client }) => t.equal(client, connection.client))
+  await connection.done()
+})
+
+t.test("Kysely's write methods and savepoints stay inside the guarded transaction", async (t) => {
+  const guard = async (end: () => void): Promise<void> => {
+    const tx = await kysely.startTransaction().execute()
+    try {
+      await guardOpenTransaction((text, values) => tx.executeQuery(CompiledQuery.raw(text, values)), inside)
+      await tx.insertInto('orders').values({ id: 3 }).execute()
+      const nested = await tx.savepoint('nested').execute()
+      await nested.updateTable('orders').set({ id: 4 }).where('id', '=', 2).execute()
+      await nested.rollbackToSavepoint('nested').execute()
+      await tx.deleteFrom('orders').where('id', '=', 1).execute()
+      end()
+      await tx.commit().execute()
+    } finally {
+      if (!tx.isCommitted) await tx.rollback().execute()
+    }
+  }
+  await checkStaysInside(t, guard, [2, 3])
+})
+
+const ownTransactions: Readonly<Record<string, WithConnection>> = {
+  TypeORM: (use) => source.transaction(use),
+  'pg-promise': (use) => promised.tx(use),
+}
+for (const [name, open] of Object.entries(ownTransactions)) {
+  t.test(`a transaction that ${name} has opened is rejected, and still commits`, async (t) => {
+    await open(async (client) => {
+      await client.query(insert(1))
+      const guarded = guardedTransaction(client, inside, () => client.query(insert(2)))
+      await t.rejects(guarded, { code: 'invalid_option', message: /is in a transaction/ })
+      await client.query(insert(3))
+    })
+    t.same(await stored(), [1, 3])
+  })
+}
+
+const smallPool = new pg.Pool({ connectionString: server.url, max: 1 })
+t.teardown(() => smallPool.end())
+for (const [name, given] of Object.entries<PostgresQueries>({ ...smallPools, 'a pool of pg': smallPool })) {
+  t.test(`work that waits for ${name}, whose only connection it has, gets an error`, async (t) => {
+    for (const after of [async () => {}, (client: PostgresQueries) => client.query(insert(2))]) {
+      const starved = guardedTransaction(given, { ...inside, idleMs: 100 }, async (client) => {
+        await client.query(insert(1))
+        await given.query('SELECT 1')
+        await after(client)
+      })
+      await t.rejects(starved, { code: '25P03', message: /the pool had no free connection/ })
+    }
+    t.same(await stored(), [])
+  })
+
+  t.test(`work succeeds while other queries wait for ${name}`, async (t) => {
+    const write = (id: number) => guardedTransaction(given, inside, (client) => client.query(insert(id)))
+    await Promise.all([write(1), given.query(insert(2)), write(3)])
+    t.same(await stored(), [1, 2, 3])
+  })
+}
+
 for (const [name, given] of Object.entries({ TypeORM: source, 'pg-promise': promised })) {
   t.test(`${name} can install the guard and remember highest tokens, for which a pool is fine`, async (t) => {
     await installPostgresGuard(given)
@@ -182,9 +327,7 @@ for (const [name, given] of Object.entries({ TypeORM: source, 'pg-promise': prom
 
 const known = knownConnections({ url: server.url, source, promised })
 for (const [name, connected] of Object.entries(known)) {
-  t.test(`${name} is not probed`, (t) =>
-    connected(async (client) => t.equal(await countStatementsBeforeBegin(client), 1)),
-  )
+  t.test(`${name} is not probed`, (t) => connected(async (client) => t.equal(await countMarks(client), 1)))
 }
 
 const connections: Readonly<Record<string, WithConnection>> = {
@@ -223,6 +366,16 @@ for (const [name, connected] of Object.entries(connections)) {
       })
       await t.rejects(swallowing, { code: 'not_committed' })
       t.same(await stored(), [])
+    }),
+  )
+
+  t.test(`${name} can be used again after a failed commit, and by one of two concurrent calls`, (t) =>
+    connected(async (client) => {
+      const by = (text: string) => guardedTransaction(client, inside, (given) => given.query(text))
+      await t.rejects(by('INSERT INTO deferred VALUES (1), (1)'), { code: '23505' })
+      const ends = await Promise.allSettled([by(insert(1)), by(insert(2))])
+      t.same(ends.map(({ status }) => status).toSorted(), ['fulfilled', 'rejected'])
+      t.same(await stored(), [ends[0].status === 'fulfilled' ? 1 : 2])
     }),
   )
 
@@ -289,16 +442,14 @@ for (const [how, answers] of [
   })
 }
 
-t.test('if the work ends the transaction by itself, as TypeORM’s `save` does, the guard says so', async (t) => {
-  const runner = source.createQueryRunner()
+t.test('if the work commits through TypeORM what it did not begin, the guard says so', async (t) => {
+  await using runner = source.createQueryRunner()
   const work = async (): Promise<void> => {
-    await runner.startTransaction()
     await runner.query(insert(1))
     await runner.commitTransaction()
     await runner.query(insert(2))
   }
   await t.rejects(guardedTransaction(runner, { resource: 'ended', token: 34 }, work), { code: 'transaction_ended' })
-  await runner.release()
   t.same(await stored(), [1, 2])
 })
 
@@ -337,6 +488,13 @@ const standIns: Readonly<Record<string, (client: pg.Client) => PostgresDatabase>
       if (fields.some(({ dataTypeID }) => dataTypeID === voidType)) throw new Error('a column has the type void')
       return rows
     },
+  }),
+  'Prisma 6, which has the SQLSTATE in `meta`,': (client) => ({
+    $queryRawUnsafe: (text: string, ...values: unknown[]) =>
+      client.query(text, values).catch(({ code, message, detail }) => {
+        const meta = { code, message: `ERROR: ${message}\nDETAIL: ${detail}` }
+        throw Object.assign(new Error('Raw query failed'), { code: 'P2010', meta })
+      }),
   }),
   'Drizzle, which takes no parameters,': (client) => ({
     selectDistinctOn: () => {},

@@ -39,10 +39,11 @@ const databases = `
 import { PrismaPg } from '@prisma/adapter-pg'
 import { defineContract, postgres15, postgresDriver } from '@prisma/orm-postgres/contract-builder'
 import prismaPostgres from '@prisma/orm-postgres/runtime'
+import { eq } from 'drizzle-orm'
 import { drizzle } from 'drizzle-orm/node-postgres'
 import { integer, pgTable, text } from 'drizzle-orm/pg-core'
 import { drizzle as drizzleOnPostgresJs } from 'drizzle-orm/postgres-js'
-import { installPostgresGuard } from 'holdfast/guard'
+import { guardOpenTransaction, installPostgresGuard, type Fence } from 'holdfast/guard'
 import pg from 'pg'
 import postgres from 'postgres'
 import { PrismaClient } from './generated/client.js'
@@ -75,6 +76,49 @@ export function connect(url: string, drizzleDriver: string) {
   const clients = createClients(url, drizzleDriver)
   ;({ db, prisma7, prisma8, sql } = clients)
   return () => Promise.all([clients.pool.end(), sql.end(), prisma7.$disconnect(), prisma8.close()])
+}
+
+const rejected = (): never => {
+  throw new Error('the nested transaction failed')
+}
+
+/** Each deletes order 1, ships the orders 2 and 4, undoes a nested write of order 5 if it can nest, and calls \`end\`. */
+export const writes = {
+  prisma8: (fence: Fence, end: () => void) =>
+    prisma8.transaction(async (tx) => {
+      await guardOpenTransaction(tx, fence)
+      await tx.orm.public.Order.create({ id: 4, state: 'shipped' })
+      await tx.orm.public.Order.upsert({ create: { id: 2, state: 'new' }, update: { state: 'shipped' } })
+      await tx.orm.public.Order.where({ id: 1 }).deleteFirst()
+      end()
+    }),
+  prisma7: (fence: Fence, end: () => void) =>
+    prisma7.$transaction(async (tx) => {
+      await guardOpenTransaction(tx, fence)
+      await tx.$transaction((inner) => inner.order.createMany({ data: [{ id: 4, state: 'shipped' }] }))
+      await tx.$transaction((inner) => inner.order.create({ data: { id: 5, state: 'shipped' } }).then(rejected)).catch(() => {})
+      await tx.order.upsert({ where: { id: 2 }, create: { id: 2, state: 'new' }, update: { state: 'shipped' } })
+      await tx.order.delete({ where: { id: 1 } })
+      end()
+    }),
+  db: (fence: Fence, end: () => void) =>
+    db.transaction(async (tx) => {
+      await guardOpenTransaction(tx, fence)
+      await tx.transaction(async (inner) => void (await inner.insert(orders).values({ id: 4, state: 'shipped' })))
+      await tx.transaction((inner) => inner.insert(orders).values({ id: 5, state: 'shipped' }).then(rejected)).catch(() => {})
+      await tx.insert(orders).values({ id: 2 }).onConflictDoUpdate({ target: orders.id, set: { state: 'shipped' } })
+      await tx.delete(orders).where(eq(orders.id, 1))
+      end()
+    }),
+  sql: (fence: Fence, end: () => void) =>
+    sql.begin(async (tx) => {
+      await guardOpenTransaction(tx, fence)
+      await tx.savepoint((inner) => inner.unsafe("INSERT INTO orders VALUES (4, 'shipped')"))
+      await tx.savepoint((inner) => inner.unsafe("INSERT INTO orders VALUES (5, 'shipped')").then(rejected)).catch(() => {})
+      await tx.unsafe("UPDATE orders SET state = 'shipped' WHERE id = 2")
+      await tx.unsafe('DELETE FROM orders WHERE id = 1')
+      end()
+    }),
 }
 
 /** This function only has to compile. */
@@ -127,6 +171,7 @@ const highest = Number.MAX_SAFE_INTEGER
 async function resetDatabase(): Promise<void> {
   await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
   await admin.query("CREATE TABLE orders AS SELECT id, 'pending' AS state FROM generate_series(1, 3) AS id")
+  await admin.query('ALTER TABLE orders ADD PRIMARY KEY (id)')
 }
 
 async function shipped(): Promise<number[]> {
@@ -151,6 +196,18 @@ for (const [route, url] of Object.entries(urls)) {
         t.same((await admin.query('TABLE holdfast_tokens')).rows, [{ resource, fencing_token: String(highest) }])
       })
 
+      await t.test('the usual write methods and nested transactions stay inside the transaction', async (t) => {
+        await admin.query("UPDATE orders SET state = 'pending' WHERE id = 2")
+        const write = (end: () => void) => clients.writes[client]({ resource, token: highest }, end)
+        const fail = () => {
+          throw new Error('the work failed')
+        }
+        await t.rejects(write(fail), /the work failed/)
+        t.same(await shipped(), [1])
+        await write(() => {})
+        t.same(await shipped(), [2, 4])
+      })
+
       await t.test('the client serves as a token store, but not as a transaction', async (t) => {
         const fence = { resource: 'store', token: 34 }
         t.same(await postgresTokens(database).admit(fence), { kind: 'admitted' })
@@ -163,7 +220,7 @@ for (const [route, url] of Object.entries(urls)) {
       await t.test('guardErrorOf finds the error of a guarded table', async (t) => {
         await admin.query("SELECT holdfast_guard_table('orders')")
         const fence = { resource: 'table', token: 34 }
-        const error = await ship(1, fence).catch((thrown: unknown) => thrown)
+        const error = await ship(2, fence).catch((thrown: unknown) => thrown)
         t.match(guardErrorOf(error, fence), { code: 'invalid_token', message: /a write to orders/ })
       })
 
