@@ -81,13 +81,29 @@ async function downloadThrough(proxy: string, url: URL): Promise<string> {
   }
 }
 
-/** No error quotes the proxy's URL, which may contain a password. */
+/**
+ * Reads the credentials as curl does: `%XX` is a byte, and any other character stands for itself. `URL` would take the
+ * backslash in `DOMAIN\user` for the end of the host. No error quotes the proxy's URL, which may contain a password.
+ */
+export function parseProxy(proxy: string): { protocol: string; origin: string; credentials: Buffer | null } {
+  const [, scheme = '', user, password = '', rest = ''] =
+    /^(https?:\/\/)(?:([^/?#:]*)(?::([^/?#]*))?@)?([^@]*)$/i.exec(proxy) ?? []
+  if (!URL.canParse(scheme + rest))
+    throw new Error('it is not an http or https URL, or its credentials contain /, ? or # without percent-encoding')
+  const { protocol, origin } = new URL(scheme + rest)
+  if (user === undefined || user + password === '') return { protocol, origin, credentials: null }
+  const parts = `${user}:${password}`.split(/%([\da-f]{2})/i)
+  const credentials = Buffer.concat(parts.map((part, at) => Buffer.from(part, at % 2 === 0 ? 'utf8' : 'hex')))
+  return { protocol, origin, credentials }
+}
+
 async function openTunnel(proxy: string, url: URL, signal: AbortSignal): Promise<Socket> {
-  if (!/^https?:/i.test(proxy) || !URL.canParse(proxy)) throw new Error('it is not an http or https URL')
-  const { protocol, origin, username, password } = new URL(proxy)
+  const { protocol, origin, credentials } = parseProxy(proxy)
   const path = `${url.hostname}:${url.port || 443}`
-  const credentials = Buffer.from(decodeURIComponent(`${username}:${password}`)).toString('base64')
-  const headers = { host: path, ...(username !== '' && { 'proxy-authorization': `Basic ${credentials}` }) }
+  const headers = {
+    host: path,
+    ...(credentials && { 'proxy-authorization': `Basic ${credentials.toString('base64')}` }),
+  }
   // Without `servername`, the certificate of the proxy would be compared with the Host header.
   const proxyHost = hostOf(new URL(origin))
   const options = {
