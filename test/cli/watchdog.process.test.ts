@@ -42,6 +42,10 @@ t.test('the early watchdog is taken only once', async (t) => {
   t.not(takeWatchdog().pid, early.pid)
 })
 
+t.test('the watchdog has one V8 worker, where a pool size of 0 would give it one for each core', async (t) => {
+  t.ok(spawnEarly(t).spawnargs.includes('--v8-pool-size=1'))
+})
+
 t.test('an early watchdog that has ended is not taken', async (t) => {
   for (const end of [(early: ChildProcess) => early.kill('SIGKILL'), (early: ChildProcess) => early.stdin?.end()]) {
     const early = spawnEarly(t)

@@ -15,7 +15,7 @@ const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
  * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
  * A V8 flag, such as a heap limit, would invalidate the code cache of Node.js and slow the start by a quarter.
  */
-const flags = ['--v8-pool-size=0']
+const flags = ['--v8-pool-size=1']
 
 /** The watchdog that was spawned early, until it is taken. */
 let early: Watchdog | null = null
