@@ -16,7 +16,7 @@ import { describeError, download } from './download.ts'
 const fileRefreshTimes = { maxAgeMs: 500, cooldownMs: 500 }
 const urlRefreshTimes = { maxAgeMs: 300_000, cooldownMs: 10_000 }
 
-/** Other members, including those of earlier releases, recognize a node without keys by these words. */
+/** Members of release 0.6.0 and earlier recognize a node without keys by these words, so they must not change. */
 const noKeysText = 'its JWTs cannot be checked'
 
 export interface KeysFailure {
@@ -75,7 +75,7 @@ export class IssuerKeys {
     // An outage lasts until keys arrive, or a change of the entry would make all nodes unready at once.
     if (origin instanceof IssuerKeys && origin.isMissed && origin.source.error !== null) {
       this.isOutage = origin.isOutage
-      this.source.reject(origin.source.error)
+      this.source.reject(origin.source.error, { isMissing: true })
     }
   }
 
@@ -135,13 +135,15 @@ export class IssuerKeys {
       this.source.accept()
       this.#publishDigest()
     } catch (error) {
-      const then = this.#set === null ? noKeysText : 'the old ones stay in use'
-      this.source.reject(`the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`)
+      const isMissing = this.#set === null
+      const then = isMissing ? noKeysText : 'the old ones stay in use'
+      const message = `the keys of the issuer ${this.name} cannot be read, and ${then}: ${describeError(error)}`
+      this.source.reject(message, { isMissing })
     }
   }
 }
 
-/** Whether the error of a configuration source says that its node has no keys of that issuer at all. */
+/** For a member too old to report `missingSources`: whether its error says that it has no keys of that issuer at all. */
 export function meansNoKeys(error: string): boolean {
   return error.includes(`, and ${noKeysText}: `)
 }

@@ -13,6 +13,7 @@ export class ConfigSource {
   sharedSettings: readonly SharedSetting[] = []
   readonly #warn: (message: string) => void
   #error: string | null = null
+  #isMissing = false
 
   constructor(name: string, warn: (message: string) => void, obstacle: () => string | null = () => null) {
     this.name = name
@@ -25,14 +26,21 @@ export class ConfigSource {
     return this.#error
   }
 
+  /** Whether the source has failed to load, and the node has no earlier content to use instead. */
+  get isMissing(): boolean {
+    return this.#isMissing
+  }
+
   /** Records that the content cannot be used. A message is logged once, however often the source is polled. */
-  reject(message: string): void {
+  reject(message: string, { isMissing = false } = {}): void {
     if (message !== this.#error) this.#warn(message)
     this.#error = message
+    this.#isMissing = isMissing
   }
 
   accept(): void {
     this.#error = null
+    this.#isMissing = false
   }
 }
 
@@ -65,6 +73,10 @@ export interface ConfigSourceError {
 
 /** Keeps the errors of one node within the limits of a status frame. */
 export const configErrorLimits = { count: 16, detailLength: 1000 }
+
+export function missingSourcesOf(sources: readonly ConfigSource[]): readonly string[] {
+  return sources.flatMap(({ name, isMissing }) => (isMissing ? [name] : [])).slice(0, configErrorLimits.count)
+}
 
 export function configErrorsOf(sources: readonly ConfigSource[]): readonly ConfigSourceError[] {
   return sources

@@ -6,7 +6,7 @@ import type { ConfigSourceError, SharedSetting } from '../base/config-source.ts'
 import { asClusterVersion } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { count, flag, node, nodes, text } from './fields.ts'
-import { layoutOf, noneOrOne, rowsOf } from './layout.ts'
+import { addedLater, layoutOf, listOf, noneOrOne, orNull, rowsOf } from './layout.ts'
 import type { Field, Kinds } from './layout.ts'
 
 export type StatusFrame = StatusRequest | StatusReport | StatusDetails
@@ -31,6 +31,8 @@ export interface StatusDetails extends DetailedStatus {
   readonly id: number
 }
 
+export const missingSourcesSince = asClusterVersion(8)
+
 export interface DetailedStatus extends MemberStatus {
   /** Whether the sender is ready, as `/readyz` reports it. */
   readonly servesClients: boolean
@@ -39,6 +41,11 @@ export interface DetailedStatus extends MemberStatus {
   /** Whether the sender was told to stop, and waits until that is safe. */
   readonly isStopPending: boolean
   readonly sharedSettings: readonly SharedSetting[]
+  /**
+   * The configuration sources of which the sender has no usable content. Null unless both members support the cluster
+   * version `missingSourcesSince`.
+   */
+  readonly missingSources: readonly string[] | null
 }
 
 export interface MemberStatus {
@@ -81,6 +88,8 @@ const advertised = noneOrOne(layoutOf<Address>({ host: text(1100), port: count }
 
 const sharedSettings = rowsOf(layoutOf<SharedSetting>({ setting: text(100), value: text(64) }), sharedSettingsMax)
 
+const missingSources = addedLater(orNull(listOf(text(100))), null)
+
 const reportFields = {
   id: count,
   certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
@@ -97,5 +106,8 @@ const reportFields = {
 export const statusFrames: Kinds<StatusFrame> = {
   statusRequest: [34, { id: count }],
   statusReport: [35, reportFields],
-  statusDetails: [36, { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag, sharedSettings }],
+  statusDetails: [
+    36,
+    { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag, sharedSettings, missingSources },
+  ],
 }

@@ -1,11 +1,11 @@
 // Collects facts that only other members know: whether they are ready, which peers they reach, when their certificates
 // expire, which configuration they could not apply and, from the leader, how far each member lags. Peers are asked only
 // on demand, so an unobserved cluster sends no extra frames. Concurrent callers share one round of requests.
-import { configErrorsOf, sharedSettingsOf } from '../../base/config-source.ts'
+import { configErrorsOf, missingSourcesOf, sharedSettingsOf } from '../../base/config-source.ts'
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { SlownessCause } from '../../base/enums.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import { statusDetailsSince } from '../../codec/status-frame.ts'
+import { missingSourcesSince, statusDetailsSince } from '../../codec/status-frame.ts'
 import type {
   CertificateExpiry,
   DetailedStatus,
@@ -89,12 +89,14 @@ export class MemberStatuses {
   receive(from: NodeId, frame: StatusFrame): void {
     if (frame.kind === 'statusRequest') {
       const kind = this.#supports(from, statusDetailsSince) ? 'statusDetails' : 'statusReport'
-      return this.#deps.send(from, { kind, id: frame.id, ...this.#ownStatus() })
+      const status = this.#ownStatus()
+      const missingSources = this.#supports(from, missingSourcesSince) ? status.missingSources : null
+      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources })
     }
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
     const assumed = { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, sharedSettings: [] }
-    round.statuses.set(from, { ...assumed, ...frame })
+    round.statuses.set(from, { missingSources: null, ...assumed, ...frame })
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -130,6 +132,7 @@ export class MemberStatuses {
       certificates: this.#deps.certificates(),
       configErrors: configErrorsOf(this.#deps.configSources()),
       sharedSettings: sharedSettingsOf(this.#deps.configSources()),
+      missingSources: missingSourcesOf(this.#deps.configSources()),
       lags: lagsOf(raft),
       redisAddresses: this.#deps.redisAddresses,
       isReady: servesClients && canVote,

@@ -32,10 +32,10 @@ export class IssuerOutages {
   }
 
   #compare(statuses: Statuses, voters: readonly NodeId[]): void {
-    for (const [member, { configErrors }] of statuses)
+    for (const [member, { missingSources, configErrors }] of statuses)
       this.#lacking.set(
         member,
-        configErrors.flatMap(({ source, detail }) => (meansNoKeys(detail) ? [source] : [])),
+        missingSources ?? configErrors.flatMap(({ source, detail }) => (meansNoKeys(detail) ? [source] : [])),
       )
     for (const issuer of this.#jwts.issuers) {
       const lacks = (member: NodeId): boolean => this.#lacking.get(member)?.includes(issuer.source.name) === true

@@ -1,15 +1,18 @@
 // Tests how a node collects the status of the other members.
 import t from 'tap'
+import { ConfigSource } from '../../../src/base/config-source.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { noRedisAddresses } from '../../../src/codec/status-frame.ts'
+import type { StatusFrame } from '../../../src/codec/status-frame.ts'
 import { MemberStatuses } from '../../../src/node/operators/member-statuses.ts'
 import { DriverHarness } from '../core/driver-harness.ts'
 import { n2, n3, self } from './harness.ts'
 
-function setUp({ versionOfN3 = 5 } = {}) {
+function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[] } = {}) {
   const { host, core } = new DriverHarness([self, n2, n3])
   const sent: string[] = []
+  const frames: StatusFrame[] = []
   const results: string[] = []
   const statuses = new MemberStatuses({
     ...{
@@ -20,12 +23,15 @@ function setUp({ versionOfN3 = 5 } = {}) {
       certificates: () => [],
       allowanceMs: () => 0,
       causeOf: () => null,
-      configSources: () => [],
+      configSources: () => sources,
       fitness: { canVote: true, canServeClients: true },
       isConnected: () => true,
     },
     peerVersions: { releaseOf: (id) => ({ release: '', maxVersion: asClusterVersion(id === n3 ? versionOfN3 : 5) }) },
-    send: (to, { kind, id }) => void sent.push(`${to} ${kind} ${id}`),
+    send: (to, frame) => {
+      sent.push(`${to} ${frame.kind} ${frame.id}`)
+      frames.push(frame)
+    },
   })
   const collect = () => statuses.collect((all) => results.push([...all.keys()].join()))
   const report = (from: NodeId, id: number) =>
@@ -39,7 +45,7 @@ function setUp({ versionOfN3 = 5 } = {}) {
       linked: [],
       redisAddresses: noRedisAddresses,
     })
-  return { host, statuses, sent, results, collect, report }
+  return { host, statuses, sent, frames, results, collect, report }
 }
 
 t.test('concurrent callers share one round of requests', async (t) => {
@@ -102,4 +108,18 @@ t.test('a member reports its links, and is ready only if it can both vote and se
     { kind: 'statusReport', isReady: false },
     'an older release learns it too',
   )
+})
+
+t.test('missing sources are reported only to a member that can decode them', async (t) => {
+  const sources = ['missing', 'outdated', 'recovered'].map((name) => new ConfigSource(name, () => {}))
+  for (const source of sources) source.reject('it cannot be read', { isMissing: source.name !== 'outdated' })
+  sources[2]?.accept()
+  for (const [versionOfN3, expected] of [
+    [7, null],
+    [8, ['missing']],
+  ] as const) {
+    const { statuses, frames } = setUp({ versionOfN3, sources })
+    statuses.receive(n3, { kind: 'statusRequest', id: 1 })
+    t.strictSame(Object(frames[0]).missingSources, expected)
+  }
 })
