@@ -42,5 +42,27 @@ export async function groupOf(t: Test, clusterOptions: TestClusterOptions = {}) 
     return Object.assign(client.partitions('orders', list, logged, { onError, ...options }), { client })
   }
   const view = async () => Object(await (await fetch(`${cluster.endpoints[0]}/v1/partitions/orders`)).json())
-  return { cluster, log, errors, troubles, join, view }
+  return { cluster, log, errors, troubles, join, view, ...timedWork(cluster) }
+}
+
+/** Work that takes virtual time. Advance the time with `pass`, which calls `each` after every second. */
+function timedWork(cluster: TestCluster) {
+  const naps = new Map<() => void, number>()
+  const nap = (delayMs: number, signal: AbortSignal) =>
+    new Promise<void>((wake, reject) => {
+      naps.set(wake, cluster.now() + delayMs)
+      signal.addEventListener('abort', () => reject(signal.reason), { once: true })
+    })
+  const failsAfter =
+    (delayMs: () => number): PartitionWork =>
+    ({ signal }) =>
+      nap(delayMs(), signal).then(() => Promise.reject(new Error('timed out')))
+  const pass = async (ms: number, each = (): void => {}): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 1000) {
+      await cluster.advance(1000)
+      for (const [wake, at] of naps) if (at <= cluster.now() && naps.delete(wake)) wake()
+      each()
+    }
+  }
+  return { nap, failsAfter, pass }
 }

@@ -113,7 +113,7 @@ export class Claims {
       // The loss of the session is reported once for the worker, not for each partition.
       if (session.signal.aborted || (signal.aborted && !workload.isRunning(claim.name))) return
       report(error, partition)
-      if (claim.lock === null) await workload.backOff(claim.name, causeText(error), signal)
+      if (claim.lock === null) await workload.backOff(claim.name, { cause: causeText(error), lastedMs: 0 }, signal)
     }
   }
 }

@@ -48,6 +48,7 @@ export class RunningWorker implements PartitionWorker {
       environment: context.environment,
       work,
       retryMs: options.retryMs ?? retryDefaultMs,
+      healthyAfterMs: options.healthyAfterMs,
       report: this.#report,
       onChange: () => this.#membership?.update(),
     })

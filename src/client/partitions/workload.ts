@@ -2,7 +2,6 @@
 // failing, and which hang. The worker publishes both, so that other members take those partitions.
 //
 // A workload outlives the worker's sessions, because hung work does.
-import { queueMicrotask } from '../../base/real-timers.ts'
 import type { Environment } from '../locks/context.ts'
 import { whenLost } from '../locks/lock.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -18,11 +17,14 @@ import type { ClientLock } from '../shared/types.ts'
 const failuresMax = 3
 /** Work counts as hung if it is still running this long after the loss of its lock. */
 const hungAfterMs = 500
+/** Longer than the usual timeouts of requests and of TCP connects, and shorter than the idle timeouts of load balancers. */
+const healthyAfterDefaultMs = 180_000
 
 export interface WorkloadDeps {
   readonly environment: Environment
   readonly work: PartitionWork
   readonly retryMs: number
+  readonly healthyAfterMs: number | undefined
   readonly report: (error: unknown, partition: number | string) => void
   /** Called when the health has changed, or work has returned after the loss of its lock. */
   readonly onChange: () => void
@@ -35,6 +37,21 @@ export interface Task {
   readonly signal: AbortSignal
 }
 
+interface Failure {
+  readonly cause: string
+  /** How long the attempt ran before it failed. */
+  readonly lastedMs: number
+}
+
+/** The consecutive failures of a partition. */
+interface Streak {
+  readonly count: number
+  /** How many of them double the restart delay. An attempt that outlasts the longest delay needs no further backoff. */
+  readonly quickCount: number
+  /** The time within which the next attempt would fail if the cause, such as a timeout, persists. */
+  readonly suspectMs: number
+}
+
 export class Workload {
   /** The partitions that keep failing, with the cause of the last failure. */
   readonly failing = new Map<string, string>()
@@ -42,8 +59,8 @@ export class Workload {
   readonly #deps: WorkloadDeps
   /** The partitions whose work is running or waits for its restart. */
   readonly #running = new Map<string, Promise<void>>()
-  /** Consecutive failures by partition. They are kept when a partition moves, so that its next stay here is shorter. */
-  readonly #failures = new Map<string, number>()
+  /** By partition. They are kept when a partition moves, so that its next stay here is shorter. */
+  readonly #streaks = new Map<string, Streak>()
   #standby: Timer | null = null
 
   constructor(deps: WorkloadDeps) {
@@ -96,22 +113,26 @@ export class Workload {
   }
 
   /** Counts a failure, and waits for the delay before the next attempt. Meanwhile, another worker may take over. */
-  async backOff(name: string, cause: string, signal: StopSignal): Promise<void> {
+  async backOff(name: string, { cause, lastedMs }: Failure, signal: StopSignal): Promise<void> {
     const { environment, retryMs, onChange } = this.#deps
-    const failures = (this.#failures.get(name) ?? 0) + 1
-    this.#failures.set(name, failures)
-    if (failures >= failuresMax) {
+    const { healthyAfterMs = Math.max(healthyAfterDefaultMs, this.#delayMaxMs) } = this.#deps
+    const before = lastedMs > healthyAfterMs ? undefined : this.#streaks.get(name)
+    const count = (before?.count ?? 0) + 1
+    const quickCount = (lastedMs > this.#delayMaxMs ? 0 : (before?.quickCount ?? 0)) + 1
+    const suspectMs = before === undefined ? 0 : Math.min(1.5 * lastedMs, healthyAfterMs)
+    this.#streaks.set(name, { count, quickCount, suspectMs })
+    if (count >= failuresMax) {
       this.failing.set(name, cause)
       this.#standby?.cancel()
-      const standbyMs = backoffMs({ firstMs: 16 * retryMs, maxMs: 128 * retryMs }, failures - failuresMax)
-      this.#standby = environment.setTimer(standbyMs, () => {
+      const standbyMs = backoffMs({ firstMs: 16 * retryMs, maxMs: 128 * retryMs }, count - failuresMax)
+      this.#standby = environment.setTimer(standbyMs + suspectMs, () => {
         this.#standby = null
         this.failing.clear()
         onChange()
       })
       onChange()
     }
-    const delayMs = backoffMs({ firstMs: retryMs, maxMs: this.#delayMaxMs }, failures - 1)
+    const delayMs = backoffMs({ firstMs: retryMs, maxMs: this.#delayMaxMs }, quickCount - 1)
     await sleep(environment, { delayMs, signal }).catch(() => {})
   }
 
@@ -121,21 +142,34 @@ export class Workload {
 
   /** Restarts the work under the same lock, so that an occasional failure moves nothing. */
   async #keepWorking(task: Task, lock: ClientLock): Promise<void> {
-    const { environment, retryMs, onChange } = this.#deps
+    const { environment, retryMs } = this.#deps
     const { name } = task
     // The lock's signal alone is not enough, because it no longer aborts once the work has released the lock.
     const stopper = new Stopper()
     const unsubscribes = [task.signal, lock.signal].map((signal) => listenTo(signal, () => stopper.stop()))
     while (!lock.signal.aborted && lock.remainingMs() > 0) {
-      if (this.failing.delete(name)) queueMicrotask(onChange)
+      const recovery = this.#expectRecovery(name)
       const from = environment.clock.now()
       const cause = await this.#workOnce(task, lock)
+      recovery?.cancel()
+      const lastedMs = elapsedMs({ from, to: environment.clock.now() })
       const hasFailed = !stopper.aborted && (cause !== null || lock.remainingMs() === 0)
-      if (!hasFailed || elapsedMs({ from, to: environment.clock.now() }) > this.#delayMaxMs) this.#failures.delete(name)
-      if (hasFailed) await this.backOff(name, cause ?? 'the work released its lock', stopper)
+      if (!hasFailed) this.#streaks.delete(name)
+      if (!hasFailed && !stopper.aborted) this.#recover(name)
+      if (hasFailed) await this.backOff(name, { cause: cause ?? 'the work released its lock', lastedMs }, stopper)
       else await sleep(environment, { delayMs: retryMs, signal: stopper }).catch(() => {})
     }
     for (const unsubscribe of unsubscribes) unsubscribe()
+  }
+
+  /** A partition counts as failing until its new attempt has clearly outlasted the one that failed. */
+  #expectRecovery(name: string): Timer | null {
+    if (!this.failing.has(name)) return null
+    return this.#deps.environment.setTimer(this.#streaks.get(name)?.suspectMs ?? 0, () => this.#recover(name))
+  }
+
+  #recover(name: string): void {
+    if (this.failing.delete(name)) this.#deps.onChange()
   }
 
   /** Calls the work with a signal of its own, which also stops what the work leaves behind. Returns the cause if it threw. */

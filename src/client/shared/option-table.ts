@@ -154,6 +154,7 @@ const checkedCalls = {
     signal,
     maxPartitions: rule('a whole number, 1 or more', (max) => Number.isSafeInteger(max) && Number(max) >= 1),
     retryMs,
+    healthyAfterMs: retryMs,
     onError: callback,
   } satisfies Checks<PartitionOptions>,
   elect: {

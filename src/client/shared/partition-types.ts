@@ -30,6 +30,11 @@ export interface PartitionOptions<Id = number | string> extends Omit<
    * failure on, another worker takes the partition if one has room. Default: 1000.
    */
   readonly retryMs?: number | undefined
+  /**
+   * Work that has run for this long counts as healthy, so its next failure is the first in a row. Set it above the
+   * longest timeout after which the work fails. Default: 180,000, or 32 times `retryMs` if that is more.
+   */
+  readonly healthyAfterMs?: number | undefined
   /** Stops the worker when it aborts, like `stop`. */
   readonly signal?: AbortSignal | undefined
   /**

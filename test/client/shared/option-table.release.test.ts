@@ -52,6 +52,7 @@ const samples: Record<OptionName, unknown> = {
   catchUpMs: 60_000,
   retryMs: 500,
   maxPartitions: 1,
+  healthyAfterMs: 60_000,
   value: 'a value',
   onElected: note('onElected'),
   onError: note('onError'),
