@@ -1,6 +1,7 @@
 // Tests partition groups whose work fails slowly, or on many workers at once.
 import t from 'tap'
-import { groupOf } from './group-fixture.ts'
+import type { PartitionWork } from '../../src/client/index.ts'
+import { groupOf, sizesOf, untilAborted } from './group-fixture.ts'
 
 const client = { ttlMs: 60_000 }
 
@@ -39,3 +40,52 @@ for (const [lastsMs, options] of [
     t.same([errors.length, log.filter((line) => !line.includes('flaky'))], [3, []])
     t.match(await view(), { running: 2 })
   })
+
+for (const [timeoutMs, outageMs] of [
+  [0, 150_000],
+  [35_000, 300_000],
+] as const)
+  t.test(`no worker gets more than two shares in a shared outage of ${outageMs} ms`, async (t) => {
+    const { cluster, join, nap, pass } = await groupOf(t)
+    let isDown = false
+    // Each host notices the outage later than the one before.
+    const workOf =
+      (host: number): PartitionWork =>
+      async ({ signal }) => {
+        while (!isDown) await nap(1000 + 2000 * host, signal)
+        if (timeoutMs > 0) await nap(timeoutMs, signal)
+        throw new Error('connection refused')
+      }
+    const workers = [0, 1, 2, 3].map((host) => join(`host-${host}`, 12, { client, work: workOf(host) }))
+    await cluster.untilBalanced(workers)
+    let most = 0
+    const measure = () => void (most = Math.max(most, ...sizesOf(workers)))
+    isDown = true
+    await pass(outageMs, measure)
+    isDown = false
+    await pass(outageMs / 2 + 30_000, measure)
+    t.equal(most, 6)
+    await pass(outageMs / 2, measure)
+    t.same(sizesOf(workers), [3, 3, 3, 3])
+  })
+
+t.test('a healthy worker takes two shares from several bad hosts at once, and the rest after a trial', async (t) => {
+  const { cluster, join, view, pass } = await groupOf(t)
+  let isDown = true
+  const work: PartitionWork = (held) => (isDown ? Promise.reject(new Error('no broker')) : untilAborted(held))
+  const workers = [join('a', 12, { client }), ...['b', 'c', 'd'].map((owner) => join(owner, 12, { client, work }))]
+  await pass(5000)
+  t.equal(workers[0]?.partitions.length, 6)
+  await pass(35_000)
+  t.equal(workers[0]?.partitions.length, 12)
+  let incomplete = 0
+  await pass(60_000, () => (incomplete += Number(workers[0]?.partitions.length !== 12)))
+  t.ok(incomplete < 16, 'the retries of the bad hosts do not start another trial')
+  isDown = false
+  await pass(130_000)
+  await cluster.untilBalanced(workers)
+  t.same(
+    (await view()).workers.map(({ maxPartitions }: { maxPartitions?: number }) => maxPartitions),
+    Array(4).fill(undefined),
+  )
+})

@@ -15,6 +15,7 @@ import { subscribe } from '../watching/watch.ts'
 import { Claims } from './claims.ts'
 import { GroupState } from './group.ts'
 import type { Group } from './group.ts'
+import { OverloadGuard } from './overload.ts'
 import { planOf } from './plan.ts'
 import type { Plan } from './plan.ts'
 import { RollCall } from './roll-call.ts'
@@ -45,6 +46,7 @@ export class Membership {
   readonly claims: Claims
   readonly #deps: MembershipDeps
   readonly #rollCall: RollCall
+  readonly #overload: OverloadGuard
   readonly #ending = new Stopper()
   /** Settles when the events have ended. It rejects if the cluster has rejected the subscription. */
   #following: Promise<void> = Promise.resolve()
@@ -63,6 +65,7 @@ export class Membership {
     this.claims = new Claims({ session, state, workload: deps.workload, report: deps.report })
     const onChange = (): void => this.update()
     this.#rollCall = new RollCall({ timers: deps.context.environment, state, probationMs: session.ttlMs, onChange })
+    this.#overload = new OverloadGuard({ timers: deps.context.environment, workload: deps.workload, onChange })
   }
 
   /** Becomes a member, but only once events arrive: a member without them could not take its share. */
@@ -106,6 +109,7 @@ export class Membership {
     this.#ending.stop()
     for (const unsubscribe of unsubscribes) unsubscribe()
     this.#rollCall.stop()
+    this.#overload.stop()
     this.#unclaimed?.cancel()
     const error = failure ?? lock.loss ?? lock.revocation
     const left = lock.release().catch(() => {})
@@ -128,13 +132,16 @@ export class Membership {
     if (this.#lock === null || own === undefined || !state.isSynced || this.#ending.aborted) return
     const group = this.#deps.group()
     this.#rollCall.update(own.round)
+    this.#overload.update(group, state)
     void this.#publish(this.#lock)
-    // Plan with the answer and the list that this member is about to publish. It would otherwise drop its partitions.
-    const self = { ...own, round: this.#rollCall.round, digest: group.digest }
+    // Plan with the answer, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
+    const self = { ...own, round: this.#rollCall.round, digest: group.digest, maxPartitions: this.#maxPartitions }
     const { holders, queues, closedRound } = state
     const members = state.members.map((member) => (member === own ? self : member))
     const plan = planOf(group, { members, holders, queues, closedRound })
-    this.claims.follow(group, plan.get(session.id) ?? [])
+    const assigned = plan.get(session.id) ?? []
+    this.claims.follow(group, assigned)
+    this.#overload.noteAssigned(assigned.length)
     this.#watchForUnclaimed(plan)
     this.#reportDissent(group)
   }
@@ -169,14 +176,19 @@ export class Membership {
     )
   }
 
+  get #maxPartitions(): number | undefined {
+    const max = Math.min(this.#deps.maxPartitions ?? Infinity, this.#overload.limit)
+    return max === Infinity ? undefined : max
+  }
+
   #record(): MemberRecord {
-    const { workload, maxPartitions, group, hasOtherGroups } = this.#deps
+    const { workload, group, hasOtherGroups } = this.#deps
     const { names, digest, isNumbered } = group()
     const { status, round, closedRound } = this.#rollCall
     return {
       partitions: names.length,
       digest,
-      maxPartitions,
+      maxPartitions: this.#maxPartitions,
       status: status === 'joining' || workload.isHealthy ? status : 'standby',
       round,
       closedRound,

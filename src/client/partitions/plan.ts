@@ -31,11 +31,10 @@ export function planOf(group: Group, state: Snapshot): Plan {
   const isPeer = ({ digest }: Member): boolean => digest === group.digest
   if (members.some((member) => isPeer(member) && member.status === undefined)) return legacyPlanOf(group, state)
 
-  const takesPart = (member: Member): boolean =>
-    member.status !== undefined && member.status !== 'joining' && !isUnresponsive(member, closedRound)
   // If every group left the remainder with its oldest members, the oldest processes would run all small groups.
   const drawsLots = members.some(({ hasOtherGroups }) => hasOtherGroups)
-  const participants = members.filter(takesPart).map((member): Participant => {
+  const present = members.filter((member) => takesPart(member, closedRound))
+  const participants = present.map((member): Participant => {
     const locked = (holdings.get(member.session) ?? []).filter((name) => !isPeer(member) || group.partitions.has(name))
     const declined = new Set([...member.failing, ...member.hung])
     const held = locked.filter((name) => !declined.has(name))
@@ -45,7 +44,7 @@ export function planOf(group: Group, state: Snapshot): Plan {
   })
 
   const peers = participants.filter(({ member }) => isPeer(member))
-  const outsiders = members.filter((member) => !isPeer(member) || !takesPart(member))
+  const outsiders = members.filter((member) => !isPeer(member) || !takesPart(member, closedRound))
   const taken = new Set(outsiders.flatMap(({ session }) => holdings.get(session) ?? []))
   const available = group.names.filter((name) => !taken.has(name))
   const { incoming, outgoing } = tradesOf(group, state, { participants, availableCount: available.length })
@@ -67,7 +66,11 @@ function holdingsOf({ holders }: Snapshot): ReadonlyMap<string | null, readonly 
   return holdings
 }
 
-function maxOf({ maxPartitions }: Member): number {
+export function takesPart(member: Member, closedRound: number): boolean {
+  return member.status !== undefined && member.status !== 'joining' && !isUnresponsive(member, closedRound)
+}
+
+export function maxOf({ maxPartitions }: Member): number {
   return maxPartitions ?? Infinity
 }
 

@@ -71,6 +71,13 @@ export class Workload {
     return this.#standby === null && this.hung.size === 0
   }
 
+  /** The time within which work that keeps failing would make this worker a standby, judging by its past failures. */
+  get trialMs(): number {
+    return (
+      this.#delayMaxMs + failuresMax * Math.max(0, ...[...this.#streaks.values()].map(({ suspectMs }) => suspectMs))
+    )
+  }
+
   isRunning(name: string): boolean {
     return this.#running.has(name)
   }
