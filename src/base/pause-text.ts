@@ -1,4 +1,4 @@
-// Describes a pause in the same words in the errors of a node, the client and the command line.
+// Describes a pause in the same words in the errors of a node, the client and the command line, and reads its scope.
 
 interface DescribedPause {
   readonly reason: string | null
@@ -16,4 +16,9 @@ export function describePause({ reason, owner, identity, endsAt }: DescribedPaus
   const who = identity !== null && label !== null ? `${identity} (${label})` : (identity ?? label)
   const until = endsAt === null ? 'it is resumed' : endsAt.replace(/\.\d+Z$/, 'Z')
   return `paused${who === null ? '' : ` by ${who}`} until ${until}${reason === null ? '' : `: ${JSON.stringify(reason)}`}`
+}
+
+/** Whether the scope of a pause, which is a lock name, or a prefix that ends in `/` or is followed by `*`, covers a lock. */
+export function isInScopeText(scope: string, lock: string): boolean {
+  return /[/*]$/.test(scope) ? lock.startsWith(scope.replace(/\*$/, '')) : lock === scope
 }

@@ -68,3 +68,38 @@ t.test('a worker that starts while its whole group is paused reports the pause, 
   await cluster.advance(100)
   t.same([sizesOf(workers), errors], [[1, 1], []])
 })
+
+for (const scope of ['orders/partitions/', 'orders/partitions/3', 'orders/partitions/3*'])
+  t.test(
+    `a join stops no partition in the paused scope ${scope}, and the group rebalances after the resume`,
+    async (t) => {
+      const { cluster, log, errors, join, view } = await groupOf(t)
+      const a = join('a', 4)
+      await cluster.untilBalanced([a])
+      await a.client.pause(scope)
+      const workers = [a, join('b', 4)]
+      await cluster.advance(5000)
+      t.same(log.slice(4), scope.endsWith('/') ? [] : ['-a2', '+b2'], 'partitions that are not paused still move')
+      t.match(await view(), { running: 4, workers: [Object, { state: scope.endsWith('/') ? 'joining' : 'active' }] })
+      await a.client.resume(scope)
+      await cluster.advance(1100)
+      t.same([sizesOf(workers), errors], [[2, 2], []])
+    },
+  )
+
+t.test(
+  'a paused partition restarts on its worker when it fails, and stops when it is removed from the list',
+  async (t) => {
+    const { cluster, log, join } = await groupOf(t)
+    const a = join('a', ['x', 'y'], { work: () => Promise.reject(new Error('no')) })
+    await cluster.advance(100)
+    await a.client.pause('orders/partitions/x')
+    await a.client.pause('orders/partitions/y')
+    const b = join('b', ['x', 'y'])
+    await cluster.advance(8000)
+    t.equal(log.filter((line) => line === '+ay').length, 4)
+    for (const worker of [a, b]) worker.setPartitions(['x'])
+    await cluster.advance(0)
+    t.same(a.partitions, ['x'])
+  },
+)

@@ -9,12 +9,14 @@ import { HoldfastError } from '../shared/errors.ts'
 import { causeText } from '../shared/run-outcome.ts'
 import type { ClientLock } from '../shared/types.ts'
 import type { Group, GroupState } from './group.ts'
+import type { PauseCheck } from './pauses.ts'
 import type { Task, Workload } from './workload.ts'
 
 export interface ClaimDeps {
   readonly session: HeldSession
   readonly state: GroupState
   readonly workload: Workload
+  readonly pauses: PauseCheck
   readonly report: (error: unknown, partition: number | string) => void
 }
 
@@ -54,6 +56,8 @@ export class Claims {
       // and forth, each acting on the other's previous grant.
       if (this.#assigned.has(claim.name) || (isListed && this.#isAheadOfEvents(claim))) continue
       const lock = partitionPrefixOf(group.name) + claim.name
+      const isWorking = claim.lock !== null && !claim.signal.aborted
+      if (isListed && isWorking && !this.#deps.pauses.allowsMove(lock)) continue
       const message = isListed ? `${lock} moves to another worker` : `${lock} was removed from the list`
       claim.stopping.abort(new HoldfastError('aborted', message, { details: { lock } }))
     }

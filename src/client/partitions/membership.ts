@@ -1,7 +1,7 @@
 // A worker's membership in its group, which lasts for one session. The member follows the group's events, publishes its
 // own record, and passes its part of the plan to its claims.
 import { isDeepStrictEqual } from 'node:util'
-import { memberLockOf } from '../../base/partition-groups.ts'
+import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
 import type { ClientContext } from '../locks/context.ts'
 import type { HeldLock } from '../locks/lock.ts'
@@ -16,6 +16,7 @@ import { Claims } from './claims.ts'
 import { GroupState } from './group.ts'
 import type { Group } from './group.ts'
 import { OverloadGuard } from './overload.ts'
+import { PauseCheck } from './pauses.ts'
 import { planOf } from './plan.ts'
 import type { Plan } from './plan.ts'
 import { RollCall } from './roll-call.ts'
@@ -47,12 +48,15 @@ export class Membership {
   readonly #deps: MembershipDeps
   readonly #rollCall: RollCall
   readonly #overload: OverloadGuard
+  readonly #pauses: PauseCheck
   readonly #ending = new Stopper()
   /** Settles when the events have ended. It rejects if the cluster has rejected the subscription. */
   #following: Promise<void> = Promise.resolve()
   #lock: HeldLock | null = null
   #published: MemberRecord | null = null
   #isPublishing = false
+  /** False while all partitions are paused, because workers of release 0.6.0 would stop some of them for a new member. */
+  #isAdmitted = false
   #eventsDue: Timer | null = null
   #unclaimed: Timer | null = null
   #isDissentReported = false
@@ -62,8 +66,9 @@ export class Membership {
     this.session = session
     const state = new GroupState(deps.group().name)
     this.state = state
-    this.claims = new Claims({ session, state, workload: deps.workload, report: deps.report })
     const onChange = (): void => this.update()
+    this.#pauses = new PauseCheck({ context: deps.context, signal: this.#ending, onRead: onChange })
+    this.claims = new Claims({ session, state, workload: deps.workload, pauses: this.#pauses, report: deps.report })
     this.#rollCall = new RollCall({ timers: deps.context.environment, state, probationMs: session.ttlMs, onChange })
     this.#overload = new OverloadGuard({ timers: deps.context.environment, workload: deps.workload, onChange })
   }
@@ -110,6 +115,7 @@ export class Membership {
     for (const unsubscribe of unsubscribes) unsubscribe()
     this.#rollCall.stop()
     this.#overload.stop()
+    this.#pauses.stop()
     this.#unclaimed?.cancel()
     const error = failure ?? lock.loss ?? lock.revocation
     const left = lock.release().catch(() => {})
@@ -132,6 +138,7 @@ export class Membership {
     if (this.#lock === null || own === undefined || !state.isSynced || this.#ending.aborted) return
     const group = this.#deps.group()
     this.#rollCall.update(own.round)
+    this.#isAdmitted ||= state.holders.size === 0 || this.#pauses.allowsMove(partitionPrefixOf(group.name))
     this.#overload.update(group, state)
     void this.#publish(this.#lock)
     // Plan with the answer, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
@@ -184,7 +191,8 @@ export class Membership {
   #record(): MemberRecord {
     const { workload, group, hasOtherGroups } = this.#deps
     const { names, digest, isNumbered } = group()
-    const { status, round, closedRound } = this.#rollCall
+    const { round, closedRound } = this.#rollCall
+    const status = this.#isAdmitted ? this.#rollCall.status : 'joining'
     return {
       partitions: names.length,
       digest,

@@ -263,7 +263,8 @@ function partitionView(state: LockState, { partition, lock, members, hung }: Par
     return { partition, state: 'failing', ...(cause !== undefined && { cause }), holder }
   }
   const next = grant.lock.queue.at(0)
-  const isWanted = next !== undefined && members.has(next.session?.id ?? null)
+  const isWanted =
+    next !== undefined && members.has(next.session?.id ?? null) && pauseOf(state, grant.lock.name) === null
   const isStopping = member === undefined || isWanted || grantDetails(state, grant).revoked === true
   return { partition, state: isStopping ? 'stopping' : 'running', holder }
 }

@@ -12,6 +12,7 @@ t.test('a worker gives a partition up only because of an assignment that include
   const chunks = stream[Symbol.asyncIterator]()
   const node = new VirtualEnvironment((request) => {
     if (request.path.endsWith('/acquire')) return granted(request)
+    if (request.path.startsWith('/v1/pauses')) return { status: 200, body: { pauses: [] } }
     if (request.path === '/v1/sessions')
       return { status: 201, body: { session: 'a', ttlMs: 30_000, validForMs: 29_900 } }
     return { status: 200, body: new ByteStream({ read: async () => (await chunks.next()).value, close: () => {} }) }
