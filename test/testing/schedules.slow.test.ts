@@ -555,3 +555,27 @@ t.test(
     t.equal(await announced(), null)
   },
 )
+
+for (const gap of ['a restart', 'a jump of the clock', 'a jump of the clock and a stop'] as const)
+  t.test(`the runs missed in a week are named in short turns of the event loop, after ${gap}`, async (t) => {
+    let [calls, most] = [0, 0]
+    const everyMinute = (after: Date) => (calls++, new Date((Math.floor(after.getTime() / 60_000) + 1) * 60_000))
+    const { start, begun, errors } = jobOf(t, everyMinute)
+    const { schedule } = start()
+    await cluster.advance(3_000)
+    if (gap === 'a restart') await cluster.until(schedule.stop())
+    let probe = setImmediate(function turn() {
+      ;[calls, most] = [0, Math.max(most, calls)]
+      probe = setImmediate(turn)
+    })
+    t.teardown(() => clearImmediate(probe))
+    cluster.setDate('2026-12-31T12:00:10Z')
+    if (gap === 'a restart') start({ catchUpMs: 60_000 })
+    if (gap.endsWith('stop')) await schedule.stop()
+    await cluster.advance(3_000)
+    // Naming them takes 18,720 calls. Virtual time fires up to 50 timers in one turn.
+    t.ok(most < 3_000, `${most} calls in one turn`)
+    const missed = missedIn(errors).filter((run) => run < '2026-12-31T12')
+    t.same([missed.length, missed[0], missed.at(-1)], [9_360, '2026-12-25T00:00:00Z', '2026-12-31T11:59:00Z'])
+    t.same(begun.slice(1), gap.endsWith('stop') ? [] : ['2026-12-31T12:00:00Z 1'])
+  })

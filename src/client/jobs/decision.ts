@@ -77,6 +77,12 @@ export interface Decision {
   readonly wakeAt: number
 }
 
+/** The time after `after` and up to `until`, in which runs may have been missed. */
+export interface Gap {
+  readonly after: number
+  readonly until: number
+}
+
 /** The time from the latest scheduled time to the next. */
 interface Period {
   readonly planned: number
@@ -187,13 +193,30 @@ function dueRuns(
     (isInheriting && period.planned <= plan.startedAt && isHandedOver(plan, period, history, plan.startedAt))
   )
     open.push(period.run)
-  const skipped = runsBetween(plan, checkedUntil, period.planned - 1)
+  const skipped = runsIn(plan, { after: checkedUntil, until: period.planned - 1 })
   if (!isInheriting) return { open, past: skipped }
-  // A run from a clock that was ahead says nothing about the runs that became due between then and its time.
-  const timely = { ...history, runs: history.runs.filter((run) => run.state !== 'done' || !isEarly(run)) }
-  const expected = runsBetween(plan, expectedAfter(plan, timely) ?? Infinity, Math.min(plan.startedAt, now))
-  const runs = [...unfinishedRuns(timely, now), ...expected.runs, ...skipped.runs].map(standIn)
+  const expected = runsIn(plan, inheritedGap(plan, history, now))
+  const runs = [...unfinishedRuns(timelyHistory(history), now), ...expected.runs, ...skipped.runs].map(standIn)
   return { open, past: { runs, isAbridged: expected.isAbridged || skipped.isAbridged } }
+}
+
+/** The gaps whose runs the next decision may name. After a long outage, that takes thousands of calls of the timetable. */
+export function gapsOf(
+  plan: Plan,
+  before: Progress,
+  { now, history }: Pick<Observation, 'now' | 'history'>,
+): readonly Gap[] {
+  const skipped = { after: before.checkedUntil, until: now }
+  return typeof history === 'string' || before.hasInherited ? [skipped] : [skipped, inheritedGap(plan, history, now)]
+}
+
+function inheritedGap(plan: Plan, history: History, now: number): Gap {
+  return { after: expectedAfter(plan, timelyHistory(history)) ?? Infinity, until: Math.min(plan.startedAt, now) }
+}
+
+/** A run from a clock that was ahead says nothing about the runs that became due between then and its time. */
+function timelyHistory(history: History): History {
+  return { ...history, runs: history.runs.filter((run) => run.state !== 'done' || !isEarly(run)) }
 }
 
 /**
@@ -245,8 +268,7 @@ function splitAtPause({ timetable }: Plan, { pause }: History, missed: MissedRun
   ]
 }
 
-/** The runs that are scheduled after one time and up to another. */
-function runsBetween({ timetable }: Plan, after: number, until: number): RunList {
+function runsIn({ timetable }: Plan, { after, until }: Gap): RunList {
   const runs: string[] = []
   if (after >= until) return { runs, isAbridged: false }
   let time = timetable(after)

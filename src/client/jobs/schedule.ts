@@ -6,6 +6,7 @@
 // The loop here reads the job, asks decision.ts what to do, and does it. It never waits for the work, so work that
 // hangs cannot keep the scheduler from reporting the runs that it displaces.
 import { describePause } from '../../base/pause-text.ts'
+import { setImmediate } from '../../base/real-timers.ts'
 import { whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -18,7 +19,7 @@ import { report } from '../shared/report.ts'
 import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
-import { closeRun, decide, initialProgress } from './decision.ts'
+import { closeRun, decide, gapsOf, initialProgress, runsNamedMax } from './decision.ts'
 import type { Decision, History, MissedRuns, Observation, Plan, Progress } from './decision.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
@@ -42,6 +43,8 @@ const retryMinMs = 1000
 const lastReadMs = 1000
 /** How long after the end of a wait its grant is still accepted. */
 const lateGrantMs = 250
+/** How many scheduled times are computed in one turn of the event loop. Each takes about 0.1 ms. */
+const timesPerTurn = 20
 /** The longest delay of a Node.js timer, with a margin. */
 const timerMaxMs = 2 ** 30
 
@@ -63,6 +66,8 @@ export class RunningSchedule implements Schedule {
   readonly #plan: Plan
   readonly #stopping = new AbortController()
   readonly #loopEnded: Promise<void>
+  /** The next scheduled time after each key, computed ahead for the next decision. */
+  readonly #precomputed = new Map<number, number>()
   #progress: Progress
   #history: History | null = null
   #attempt: Attempt | null = null
@@ -85,10 +90,8 @@ export class RunningSchedule implements Schedule {
     this.#context = context
     this.#job = request
     const startedAt = this.#now()
-    const timetable = timetableOf(
-      inTimeZone(when, options.timeZone),
-      Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)),
-    )
+    const next = timetableOf(inTimeZone(when, options.timeZone), Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
+    const timetable = (after: number): number | null => this.#precomputed.get(after) ?? next(after)
     const startOf = (planned: number): number => planned + jitterOf(timetable, name, { planned, jitterMs })
     this.#plan = { timetable, startOf, startedAt, catchUpMs, startDeadlineMs }
     this.#progress = initialProgress(this.#plan)
@@ -138,6 +141,8 @@ export class RunningSchedule implements Schedule {
         this.#wakeUp = new Stopper()
         const history = await this.#read(wakeAt)
         if (this.#isStopped()) break
+        // The history is outdated after a slow computation.
+        if (await this.#precompute(history)) continue
         const decision = this.#decide(history)
         wakeAt = decision.wakeAt
         // During an outage, no run is requested, but a wait that has begun may still succeed.
@@ -163,8 +168,32 @@ export class RunningSchedule implements Schedule {
   #decide(history: Observation['history']): Decision {
     const decision = decide(this.#plan, this.#progress, { now: this.#now(), history, isStopping: this.#isStopped() })
     this.#progress = decision.progress
+    this.#precomputed.clear()
     for (const missed of decision.missed) this.#report(missedError(this.name, missed))
     return decision
+  }
+
+  /** Computes the times of missed runs without blocking the event loop. Returns whether that took several turns. */
+  async #precompute(history: Observation['history']): Promise<boolean> {
+    let computed = 0
+    for (const gap of gapsOf(this.#plan, this.#progress, { now: this.#now(), history })) {
+      for (let [after, count] = [gap.after, 0]; after < gap.until && count <= runsNamedMax; count++) {
+        if (!this.#precomputed.has(after) && ++computed % timesPerTurn === 0) await this.#nextTurn()
+        const time = this.#plan.timetable(after)
+        if (time === null) break
+        this.#precomputed.set(after, time)
+        after = time
+      }
+    }
+    return computed >= timesPerTurn
+  }
+
+  /** Virtual time waits only for timers, but does not advance while a test awaits `stop`. */
+  async #nextTurn(): Promise<void> {
+    const { scope, environment } = this.#context
+    await scope
+      .run(this.#stopping.signal, (signal) => sleep(environment, { delayMs: 0, signal }))
+      .catch(() => new Promise((resolve) => setImmediate(resolve)))
   }
 
   /** Reads the job only if a run is unresolved. The run whose work is in progress here is left to that work. */
@@ -172,7 +201,9 @@ export class RunningSchedule implements Schedule {
     if (this.#attempt?.hasStarted === true) this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
     if (open.length === 0 && (this.#plan.timetable(checkedUntil) ?? Infinity) > this.#now()) return
-    this.#decide(await this.#read(this.#now() + lastReadMs))
+    const history = await this.#read(this.#now() + lastReadMs)
+    await this.#precompute(history)
+    this.#decide(history)
   }
 
   /** Starts to wait for the run, unless work is in progress. Returns when to try again, if a backoff prevents it. */
