@@ -1,7 +1,7 @@
 // The builds under test: the current one, and every release. A release is compiled from the git history when its files
 // are first needed, unless it is cached.
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import type * as Client from '../../src/client/index.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
@@ -14,6 +14,7 @@ const history = [
   { version: '0.3.0', commit: 'ccb39533e7a816823a68901636cacb1ecd2e319e', clusterVersion: 5 },
   { version: '0.4.0', commit: '1054e690b2ae2f10aa5058ccb0e3c99c29112b81', clusterVersion: 6 },
   { version: '0.5.0', commit: 'dd3ec4e1d751251d21d7be1070cd3186a22fbc90', clusterVersion: 7 },
+  { version: '0.6.0', commit: 'da8b8a6bf6bed2a096fefafb9abb8ee87d6b993b', clusterVersion: 7 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */
@@ -137,8 +138,12 @@ function compile(commit: string, directory: string): void {
     run(join(root, 'node_modules/.bin/tsc'), ['-p', '.', '--noCheck'], temporary)
     // From 0.3.0 on, the node and the CLI run from bundles.
     const bundler = './scripts/pack/program-bundles.mjs'
-    if (existsSync(join(temporary, bundler)))
+    if (existsSync(join(temporary, bundler))) {
+      // From 0.6.0 on, the bundler copies files from the packages in its working directory.
+      symlinkSync(join(root, 'node_modules'), join(temporary, 'node_modules'))
       run(process.execPath, ['-e', `import('${bundler}').then(({ bundlePrograms }) => bundlePrograms())`], temporary)
+      unlinkSync(join(temporary, 'node_modules'))
+    }
     // Only after compiling, because tsc cannot emit declarations that refer to a node_modules inside another.
     if (!canUseOurPackages(temporary))
       run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)

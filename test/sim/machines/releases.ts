@@ -12,6 +12,7 @@ import type { Timeline } from '../engine/timeline.ts'
 export const previousRelease: ReleaseInfo = { release: '0.2.0', maxVersion: asClusterVersion(4) }
 const release030: ReleaseInfo = { release: '0.3.0', maxVersion: asClusterVersion(5) }
 const release040: ReleaseInfo = { release: '0.4.0', maxVersion: asClusterVersion(6) }
+/** It also stands for 0.6.0, which has the same cluster versions. */
 const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion(7) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
