@@ -25,7 +25,7 @@ from ._errors import (
 from ._inspection import Holder, LockInfo, Waiter
 from ._options import HoldOptions, LockOptions, RunOptions
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 
 __all__ = [
     "AccessDenied",
