@@ -33,6 +33,11 @@ export function isSameInstance(a: PeerInstance, b: PeerInstance): boolean {
   return a.diskId === b.diskId && a.epoch === b.epoch
 }
 
+/** Whether `a` was started from the same disk as `b`, or from a copy of it, and has a higher epoch. */
+export function isLaterProcess(a: PeerInstance, b: PeerInstance | null): boolean {
+  return a.diskId === b?.diskId && a.epoch > b.epoch
+}
+
 export interface OutboundLinkDeps {
   readonly peer: NodeId
   readonly host: Host
@@ -84,6 +89,11 @@ export class OutboundLink {
 
   get isEstablished(): boolean {
     return this.#establishedAt !== null
+  }
+
+  /** The process that last responded at the peer's address, or null if none has. */
+  get instance(): PeerInstance | null {
+    return this.#instance
   }
 
   /** Sends a frame if the link is established. Otherwise the frame is lost, as on any network. */

@@ -183,14 +183,61 @@ t.test('a handshake from a later process proves that the previous one is dead', 
   t.same(harness.takeEvents(), ['gone n2', 'met n2 epoch 2', 'connected n2 restarted'])
 })
 
-t.test('when a later process of a peer dials us, the links of the earlier one are closed', async (t) => {
+/** n2 is connected in both directions with epoch 1, when a process with epoch 2 dials. */
+function withSuccessor(): { harness: PeersHarness; earlier: FakeLink; later: FakeLink } {
   const harness = new PeersHarness()
-  const accepted = harness.acceptInbound({ epoch: 1 })
-  const dialled = harness.connect({ epoch: 1 })
+  const earlier = harness.acceptInbound({ epoch: 1 })
+  const dialed = harness.connect({ epoch: 1 })
+  harness.host.pass(600)
   harness.takeEvents()
-  harness.acceptInbound({ epoch: 2 })
-  t.same([accepted.isClosed, dialled.isClosed], [true, true])
-  t.same(harness.takeEvents(), ['gone n2', 'met n2 epoch 2'])
+  const later = harness.acceptInbound({ epoch: 2 })
+  if (dialed.isClosed) dialed.closed('local')
+  return { harness, earlier, later }
+}
+
+t.test('H94 a later process of a peer replaces the earlier one once it responds at the address', async (t) => {
+  const { harness, earlier, later } = withSuccessor()
+  later.frame(update)
+  t.same([earlier.isClosed, later.kinds, harness.takeEvents()], [false, ['welcome'], []])
+  harness.connect({ epoch: 2 })
+  t.same([earlier.isClosed, later.isClosed], [true, false])
+  const met = 'met n2 epoch 2'
+  t.same(harness.takeEvents(), ['gone n2', met, 'connected n2 restarted', met, 'bootstrapUpdate from n2'])
+})
+
+t.test('H94 only a limited number of frames of a later process are held', async (t) => {
+  const { later } = withSuccessor()
+  for (let count = 0; count < 256; count++) later.frame(update)
+  t.equal(later.isClosed, false)
+  later.frame(update)
+  t.equal(later.isClosed, true)
+})
+
+t.test('H94 a later process is rejected as a copy if the earlier one still responds', async (t) => {
+  const { harness, earlier, later } = withSuccessor()
+  later.frame(update)
+  harness.connect({ epoch: 1 })
+  t.match(later.sent, [
+    { kind: 'welcome' },
+    { kind: 'rejected', reason: 'old_run', detail: /n2 is still running at http:..n2/ },
+  ])
+  t.equal(earlier.isClosed, false)
+  t.same(harness.takeEvents(), ['met n2 epoch 1', 'connected n2'])
+})
+
+t.test('H94 a response that the earlier process may have sent before it died does not end the later one', async (t) => {
+  const harness = new PeersHarness()
+  harness.connect({ epoch: 1 }).closed('closed')
+  harness.host.pass(100)
+  const slow = harness.wire.newest(n2)
+  slow.open()
+  const later = harness.acceptInbound({ epoch: 2 })
+  slow.frame({ kind: 'welcome', from: handshakeFrom(n2, { epoch: 1 }) })
+  t.same([slow.isClosed, later.isClosed], [true, false])
+  slow.closed('local')
+  harness.host.pass(200)
+  harness.connect({ epoch: 2 })
+  t.same([later.kinds, harness.peers.isCalledBy(n2)], [['welcome'], true])
 })
 
 t.test('a peer with a new disk counts as restarted, even if its epoch is the same', async (t) => {

@@ -1,10 +1,10 @@
 // Tests a node that is cloned with its disk and memory, as when a hypervisor resumes a VM snapshot while the original
-// still runs.
+// still runs, and a copy of a disk that is started beside the original.
 import t from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { createRandom } from '../../support/random.ts'
-import { startClone } from '../machines/clone.ts'
+import { copyDisk, startClone } from '../machines/clone.ts'
 import { Script } from '../world/script.ts'
 import { isLeader, fixture, work } from './fixture.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
@@ -93,3 +93,55 @@ t.test(
     }
   },
 )
+
+for (const copied of [['a'], ['b'], ['a', 'b', 'c']] as const) {
+  for (const grants of [0, 5]) {
+    t.test(
+      `H94 a copy of the disk of ${copied.join(', ')}, ${grants} grants old, exits and ends no original`,
+      async (t) => {
+        const cluster = fixture()
+        const { script, a } = cluster
+        const { machines, timeline, failures } = script.world
+        const grant = script.hold(a, { ttlMs: 600_000 })
+        script.until(() => script.isSettled, 'all is acknowledged')
+        const copies = copied.map((name) => copyDisk(cluster[name], timeline))
+        work(script, a, grants)
+        for (const { machine } of copies) machine.start()
+        script.advance(5000)
+        t.same([...failures.keys()], [])
+        for (const { failure } of copies) t.match(failure, { code: /^(old_run|damaged)$/ })
+        t.ok(isLeader(a) && machines.every(({ isUp }) => isUp))
+        t.equal(script.read(cluster.c), grant.token)
+      },
+    )
+  }
+}
+
+t.test('H94 a copy that starts while the original is paused waits, and exits when the original responds', async (t) => {
+  const { script, a } = fixture()
+  const copy = copyDisk(a, script.world.timeline)
+  work(script, a, 3)
+  a.process?.pauseUntil(script.now + 20_000)
+  copy.machine.start()
+  script.advance(19_000)
+  t.equal(copy.failure, null)
+  script.until(() => copy.failure !== null || !a.isUp, 'one of the two exits')
+  t.match(copy.failure, { code: 'old_run', message: /is still running/ })
+  script.until(() => script.isSettled, 'the original goes on')
+  t.equal(script.world.failures.size, 0)
+})
+
+t.test('H94 a leader that restarts without entries that it had sent but not stored is no copy', async (t) => {
+  const { script, a, b, c } = fixture()
+  a.disk.stall('log')
+  work(script, b, 3)
+  a.crash(true)
+  a.disk.resume()
+  t.ok(a.disk.durable().lastIndex < b.disk.durable().lastIndex)
+  a.start()
+  const since = script.now
+  script.until(() => [b, c].every(({ id }) => a.node?.peers.isConnected(id)), 'both accept it')
+  t.ok(script.now - since < 200, `after ${script.now - since} ms, without waiting for its old links to time out`)
+  script.until(() => script.isSettled, 'it has caught up')
+  t.equal(script.world.failures.size, 0)
+})

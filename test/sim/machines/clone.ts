@@ -17,12 +17,18 @@ export interface Clone {
 
 /** Starts a clone of a machine whose log is untrimmed. Virtual time advances while the disk is copied. */
 export function startClone(original: Machine, timeline: Timeline): Clone {
+  const clone = copyDisk(original, timeline)
+  clone.machine.resume()
+  return clone
+}
+
+/** Returns a stopped machine with a copy of the disk, like a backup of a VM. */
+export function copyDisk(original: Machine, timeline: Timeline): Clone {
   const clone: Clone = {
     machine: original.clone((failure) => (clone.failure = failure)),
     failure: null,
   }
   copy(original.disk, clone.machine.disk, timeline)
-  clone.machine.resume()
   return clone
 }
 
