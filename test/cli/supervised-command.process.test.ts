@@ -20,20 +20,26 @@ const { WatchdogLink } = await import(compiled('src/cli/supervise/watchdog-link.
 const idle = `trap 'exit 0' USR1; echo $$ >pid; while :; do sleep 0.05; done`
 
 /** Starts a script that writes a pid to the file `pid`. The test decides how long the lock remains valid. */
-async function supervise(t: Test, script = idle, { directory = temporaryDirectory(t), lingerMs = 0 } = {}) {
+async function supervise(
+  t: Test,
+  script = idle,
+  { directory = temporaryDirectory(t), lingerMs = 0, forwardsReload = false } = {},
+) {
   const mark = randomBytes(16).toString('hex')
   const warnings: string[] = []
   const warn = (message: string) => void warnings.push(message)
+  const notes: string[] = []
+  const inform = (message: string) => void notes.push(message)
   const watchdog = await WatchdogLink.start(mark, warn)
   const lease = { remainingMs: 60_000 }
   const lock = { name: 'job', token: 1, signal: new AbortController().signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
-  const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs }
-  const supervised = await startSupervised({ ...options, lock, warn, watchdog })
+  const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs, forwardsReload }
+  const supervised = await startSupervised({ ...options, lock, warn, inform, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()
   t.teardown(async () => void (supervised.deliver('SIGKILL'), await ended))
-  return { supervised, ended, pid: await pidIn(join(directory, 'pid')), lease, passDeadline, watchdog, warnings }
+  return { supervised, ended, pid: await pidIn(join(directory, 'pid')), lease, passDeadline, watchdog, warnings, notes }
 }
 
 /** Blocks the event loop, as a suspension does. */
@@ -78,77 +84,44 @@ const server = `$| = 1;
   open(my $file, '>', 'pid'); print $file "$$\\n"; close $file;
   sleep 1 while -e 'pid'`
 
-/** gzip catches SIGHUP only to delete its output and exit. It has set its handlers by the time that it writes. */
-const compressor = `{ head -c 1M /dev/urandom; exec sleep 1000; } | sh -c 'echo $$ >gzip; exec gzip' | { head -c 1 >/dev/null; cp gzip runtime; exec sleep 1000; }`
+/** Starts a wrapper script that traps the signal, with a worker that has no handler and a server in the foreground. */
+async function superviseWrapper(t: Test, name: string, { forwardsReload }: { readonly forwardsReload: boolean }) {
+  const directory = temporaryDirectory(t)
+  writeFileSync(join(directory, 'server'), server)
+  const script = `trap : ${name}; echo $$ >main; sh -c 'echo $$ >worker; exec sleep 1000' & perl server ${name} >out; true`
+  const { supervised, pid, warnings } = await supervise(t, script, { directory, forwardsReload })
+  const [main] = await Promise.all(['main', 'worker'].map((file) => pidIn(join(directory, file))))
+  const sent = t.capture(process, 'kill', process.kill.bind(process))
+  supervised.deliver(`SIG${name}` as NodeJS.Signals)
+  const recipients = sent.args().map(([target]) => target)
+  // The server handles its signals in order, so this one shows that it has handled any earlier one.
+  supervised.deliver('SIGWINCH')
+  const output = () => readFileSync(join(directory, 'out'), 'utf8')
+  await until('the server has got SIGWINCH', async () => output().includes('WINCH'))
+  return { main, server: pid, recipients, output: output(), warnings }
+}
 
-for (const [signal, runtime] of [
-  ['SIGHUP', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
-  ['SIGHUP', compressor],
-  ['SIGUSR1', `'${process.execPath}' -e 'console.log(process.pid); setTimeout(() => {}, 1e6)' >runtime`],
-  ['SIGUSR2', `bash -c 'trap : EXIT; echo $$ >runtime; kill -STOP $$'`],
-] as const) {
-  const name = signal.slice('SIG'.length)
+for (const name of ['HUP', 'USR1', 'USR2']) {
+  t.test(
+    `SIG${name} goes only to a script that traps it, and run names the process that has a handler too`,
+    async (t) => {
+      const { main, server, recipients, output, warnings } = await superviseWrapper(t, name, { forwardsReload: false })
+      t.same([recipients, output], [[main], 'WINCH\n'])
+      t.match(warnings, [new RegExp(`^sent SIG${name} .* might end: perl \\(pid ${server}\\)\\. Use --forward-reload`)])
+    },
+  )
 
-  t.test(`${signal} reaches a server behind a wrapper, and no worker that does not handle it`, async (t) => {
-    const directory = temporaryDirectory(t)
-    writeFileSync(join(directory, 'server'), server)
-    const workers = `sh -c 'echo $$ >plain; exec sleep 1000' & ${runtime} &`
-    const script = `trap : ${name}; ${workers} perl server ${name} >out; true`
-    const { supervised, warnings } = await supervise(t, script, { directory })
-    const pids = await Promise.all(['plain', 'runtime'].map((file) => pidIn(join(directory, file))))
-    const sent = t.capture(process, 'kill', process.kill.bind(process))
-    supervised.deliver(signal)
-    t.notOk(
-      sent.args().some(([target, sent]) => sent === signal && (target < 0 || pids.includes(target))),
-      'the workers are spared',
-    )
-    supervised.deliver('SIGWINCH')
-    const output = () => readFileSync(join(directory, 'out'), 'utf8')
-    await until('the server has got SIGWINCH', async () => output().includes('WINCH'))
-    t.equal(output(), `${name}\nWINCH\n`, 'the server reloads once')
-    t.match(warnings, [new RegExp(`might harm: \\w+ \\(pid ${pids[1]}\\)\\. `)])
+  t.test(`with --forward-reload, SIG${name} also reaches the server, and no worker that has no handler`, async (t) => {
+    const { main, server, recipients, output, warnings } = await superviseWrapper(t, name, { forwardsReload: true })
+    t.same([recipients, output, warnings], [[main, server], `${name}\nWINCH\n`, []])
   })
 }
 
-for (const shell of ['sh', 'bash'])
-  t.test(`a script of ${shell} that passes on a reload signal is the only one to send it`, async (t) => {
-    const directory = temporaryDirectory(t)
-    writeFileSync(join(directory, 'server'), server)
-    const script = `trap 'kill -HUP $!' HUP; echo $$ >main; perl server HUP >out & while :; do wait; done`
-    writeFileSync(join(directory, 'script'), script)
-    const { supervised, warnings } = await supervise(t, `exec ${shell} script`, { directory })
-    const main = await pidIn(join(directory, 'main'))
-    const sent = t.capture(process, 'kill', process.kill.bind(process))
-    supervised.deliver('SIGHUP')
-    t.same(sent.args(), [[main, 'SIGHUP']])
-    await until('the server has reloaded', async () => readFileSync(join(directory, 'out'), 'utf8') === 'HUP\n')
-    t.same(warnings, [])
-  })
-
-for (const name of ['rsync', 'ssh'])
-  t.test(`a script that traps SIGHUP keeps its ${name}, which catches the signal only to exit`, async (t) => {
-    const directory = temporaryDirectory(t)
-    writeFileSync(join(directory, 'server'), server)
-    const script = `trap : HUP; cp "$(command -v perl)" ${name}; ./${name} server HUP >out; true`
-    const { supervised, pid, warnings } = await supervise(t, script, { directory })
-    const sent = t.capture(process, 'kill', process.kill.bind(process))
-    supervised.deliver('SIGHUP')
-    t.notOk(sent.args().some(([target]) => target < 0 || target === pid))
-    t.match(warnings, [new RegExp(`might harm: ${name} \\(pid ${pid}\\)\\. `)])
-  })
-
-t.test('a program that handles a reload signal decides itself which of its children get it', async (t) => {
-  const directory = temporaryDirectory(t)
-  writeFileSync(join(directory, 'server'), server)
-  const master = `$SIG{HUP} = sub {}; exec 'perl', 'server', 'HUP' unless fork; sleep 1 while 1`
-  writeFileSync(join(directory, 'master'), master)
-  const { supervised, pid, warnings } = await supervise(t, 'echo $$ >main; exec perl master', { directory })
-  const main = await pidIn(join(directory, 'main'))
+t.test('a reload causes no warning if only the command has a handler', async (t) => {
+  const { supervised, warnings } = await supervise(t, `trap : HUP; sh -c 'echo $$ >pid; exec sleep 1000'; true`)
   const sent = t.capture(process, 'kill', process.kill.bind(process))
   supervised.deliver('SIGHUP')
-  t.not(main, pid)
-  t.same(sent.args(), [[main, 'SIGHUP']])
-  t.same(warnings, [])
+  t.same([sent.args().length, warnings], [1, []])
 })
 
 t.test('a command gets a reload signal even if its runtime catches all signals', async (t) => {
@@ -173,23 +146,23 @@ for (const [lingerMs, limit] of [
   [60_000, 'for up to 1m00s'],
   [Infinity, 'until they exit'],
 ] as const)
-  t.test(`after one second, run names the leftover processes that keep the lock ${limit}`, async (t) => {
+  t.test(`after one second, a terminal shows the leftover processes that keep the lock ${limit}`, async (t) => {
     const frozen = systemClock.now()
     let passedMs = 0
     t.capture(systemClock, 'now', () => ({ monotonicMs: frozen.monotonicMs + passedMs, sinceBootMs: null }))
     const script = `sh -c 'echo $$ >pid; exec sleep 1000' & until grep -qx sleep /proc/$!/comm; do :; done`
     const scans = t.capture(ProcessTree.prototype, 'scan', ProcessTree.prototype.scan)
-    const { supervised, ended, pid, warnings } = await supervise(t, script, { lingerMs })
+    const { supervised, ended, pid, warnings, notes } = await supervise(t, script, { lingerMs })
     await until('the command has exited', async () => supervised.isPastExit)
-    const warningsAt = async (ms: number): Promise<readonly string[]> => {
+    const notesAt = async (ms: number): Promise<readonly string[]> => {
       passedMs = ms
       scans.args()
       await until('run has looked for processes again', async () => scans.args().length > 0)
-      return warnings
+      return notes
     }
-    t.same(await warningsAt(990), [])
+    t.same(await notesAt(990), [])
     const message = `waiting for leftover processes: sleep (pid ${pid}). They keep the lock ${limit}; --linger 0 stops them at once`
-    t.same(await warningsAt(1010), [message])
+    t.same(await notesAt(1010), [message])
     process.kill(pid, 'SIGKILL')
-    t.same([await ended, warnings], [{ kind: 'ended', code: 0 }, [message]])
+    t.same([await ended, notes, warnings], [{ kind: 'ended', code: 0 }, [message], []])
   })

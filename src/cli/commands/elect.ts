@@ -12,6 +12,7 @@ import type { Cluster } from '../common/connection.ts'
 import { enclosingCluster } from '../common/enclosing-runs.ts'
 import {
   count,
+  forwardReloadOption,
   graceOption,
   lingerOption,
   ownerOption,
@@ -35,6 +36,7 @@ interface ElectFlags extends ConnectionFlags {
   readonly ttl: number
   readonly grace?: number
   readonly linger: number
+  readonly forwardReload: boolean
   readonly owner?: string
   readonly value?: string
   readonly interval: number
@@ -59,6 +61,7 @@ export function addElect(program: Command): void {
     .addOption(ttlOption())
     .addOption(graceOption())
     .addOption(lingerOption('0'))
+    .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(new Option('--value <text>', 'value to publish while leader, such as an address').argParser(plainText))
     .addOption(pollOption())
@@ -89,7 +92,14 @@ async function elect(cluster: Cluster, name: string, command: readonly string[],
   const { output } = cluster
   const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup }))
   const prepareTerm = (): Promise<PreparedCommand> =>
-    prepare({ command, ttlMs: flags.ttl, graceMs: flags.grace, lingerMs: flags.linger, output })
+    prepare({
+      command,
+      ttlMs: flags.ttl,
+      graceMs: flags.grace,
+      lingerMs: flags.linger,
+      forwardsReload: flags.forwardReload,
+      output,
+    })
   let prepared: PreparedCommand | null = null
   let code: number | undefined
   const onTrouble = ({ kind, message }: Trouble): void => {

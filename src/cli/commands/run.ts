@@ -15,6 +15,7 @@ import {
   count,
   duration,
   durationOrForever,
+  forwardReloadOption,
   graceOption,
   lingerOption,
   ownerOption,
@@ -50,6 +51,7 @@ export interface RunFlags extends ConnectionFlags, ModeFlags, OnceFlags, HoldLim
   readonly minHold: number
   readonly grace?: number
   readonly linger: number
+  readonly forwardReload: boolean
   readonly owner?: string
   readonly conflictCode: number
 }
@@ -77,6 +79,7 @@ export function addRun(program: Command): void {
     .addOption(minHoldOption())
     .addOption(graceOption())
     .addOption(lingerOption('10s'))
+    .addOption(forwardReloadOption())
     .addOption(ownerOption())
     .addOption(
       new Option('--conflict-code <code>', 'exit code when another client holds the lock')
@@ -186,6 +189,7 @@ async function run(cluster: Cluster, name: string, command: readonly string[], f
     ttlMs: Math.min(flags.ttl, maxHold),
     graceMs: flags.grace,
     lingerMs: flags.linger,
+    forwardsReload: flags.forwardReload,
     output,
   })
   const client = cluster.openClient({ ttlMs: flags.ttl, owner: flags.owner })

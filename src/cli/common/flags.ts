@@ -140,6 +140,13 @@ export function lingerOption(byDefault: string): Option {
     .argParser(durationOrForever)
 }
 
+export function forwardReloadOption(): Option {
+  return new Option(
+    '--forward-reload',
+    'if the command handles SIGHUP, SIGUSR1 or SIGUSR2, also send that signal to its descendants that handle it',
+  ).default(false)
+}
+
 export function pollOption(): Option {
   return intervalOption('polling interval for older nodes that do not stream events')
 }

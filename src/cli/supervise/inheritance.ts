@@ -1,7 +1,7 @@
 // Reconstructs what this process inherited and its command should inherit in turn. At startup, Node.js marks inherited
 // file descriptors as close-on-exec and resets ignored signals. This module must be loaded before the CLI opens a file
 // or a connection, which would look inherited.
-import { constants, openSync } from 'node:fs'
+import { constants } from 'node:fs'
 import { basename } from 'node:path'
 import { isatty } from 'node:tty'
 import { ProcFs } from './procfs.ts'
@@ -40,22 +40,5 @@ function isAnonymous(target: string): boolean {
 }
 
 function stdioOf(fds: readonly number[]): (number | 'ignore')[] {
-  const stdio = Array.from({ length: Math.max(2, ...fds) + 1 }, (_, fd) =>
-    fd <= 2 || fds.includes(fd) ? fd : 'ignore',
-  )
-  return stdio.with(0, markedStdin())
-}
-
-/**
- * If stdin is /dev/null, opens it again for appending. That has no effect on the command, but tells its stdin from the
- * /dev/null that a shell gives to a program in the background (reload.ts).
- */
-function markedStdin(): number {
-  const stdin = descriptors.find(({ fd }) => fd === 0)
-  if (stdin?.target !== '/dev/null' || (stdin.mode & constants.S_IRUSR) === 0) return 0
-  try {
-    return openSync('/dev/null', constants.O_RDWR | constants.O_APPEND)
-  } catch {
-    return 0
-  }
+  return Array.from({ length: Math.max(2, ...fds) + 1 }, (_, fd) => (fd <= 2 || fds.includes(fd) ? fd : 'ignore'))
 }

@@ -150,16 +150,6 @@ export class ProcessTree {
     return before.filter((member) => !this.#known.has(member.pid) && this.#reread(member)?.isDead === false)
   }
 
-  /** Returns the file name of a member's executable, or null if it is unknown. */
-  executableOf(pid: number): string | null {
-    return this.#processes?.executableOf(pid) ?? null
-  }
-
-  /** As in `ProcFs`. */
-  stdinOf(pid: number): string | null {
-    return this.#processes?.stdinOf(pid) ?? null
-  }
-
   /** Whether the member runs under a nested `holdfast run`, which forwards signals to it. */
   isNested({ pid }: Member): boolean {
     const found = this.#known.get(pid)

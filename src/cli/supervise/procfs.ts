@@ -1,6 +1,5 @@
 // Reads process information from Linux's /proc (see proc(5)). Reads are not atomic: processes start and exit meanwhile.
-import { closeSync, constants, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
-import { basename } from 'node:path'
+import { closeSync, lstatSync, openSync, readdirSync, readFileSync, readlinkSync, readSync } from 'node:fs'
 
 /** The bits `PF_EXITING` and `PF_KTHREAD` in the flags field of /proc/PID/stat. */
 const exitingFlag = 0x00000004
@@ -90,20 +89,6 @@ export class ProcFs {
   childrenOf(pid: number): readonly number[] {
     const threads = orNull(() => readdirSync(`${this.#directory}/${pid}/task`)) ?? []
     return threads.flatMap((id) => this.#text(`${pid}/task/${id}/children`).match(/\d+/g) ?? []).map(Number)
-  }
-
-  /** Returns the file name of the process's executable, which for a script is its interpreter, or null. */
-  executableOf(pid: number): string | null {
-    // The kernel appends this text once an upgrade has replaced the file.
-    return orNull(() => basename(readlinkSync(`${this.#directory}/${pid}/exe`)).replace(/ \(deleted\)$/, ''))
-  }
-
-  /** Names the stdin of a process by its file and its append flag (see inheritance.ts). Returns null if it cannot be read. */
-  stdinOf(pid: number): string | null {
-    return orNull(() => {
-      const [, flags = '0'] = /^flags:\s*(\d+)/m.exec(readFileSync(`${this.#directory}/${pid}/fdinfo/0`, 'utf8')) ?? []
-      return `${Number.parseInt(flags, 8) & constants.O_APPEND} ${readlinkSync(`${this.#directory}/${pid}/fd/0`)}`
-    })
   }
 
   /** Returns all pids except our own, highest first: those are usually the newest processes and the first to exit. */

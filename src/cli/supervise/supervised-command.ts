@@ -4,6 +4,7 @@
 // deadline. The watchdog enforces this if this process cannot. Processes that the command leaves behind get some time to
 // finish, and are then terminated too, so that none runs once the lock is free.
 import { once } from 'node:events'
+import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildProcess } from 'node:child_process'
 import { clusterOfLock, elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
@@ -25,7 +26,6 @@ import {
   trackEveryMs,
 } from './process-tree.ts'
 import type { Leader, Member } from './process-tree.ts'
-import { catches, planReload } from './reload.ts'
 import { signalCode } from './signals.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
 
@@ -35,7 +35,11 @@ export interface CommandOptions extends LaunchOptions {
   readonly graceMs: number
   /** How long leftover processes may keep running after the command has exited by itself. */
   readonly lingerMs: number
+  /** Whether a reload signal also goes to the descendants that handle it, and not only to the main process. */
+  readonly forwardsReload: boolean
   readonly warn: (message: string) => void
+  /** Reports something that needs no action. Cron mails any output, so this is shown only at a terminal. */
+  readonly inform: (message: string) => void
   readonly watchdog: WatchdogLink
 }
 
@@ -57,6 +61,8 @@ const quietLingerMs = 1000
 const quietKillingMs = 2000
 const slowScanEveryMs = 200
 const namesMax = 10
+/** Servers use these signals to reload or to reopen their logs. By default, they end a process. */
+const reloadSignals: readonly NodeJS.Signals[] = ['SIGHUP', 'SIGUSR1', 'SIGUSR2']
 
 /** Starts the command, and resolves before any signal handler can run. Rejects if it cannot be spawned. */
 export async function startSupervised(options: CommandOptions): Promise<SupervisedCommand> {
@@ -181,15 +187,28 @@ export class SupervisedCommand {
     for (const member of all)
       if (signal === 'SIGTERM' || (signal === 'SIGINT' && catches(member, signal))) this.#stopping.add(member.pid)
     const due = all.filter((member) => member.group !== shared || !(hasReachedGroup || this.#tree.isNested(member)))
-    const executableOf = (pid: number): string | null => this.#tree.executableOf(pid)
-    const stdinOf = (pid: number): string | null => this.#tree.stdinOf(pid)
-    const reload = planReload(signal, { members: due, mainPid: this.#leader.pid, executableOf, stdinOf })
-    if (reload === null) return this.#tree.signal(due, signal)
-    for (const { pid } of reload.recipients) sendSignal(pid, signal)
-    if (reload.doubtful.length > 0)
-      this.#options.warn(
-        `forwarded ${signal} to the command, but not to processes that it might harm: ${namesOf(reload.doubtful)}. If one of them needs it, start it with exec`,
-      )
+    const main = due.find(({ pid }) => pid === this.#leader.pid)
+    if (main !== undefined && reloadSignals.includes(signal) && mayCatch(main, signal)) this.#reload(main, due, signal)
+    else this.#tree.signal(due, signal)
+  }
+
+  /**
+   * A handler in a descendant may reload, or may clean up and exit, and nothing tells which. Killing work is worse than
+   * missing a reload, so only the main process gets the signal unless the user asks for more.
+   */
+  #reload(main: Member, members: readonly Member[], signal: NodeJS.Signals): void {
+    const { forwardsReload, warn } = this.#options
+    const others = members.filter((member) => member !== main && mayCatch(member, signal))
+    const forwarded = others.filter((member) => forwardsReload && catches(member, signal))
+    for (const { pid } of [main, ...forwarded]) sendSignal(pid, signal)
+    const withheld = others.filter((member) => !forwarded.includes(member))
+    if (withheld.length === 0) return
+    const advice = withheld.every(({ isHidden }) => isHidden)
+      ? '/proc hides their handlers, so the command must pass the signal on'
+      : 'Use --forward-reload if they need it and the command does not pass it on'
+    warn(
+      `sent ${signal} to the command, but not to these processes, which it might end: ${namesOf(withheld)}. ${advice}`,
+    )
   }
 
   readonly #check = (): void => {
@@ -249,15 +268,15 @@ export class SupervisedCommand {
 
   /** Lets leftover processes finish under the lock, such as the compressor in `tee >(xz >file)`. */
   async #linger(): Promise<void> {
-    const { lingerMs, warn } = this.#options
+    const { lingerMs, inform } = this.#options
     const daemons = this.#tree.disownDaemons()
-    if (daemons.length > 0) warn(`the command left daemons that keep running without the lock: ${namesOf(daemons)}`)
+    if (daemons.length > 0) inform(`the command left daemons that keep running without the lock: ${namesOf(daemons)}`)
     this.#stopping.clear()
     const limit = lingerMs === Infinity ? 'until they exit' : `for up to ${durationText(lingerMs)}`
     await this.#waitWhile((waitedMs) => waitedMs < lingerMs && !this.isLosingLock && !this.#isInterrupted, {
       afterMs: quietLingerMs,
       report: (names) =>
-        warn(`waiting for leftover processes: ${names}. They keep the lock ${limit}; --linger 0 stops them at once`),
+        inform(`waiting for leftover processes: ${names}. They keep the lock ${limit}; --linger 0 stops them at once`),
     })
   }
 
@@ -316,6 +335,14 @@ export class SupervisedCommand {
         `sent ${signal} to leftover processes, whose work may be incomplete (see --linger): ${namesOf(members)}`,
       )
   }
+}
+
+function catches({ caughtSignals }: Member, signal: NodeJS.Signals): boolean {
+  return (caughtSignals & (1 << (constants.signals[signal] - 1))) !== 0
+}
+
+function mayCatch(member: Member, signal: NodeJS.Signals): boolean {
+  return member.isHidden || catches(member, signal)
 }
 
 function namesOf(members: readonly Member[]): string {

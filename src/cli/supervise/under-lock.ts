@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { isatty } from 'node:tty'
 import { reportOf } from '../../client/internal.ts'
 import type { AttemptReport, ClientLock, StopRequest } from '../../client/internal.ts'
 import { defaultGraceMs, graceMaxMs } from './deadline.ts'
@@ -23,6 +24,7 @@ export interface PreparedCommand {
   readonly command: readonly string[]
   readonly graceMs: number
   readonly lingerMs: number
+  readonly forwardsReload: boolean
   readonly mark: string
   readonly watchdog: WatchdogLink
 }
@@ -66,9 +68,10 @@ export async function prepare(options: {
   readonly ttlMs: number
   readonly graceMs: number | undefined
   readonly lingerMs: number
+  readonly forwardsReload: boolean
   readonly output: Output
 }): Promise<PreparedCommand> {
-  const { command, output, ttlMs, lingerMs, graceMs = defaultGraceMs(ttlMs) } = options
+  const { command, output, ttlMs, lingerMs, forwardsReload, graceMs = defaultGraceMs(ttlMs) } = options
   if (graceMs > graceMaxMs(ttlMs))
     throw new Failure(
       'usage',
@@ -81,6 +84,7 @@ export async function prepare(options: {
       command,
       graceMs,
       lingerMs,
+      forwardsReload,
       mark,
       watchdog: await WatchdogLink.start(mark, (message) => output.remark(message)),
     }
@@ -129,12 +133,13 @@ export async function runUnderLock({
     return { kind: 'lost', isUnstarted: true }
   }
   const warn = (message: string): void => output.remark(message)
+  const inform = isatty(2) ? warn : (): void => {}
   using _zombies = warnOfZombies(warn)
   const sharedSession = terminalSession()
   if (sharedSession !== null) signals.restoreJobControl()
   let supervised: SupervisedCommand
   try {
-    supervised = await startSupervised({ ...prepared, lock, sharedSession, warn })
+    supervised = await startSupervised({ ...prepared, lock, sharedSession, warn, inform })
   } catch (error) {
     prepared.watchdog.done()
     await release(lock, reportOf(`the command could not be started: ${String(error)}`, null), output)

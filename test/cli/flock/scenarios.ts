@@ -101,9 +101,9 @@ export const scenarios: readonly Scenario[] = [
     only: inBash,
   },
   {
-    title: 'an output filter finishes before the next holder starts',
-    script: `lock a bash -c 'seq 1000 | tee >({ cat; sleep 0.3; } | gzip >dump.gz) >/dev/null' 2>err
-      grep -v 'waiting for leftover processes' err
+    title: 'an output filter finishes before the next holder starts, without a message for cron to mail',
+    script: `lock a bash -c 'seq 1000 | tee >({ cat; sleep 1.5; } | gzip >dump.gz) >/dev/null' 2>err
+      cat err
       lock a gzip -dc dump.gz | wc -l`,
     outcome: '1000, exit 0',
     only: inBash,

@@ -81,13 +81,14 @@ export const corrections: readonly Correction[] = [
     changes: [
       'python # a server reloads | output.keepsWorker: false -> true',
       'python # a server behind a wrapper reloads | output.keepsWorker: false -> true',
+      'python # a server behind a wrapper reloads | output.reloads: true -> false',
     ],
   },
   {
-    releases: ['0.5.0'],
+    releases: ['0.6.0'],
     scenario: 'processes',
-    reason: 'A wrapper script that trapped a reload signal kept it from its server.',
-    changes: ['python # a server behind a wrapper reloads | output.reloads: false -> true'],
+    reason: 'A reload signal also went to the programs of a script, and ended those whose handler only cleans up.',
+    changes: ['python # a server behind a wrapper reloads | output.reloads: true -> false'],
   },
   {
     releases: ['0.4.0'],
