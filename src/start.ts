@@ -30,7 +30,8 @@ import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
 import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
 import type { Config } from './server/config.ts'
-import { explainDiskFailure, handleDeletion } from './server/deleted-data.ts'
+import { deletionBehind, handleDeletion, rejectMarker } from './server/deleted-data.ts'
+import type { Deletion } from './server/deleted-data.ts'
 import { exitCodes } from './server/exit-codes.ts'
 import type { ExitReason } from './server/exit-codes.ts'
 import { usage } from './server/flags.ts'
@@ -133,6 +134,7 @@ async function assemble(): Promise<Process> {
   for (const warning of [...config.warnings, ...unknownVariableWarnings(process.env)]) log.warn(warning)
   const memory = createMemory(tableBytes(config))
   const clientsMax = Math.min(connectionsMaxByFiles(), connectionsMaxByMemory({ usesTls: config.httpTls !== null }))
+  rejectMarker(config)
   const bootstrapStore = new BootstrapFile(join(config.dataDirectory, 'founding'))
   // The backup is read before anything is written, so that a wrong file leaves the data directory unchanged.
   const record = bootstrapStore.read()
@@ -160,7 +162,10 @@ async function assemble(): Promise<Process> {
   const host = createProcessHost({
     expectRecords,
     report: (report) => writeReport(log, report),
-    fatal: (failure) => exitWithFailure(explainDiskFailure(config, failure)),
+    fatal: (failure) => {
+      const deletion = deletionBehind(config, failure)
+      return deletion === null ? exitWithFailure(failure) : exitAfterDeletion(config, log, deletion)
+    },
   })
   const volume = createVolume(config.dataDirectory)
   const tlsPorts = [httpTls, peerTls].filter((port) => port !== null)
@@ -338,7 +343,7 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
 function observerOf(database: 'log' | 'state', config: Config, log: Log): DirectoryObserver {
   return {
     otherFiles: database === 'log' ? [join(config.dataDirectory, 'founding')] : [],
-    deleted: (finding) => exitWithFailure(handleDeletion(config, database, finding)),
+    deleted: (finding) => exitAfterDeletion(config, log, { database, finding }),
     warn: (message) => log.warn(message),
   }
 }
@@ -452,6 +457,15 @@ function stopNode({ log, node, server, redis, wire }: Process): void {
       process.exit(0)
     }, exitWithError)
   })
+}
+
+function exitAfterDeletion(config: Config, log: Log, deletion: Deletion): never {
+  log.error(deletion.finding)
+  const isStopping = stoppingSince > -Infinity || safeStop !== null
+  // No handler can run while the node waits for the deletion to finish. Without one, a request to stop ends the process
+  // during that wait, before it leaves a marker.
+  for (const signal of ['SIGTERM', 'SIGINT']) process.removeAllListeners(signal)
+  exitWithFailure(handleDeletion(config, deletion, { isStopping }))
 }
 
 function exitWithFailure({ code, message, advice }: Failure): never {

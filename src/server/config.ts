@@ -58,6 +58,8 @@ export interface Config {
   readonly restore: string | null
   readonly restorePolicy: RestorePolicy
   readonly noBootstrap: boolean
+  /** Whether deleting the data is meant to reset the node. */
+  readonly isDisposable: boolean
   /** Whether SIGTERM waits until the cluster keeps its quorum without this node. */
   readonly safeStop: boolean
   readonly fullStopAfterMs: number
@@ -152,6 +154,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     restorePolicy: readRestorePolicy(text),
     compaction: readCompaction(text),
     noBootstrap: parseSwitch(bootstrapFlag, text(bootstrapFlag, 'false')),
+    isDisposable: parseSwitch('disposable', text('disposable', 'false')),
     safeStop: parseSwitch('safe-stop', text('safe-stop', 'false')),
     fullStopAfterMs: parseFullStop(text('full-stop-after-ms', '120000')),
     logLevel: parseEnum('log-level', text('log-level', 'info'), logLevels),

@@ -47,6 +47,13 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       byDefault: 'false',
     },
     {
+      flag: 'disposable',
+      variable: 'HOLDFAST_DISPOSABLE',
+      value: null,
+      meaning: 'for development and tests: if the data is deleted while the node runs, let its next start begin afresh',
+      byDefault: 'false',
+    },
+    {
       flag: 'restore',
       variable: 'HOLDFAST_RESTORE',
       value: 'file',

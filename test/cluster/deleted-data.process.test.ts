@@ -1,7 +1,8 @@
 // Deletes the data of a running node. storage/directory-watcher.test.ts tests which changes count as a loss.
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
@@ -9,14 +10,47 @@ import { ProcessCluster } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
 
-t.test('a node whose directory is deleted acknowledges nothing, and leaves no directory that looks new', async (t) => {
-  const node = (await ProcessCluster.start(t, 1)).node('n1')
+/** Starts a single node whose data directory has a parent of its own, and deletes that parent. */
+async function startAndDelete(t: Test, flags: Record<string, string> = {}) {
+  const cluster = await ProcessCluster.prepare(t, 1)
+  const [node, parent] = [cluster.node('n1'), join(cluster.directory, 'parent')]
+  const data = join(parent, 'n1')
+  const start = (): void => node.start({ data, ...flags })
+  start()
+  await node.ready()
   // A stall of this process must not look like the end of the deletion.
   node.signal('SIGSTOP')
-  rmSync(node.directory, { recursive: true })
+  rmSync(parent, { recursive: true })
+  const write = () => call(lockUrl(node.url, 'a', 'acquire'), { body: {} })
+  return { node, parent, data, start, write }
+}
+
+t.test('a node whose data is deleted acknowledges nothing, and its marker says how to start over', async (t) => {
+  const { node, data, start, write } = await startAndDelete(t)
   node.signal('SIGCONT')
-  await t.rejects(call(lockUrl(node.url, 'a', 'acquire'), { body: {} }))
+  await t.rejects(write())
   t.equal(await node.exited(), exitCodes.damaged.code)
   t.match(node.log, /holdfast: damaged: .* was deleted .*has lost acknowledged writes.*recover from quorum loss/)
-  await t.rejects(openLevelLogStore(join(node.directory, 'log')), { name: 'DamagedError' })
+  await t.rejects(openLevelLogStore(join(data, 'log')), { name: 'DamagedError' }, 'earlier releases stop too')
+  start()
+  t.equal(await node.exited(), exitCodes.damaged.code)
+  t.match(node.log, /found the marker .*: node n1 stopped at 20.* To start over on purpose, delete \S+n1 again/)
+  rmSync(data, { recursive: true })
+  start()
+  await node.ready()
+})
+
+t.test('a disposable node leaves nothing in place of its deleted data', async (t) => {
+  const { node, parent, write } = await startAndDelete(t, { disposable: 'true' })
+  node.signal('SIGCONT')
+  await t.rejects(write())
+  t.same([await node.exited(), existsSync(parent)], [exitCodes.damaged.code, false])
+})
+
+t.test('a node that was asked to stop leaves nothing in place of its deleted data', async (t) => {
+  const { node, parent } = await startAndDelete(t)
+  node.signal('SIGTERM')
+  node.signal('SIGCONT')
+  await node.exited()
+  t.notOk(existsSync(parent))
 })

@@ -23,6 +23,7 @@ t.test('an id and the members are enough, and everything else has a default', (t
     logLevel: 'info',
     logFormat: 'json',
     noBootstrap: false,
+    isDisposable: false,
     safeStop: false,
     fullStopAfterMs: 120_000,
   })

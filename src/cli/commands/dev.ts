@@ -61,7 +61,7 @@ async function dev({ port, data, redis }: DevFlags): Promise<never> {
   // A single node has no peers, so any free port will do as its peer port.
   const peers = `${host}:${await portIfFree(0)}`
   if (data === defaultDataDirectory) hideFromGit()
-  const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data]
+  const node = ['--id', 'dev', '--members', `dev=${peers}`, '--peer-listen', peers, '--data', data, '--disposable']
   if (redis !== undefined) node.push('--redis', `${host}:${redis}`)
   const level = process.env['HOLDFAST_LOG_LEVEL'] || 'warn'
   await startNode([...node, '--http', `${host}:${port}`, '--http-url', url, '--log-level', level])
