@@ -16,7 +16,6 @@ import { aborted, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Platform } from './platform.ts'
-import type { IdleMonitor } from '../shared/idle-monitor.ts'
 import { sleep } from '../shared/stop-signal.ts'
 import type { Check } from './shapes.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
@@ -47,8 +46,6 @@ export interface CallDeps {
   readonly endpoints: Endpoints
   readonly health?: OutageReporter
   readonly monitor?: NodeMonitor
-  /** It is absent for calls that do not count as use of the client. */
-  readonly idle?: IdleMonitor | undefined
 }
 
 export interface CallSettings {
@@ -177,7 +174,6 @@ export class RetryingCall {
       timeoutMs: this.#attemptMs({ waitMs, leftMs: timeoutMs - passedMs, responseMaxMs }),
     })
     const { shorten } = attempt
-    this.#deps.idle?.beginRequest()
     try {
       const response = await environment.exchange({
         endpoint,
@@ -205,7 +201,6 @@ export class RetryingCall {
       return this.#onFailure(endpoint, watch === null ? error : whyEnded(error, signal))
     } finally {
       watch?.end(isServed)
-      this.#deps.idle?.endRequest()
     }
   }
 

@@ -6,7 +6,7 @@
 // replaced. It stays open for its pending calls, and is used again if it responds before its replacement has opened.
 import { elapsedMs, systemClock, systemTimers } from '../shared/clock.ts'
 import type { Instant, Time } from '../shared/clock.ts'
-import { Addresses, avoidNodeOf, closeIdleSockets, wasEstablished } from './connections.ts'
+import { Addresses, avoidNodeOf, wasEstablished } from './connections.ts'
 import type { ExchangeCallbacks, QueuedExchange, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
@@ -84,11 +84,6 @@ export class Transport {
 
   close(): void {
     this.#connection?.destroy()
-  }
-
-  closeIdle(): void {
-    this.#connection?.drain()
-    closeIdleSockets(this.#address.agent)
   }
 
   #sendPlain(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
@@ -269,11 +264,6 @@ export class Transports {
   exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
     const transport = this.#transportTo(request.endpoint)
     return new Promise((response, fail) => transport.exchange(request, { response, fail }))
-  }
-
-  /** Closes the connections that are not in use. Pending calls and streams continue, and later calls open new ones. */
-  closeIdle(): void {
-    for (const transport of this.#transports.values()) transport.closeIdle()
   }
 
   /** Closes all connections. */

@@ -68,22 +68,6 @@ export function isMaxHoldSpent(context: ClientContext, { sentAt, maxValidForMs }
   return maxValidForMs !== undefined && !hasUsableValidity(context, { sentAt, validForMs: maxValidForMs, ttlMs })
 }
 
-/**
- * Runs a call that may be granted a lease. If the client has stopped its renewal thread, the call starts only once a new
- * one runs, so the restart takes no time from the TTL. The client is busy during the call, and so keeps that thread.
- */
-export function runForLease<Result>(
-  { scope, leases, idle, options: defaults }: ClientContext,
-  { signal: caller, timeoutMs = defaults.timeoutMs }: Nested<OperationOptions>,
-  call: (signal: StopSignal) => Promise<Result>,
-): Promise<Result> {
-  return scope.run(caller, (signal) => {
-    idle?.recordUse()
-    const restart = leases.restartRenewer({ signal, timeoutMs })
-    return restart === null ? call(signal) : restart.then(() => call(signal))
-  })
-}
-
 /** Acquires a lock with its own TTL and no session. */
 export function acquireWithoutSession(
   context: ClientContext,
@@ -108,12 +92,12 @@ function acquireGrant<Taken>(
   given: InternalAcquireOptions,
   handOver: (locks: HeldLocks) => Taken,
 ): Promise<Taken> {
-  const { operations, resources, options: defaults } = context
+  const { operations, resources, scope, options: defaults } = context
   const options = withHoldingDefaults(given, defaults)
   const { onLost = defaults.onLost, timeoutMs } = options
   const ttlMs = ttlWithin(options.ttlMs ?? defaults.ttlMs, options)
-  return runForLease(context, options, async (signal) => {
-    const wait = new WaitBudget(context, options)
+  const wait = new WaitBudget(context, options)
+  return scope.run(options.signal, async (signal) => {
     for (;;) {
       const granted = await sendAcquire(context, options, { lock: name, ttlMs, waitMs: wait.leftMs, signal })
       let validity: Validity | null = signal.aborted ? null : granted
@@ -221,9 +205,9 @@ export function adoptLock(
   context: ClientContext,
   { name, token, options }: { readonly name: string; readonly token: number; readonly options: AdoptOptions },
 ): Promise<HeldLock> {
-  const { operations, options: defaults } = context
+  const { operations, scope, options: defaults } = context
   const { ttlMs = defaults.ttlMs, onLost = defaults.onLost, timeoutMs } = options
-  return runForLease(context, options, async (signal) => {
+  return scope.run(options.signal, async (signal) => {
     const { cluster, ...validity } = await operations.renewLock({ lock: name, token, ttlMs, signal, timeoutMs })
     const holder = await operations.holder(name, token, { signal, timeoutMs, cluster })
     if (holder === null || !hasUsableValidity(context, { ...validity, ttlMs })) throw lateGrantError(name, token)

@@ -1,7 +1,6 @@
 // The state that all locks, sessions and elections of one client share: its environment, the resources that it must
 // release when it closes, and the locks that it holds.
 import { TransientMap } from '../../base/transient.ts'
-import type { IdleMonitor, MonitoredClient } from '../shared/idle-monitor.ts'
 import type { OpenResources } from '../shared/open-resources.ts'
 import type { Platform } from '../calls/platform.ts'
 import type { LeaseManager, RenewalOptions } from '../renewal/lease-manager.ts'
@@ -16,7 +15,6 @@ export interface ClientContext {
   readonly options: ResolvedOptions
   readonly operations: Operations
   readonly leases: LeaseManager
-  readonly idle: IdleMonitor | undefined
   readonly resources: OpenResources
   readonly ownLocks: OwnLocks
   /** The client's own scope, which ends when the client is closed. */
@@ -29,8 +27,6 @@ export interface Environment extends Platform {
   wallClock(): number
   /** Creates the lease manager. In production it renews leases in a worker thread. */
   createLeaseManager(options: RenewalOptions): LeaseManager
-  /** Creates the monitor that releases the thread and the connections of an idle client, until `close` is called. */
-  createIdleMonitor?(client: MonitoredClient): IdleMonitor
   /** Closes idle connections. No exchange may be started afterward. */
   close(): void
 }

@@ -1,9 +1,6 @@
 // Tracks leases on the user's thread while the renewer (renewer.ts) renews them in another. The manager knows each
 // lease's deadline and notifies the holder when a lease is lost. It always processes the renewer's pending messages
 // before it declares a loss, because after a blocked event loop there may be renewals that it has not seen yet.
-//
-// An idle client stops its renewer. Only this thread decides that, while it has no lease, and it drops the link in the
-// same step. A later lease therefore always goes to a new renewer, even if the previous one is still ending.
 import { TransientMap } from '../../base/transient.ts'
 import type { RenewalHint } from '../calls/mux-connection.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -11,13 +8,11 @@ import { killTime, laterOf, leftMs, marginMs, suspensionCheckMs, wasSuspended } 
 import type { Clock, Instant, Period, Timer } from '../shared/clock.ts'
 import { howEnded, lockLost, lostExitCode } from '../shared/errors.ts'
 import type { HoldfastError } from '../shared/errors.ts'
-import { listenTo } from '../shared/stop-signal.ts'
-import type { StopSignal } from '../shared/stop-signal.ts'
 import type { OnLost, Trouble } from '../shared/types.ts'
 import type { FromRenewer, LeaseName, LeaseRenewal, LeaseToRenew, LossReason, ToRenewer } from './messages.ts'
 
 export interface RenewalOptions {
-  /** The endpoints to renew at. This property is read whenever a renewer starts. */
+  /** The endpoints to renew at. This property is read when the first lease is held. */
   readonly endpoints: readonly string[]
   /** The cluster ID, if a response has reported it. It is read together with `endpoints`. */
   readonly cluster?: string | null
@@ -72,23 +67,8 @@ export interface LeaseHandle {
   letExpire(): void
 }
 
-/** What ends the wait for a restart early. The renewer continues to start. */
-export interface RestartLimits {
-  readonly signal: StopSignal
-  readonly timeoutMs: number
-}
-
 export interface LeaseManager {
-  /** Whether no lease is held or left to expire. */
-  readonly isIdle: boolean
   hold(lease: Lease): LeaseHandle
-  /** Stops the renewer, unless it has a lease or may still have to kill the process. */
-  stopRenewer(): void
-  /**
-   * Replaces a renewer that has stopped, and resolves when the new one no longer depends on this thread. Returns null if
-   * there is nothing to wait for. The first renewer starts with the first lease.
-   */
-  restartRenewer(limits: RestartLimits): Promise<void> | null
   /** Reports that the endpoints now belong to another cluster, which loses all leases. */
   moveTo(cluster: string): void
   /** Passes the cluster's members to the renewer. */
@@ -110,8 +90,6 @@ export interface RenewerLink {
 }
 
 export interface LinkEvents {
-  /** The renewer has loaded its code and reads its messages. */
-  started(): void
   received(message: FromRenewer): void
   /** The renewer has crashed, exited or stopped responding. */
   crashed(): void
@@ -149,7 +127,7 @@ export class RenewingLeaseManager implements LeaseManager {
   readonly #deps: LeaseManagerDeps
   /** The latest member list, for a renewer that starts later. */
   #members: string | null = null
-  /** Null until the first lease is held, and while the renewer is down or stopped. */
+  /** Null until the first lease is held, and while the renewer is down. */
   #link: RenewerLink | null = null
   readonly #held = new TransientMap<number, ManagedLease>()
   /** Leases that were left to expire. Both threads enforce their deadlines, because either may be blocked. */
@@ -169,10 +147,6 @@ export class RenewingLeaseManager implements LeaseManager {
   #awakeSince: Instant
   #reconnects = 0
   #stage: 'idle' | 'connected' | 'broken' | 'closed' = 'idle'
-  /** Set from `restartRenewer` until a renewer has started. */
-  #isRestarting = false
-  /** The callbacks that end the waits of `restartRenewer`. */
-  readonly #restartWaiters = new Set<() => void>()
   #isClosing = false
   /** Set once a lease is lost whose `onLost` ends the process. */
   #mustEndProcess = false
@@ -182,10 +156,6 @@ export class RenewingLeaseManager implements LeaseManager {
     this.#awakeSince = deps.clock.now()
   }
 
-  get isIdle(): boolean {
-    return this.#held.size === 0 && this.#expiring.size === 0
-  }
-
   hold(lease: Lease): LeaseHandle {
     const { sentAt, validForMs, before } = lease
     const id = ++this.#lastId
@@ -193,7 +163,7 @@ export class RenewingLeaseManager implements LeaseManager {
     const granted = { from: sentAt, ms: validForMs }
     const valid = before === undefined ? granted : laterOf(granted, before, now)
     const held: ManagedLease = { id, lease, valid }
-    if (this.isIdle) this.#awakeSince = now
+    if (this.#isIdle) this.#awakeSince = now
     if (this.#stage === 'idle') this.#connect()
     this.#held.set(id, held)
     this.#sendToRenewer(held)
@@ -212,34 +182,6 @@ export class RenewingLeaseManager implements LeaseManager {
       },
       letExpire: () => this.#letExpire(held),
     }
-  }
-
-  stopRenewer(): void {
-    if (this.#stage !== 'connected' || this.#needsRenewer || this.#mustEndProcess) return
-    const link = this.#link
-    this.#stage = 'idle'
-    this.#link = null
-    void link?.close()
-  }
-
-  restartRenewer({ signal, timeoutMs }: RestartLimits): Promise<void> | null {
-    if (this.#stage === 'idle' && this.#lastId > 0) {
-      this.#isRestarting = true
-      this.#connect()
-    }
-    if (!this.#isRestarting) return null
-    return new Promise((resolve) => {
-      const end = (): void => {
-        this.#restartWaiters.delete(end)
-        timer.cancel()
-        leave()
-        resolve()
-      }
-      // The timer also keeps the process alive for the waiting call, which the starting thread does not.
-      const timer = this.#deps.setTimer(timeoutMs, end)
-      const leave = listenTo(signal, end)
-      this.#restartWaiters.add(end)
-    })
   }
 
   moveTo(cluster: string): void {
@@ -278,10 +220,6 @@ export class RenewingLeaseManager implements LeaseManager {
   #connect(): void {
     this.#stage = 'connected'
     this.#link = this.#deps.connect({
-      started: () => {
-        this.#isRestarting = false
-        for (const end of this.#restartWaiters) end()
-      },
       received: (message) => this.#onMessage(message),
       crashed: () => this.#reconnect(),
     })
@@ -295,18 +233,18 @@ export class RenewingLeaseManager implements LeaseManager {
     if (this.#stage !== 'connected') return
     this.#link = null
     this.#stage = 'idle'
-    if (!this.#needsRenewer) return
+    if (this.#isIdle) return
     this.#stage = 'broken'
     const begin = (): void => {
       if (this.#stage !== 'broken') return
       this.#stage = 'idle'
-      if (this.#needsRenewer) this.#connect()
+      if (!this.#isIdle) this.#connect()
     }
     this.#deps.setTimer(backoffMs(reconnectBackoff, this.#reconnects++), begin)
   }
 
-  get #needsRenewer(): boolean {
-    return !this.isIdle || this.#restartWaiters.size > 0
+  get #isIdle(): boolean {
+    return this.#held.size === 0 && this.#expiring.size === 0
   }
 
   #sendToRenewer({ id, lease: { what, ttlMs, onLost, isFixed }, valid }: ManagedLease): void {
@@ -389,7 +327,7 @@ export class RenewingLeaseManager implements LeaseManager {
       else this.#endsAtMs = now.monotonicMs
     } finally {
       // Reschedule even if a `lost` callback threw, so that the other leases are still checked.
-      if (!this.isIdle) this.#scheduleCheck(now)
+      if (!this.#isIdle) this.#scheduleCheck(now)
     }
   }
 

@@ -57,10 +57,10 @@ interface TrustFunctions {
 }
 
 /**
- * Captures this thread's settings. The long list of CA certificates is included only if `isSecure` says that TLS is
- * used.
+ * Captures this thread's settings. The default CA certificates are included only if the client uses them, because Node.js
+ * does not free their copy of about 1 MiB when a thread ends.
  */
-export function networkSettings({ isSecure }: { readonly isSecure: boolean }): NetworkSettings {
+export function networkSettings({ usesDefaultTrust }: { readonly usesDefaultTrust: boolean }): NetworkSettings {
   const trust: typeof tls & TrustFunctions = tls
   const canSet = trust.setDefaultCACertificates !== undefined
   return {
@@ -69,7 +69,7 @@ export function networkSettings({ isSecure }: { readonly isSecure: boolean }): N
     ciphers: tls.DEFAULT_CIPHERS,
     addressOrder: dns.getDefaultResultOrder(),
     triesAllAddresses: net.getDefaultAutoSelectFamily(),
-    caCertificates: isSecure && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
+    caCertificates: usesDefaultTrust && canSet ? (trust.getCACertificates?.('default') ?? null) : null,
   }
 }
 

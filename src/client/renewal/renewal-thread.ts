@@ -2,7 +2,6 @@
 // renewals. The thread starts with the first lease and does not depend on this thread's event loop to start. If it
 // crashes (for example, out of memory) or stops reading its messages, a new one takes over all leases. If no thread can
 // be started (its file is gone, or Node.js may not create threads), the current thread renews the leases.
-// The thread of an idle client ends, and the next call for a lease starts another.
 import { existsSync, realpathSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
@@ -36,10 +35,7 @@ export interface WorkerData extends ThreadOptions {
 }
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
-  const programs = threadPrograms()
-  /** The sources that have not failed, in the order in which they are tried. */
-  let sources = [...programs]
-  let hasEverStarted = false
+  const sources = threadPrograms()
   const failedToStart = (error: unknown): void => {
     sources.shift()
     if (sources.length > 0) return
@@ -48,39 +44,18 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
       `no thread could be started to renew locks (${why}): the current thread renews them, and loses them if it is blocked`,
     )
   }
-  let replacements = 0
-  const open = (events: LinkEvents): RenewerLink => {
+  let replacements = -1
+  const connect = (events: LinkEvents): RenewerLink => {
     const options = { credentials, ...renewal }
-    const threadEvents: ThreadEvents = {
-      ...events,
-      failedToStart,
-      started: () => {
-        hasEverStarted = true
-        events.started()
-      },
-      crashed: () => {
-        replacements++
-        events.crashed()
-      },
-    }
+    replacements++
     for (let [source] = sources; source !== undefined; [source] = sources) {
       try {
-        return connectToThread({ source, replacements }, options, threadEvents)
+        return connectToThread({ source, replacements }, options, { ...events, failedToStart })
       } catch (error) {
         failedToStart(error)
       }
     }
     return connectToThisThread(options, events)
-  }
-  const connect = (events: LinkEvents): RenewerLink => {
-    const link = open(events)
-    const close = (): Promise<void> => {
-      // Where threads have worked, a failure may have been temporary, so the next start tries all sources again. The
-      // embedded one comes first, because by then a deployment may have replaced the file with that of another release.
-      if (hasEverStarted) sources = programs.toReversed()
-      return link.close()
-    }
-    return { ...link, close }
   }
   return new RenewingLeaseManager({
     ...systemTimers,
@@ -178,7 +153,8 @@ function connectToThread(
 ): RenewerLink {
   const { port1, port2 } = new MessageChannel()
   const progress = new Int32Array(new SharedArrayBuffer(4))
-  const network = networkSettings({ isSecure: options.endpoints.some((endpoint) => endpoint.startsWith('https:')) })
+  const isSecure = options.endpoints.some((endpoint) => endpoint.startsWith('https:'))
+  const network = networkSettings({ usesDefaultTrust: isSecure && options.credentials.authorities === null })
   const slots = new HoldSlots()
   const worker = startThread(source, { ...options, port: port2, progress, slotMemory: slots.memory, network })
   const post = (message: ToRenewer): void => {
@@ -210,10 +186,7 @@ function connectToThread(
   })
   // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
   // they are inside an archive or a deployment has replaced them.
-  worker.once('message', () => {
-    hasStarted = true
-    if (!isOver) events.started()
-  })
+  worker.once('message', () => (hasStarted = true))
   worker.on('error', (error) =>
     hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
   )

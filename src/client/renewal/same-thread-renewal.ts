@@ -52,7 +52,6 @@ export function renewInThisThread(
       })
     },
   })
-  events.started()
   return {
     post: (message) => {
       if (isClosed) return

@@ -4,7 +4,6 @@ import { RenewingLeaseManager } from '../../../src/client/renewal/lease-manager.
 import type { Lease, LeaseHandle, LinkEvents } from '../../../src/client/renewal/lease-manager.ts'
 import type { FromRenewer, ToRenewer } from '../../../src/client/renewal/messages.ts'
 import type { Instant } from '../../../src/client/shared/clock.ts'
-import { Stopper } from '../../../src/client/shared/stop-signal.ts'
 import { HoldfastError, lostExitCode } from '../../../src/client/shared/errors.ts'
 
 /** A lease manager in virtual time. The test plays the renewer at the other end of its link. */
@@ -377,71 +376,3 @@ t.test(
     t.equal(world.killsAt, null, 'unless the lease is forgotten')
   },
 )
-
-/** A manager that has held a lease and then stopped its renewer, and a call that waits for the restart. */
-function restart() {
-  const bench = new Harness()
-  bench.hold().forget()
-  bench.leases.stopRenewer()
-  const signal = new Stopper()
-  let hasEnded = false
-  void bench.leases.restartRenewer({ signal, timeoutMs: 5000 })?.then(() => (hasEnded = true))
-  const isWaiting = () => new Promise((resolve) => setImmediate(() => resolve(!hasEnded)))
-  return { bench, signal, isWaiting }
-}
-
-t.test('the renewer is not stopped while it has a lease, or may have to kill the process', async (t) => {
-  const histories: Record<string, (bench: Harness) => void> = {
-    held: (bench) => void bench.hold(),
-    expiring: (bench) => bench.hold().letExpire(),
-    lost: (bench) => {
-      bench.hold({ onLost: 'kill' })
-      bench.pass(2840)
-    },
-  }
-  for (const [name, history] of Object.entries(histories)) {
-    const bench = new Harness()
-    history(bench)
-    bench.leases.stopRenewer()
-    t.equal(bench.isClosed, false, name)
-  }
-})
-
-t.test('a lease that arrives while the renewer is ending goes to a new one, together with the members', async (t) => {
-  const bench = new Harness()
-  bench.hold().forget()
-  bench.leases.stopRenewer()
-  bench.leases.setMembers('http://d:7101')
-  bench.posted.length = 0
-  bench.hold()
-  t.same([bench.isClosed, bench.connections], [true, 2])
-  t.match(bench.posted, [{ kind: 'members' }, { kind: 'hold', lease: { id: 2 } }])
-})
-
-t.test('a call does not wait for the first renewer, or for one that runs', async (t) => {
-  const bench = new Harness()
-  const limits = { signal: new Stopper(), timeoutMs: 5000 }
-  t.same([bench.leases.restartRenewer(limits), bench.connections], [null, 0])
-  bench.hold().forget()
-  t.same([bench.leases.restartRenewer(limits), bench.connections], [null, 1])
-})
-
-t.test('a call waits for a restart until a renewer has started, even if the first attempt fails', async (t) => {
-  const { bench, isWaiting } = restart()
-  bench.events?.crashed()
-  bench.pass(100)
-  t.same([await isWaiting(), bench.connections, bench.timers], [true, 3, 1])
-  bench.events?.started()
-  t.same([await isWaiting(), bench.timers], [false, 0])
-})
-
-t.test('the wait for a restart ends with its signal or its timeout, and leaves no timer', async (t) => {
-  const aborted = restart()
-  aborted.signal.stop()
-  t.same([await aborted.isWaiting(), aborted.bench.timers], [false, 0])
-  const { bench, isWaiting } = restart()
-  bench.pass(4999)
-  t.equal(await isWaiting(), true)
-  bench.pass(1)
-  t.same([await isWaiting(), bench.timers], [false, 0])
-})

@@ -10,12 +10,12 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   tls.DEFAULT_MIN_VERSION = 'TLSv1.3'
   // A single CA, because Node.js does not keep the order of several. Node.js 20 has no such setting.
   Object(tls).setDefaultCACertificates?.(tls.rootCertificates.slice(0, 1))
-  const settings = networkSettings({ isSecure: true })
+  const settings = networkSettings({ usesDefaultTrust: true })
   const program = `
     const { parentPort, workerData } = require('node:worker_threads')
     import(${JSON.stringify(compiled('src/client/renewal/process-bindings.js'))}).then((module) => {
       module.useNetworkSettings(workerData)
-      parentPort.postMessage(module.networkSettings({ isSecure: true }))
+      parentPort.postMessage(module.networkSettings({ usesDefaultTrust: true }))
     })`
   const worker = new Worker(program, { eval: true, workerData: settings })
   t.same(await new Promise((resolve) => worker.once('message', resolve)), settings)
@@ -30,8 +30,8 @@ t.test('per-thread CA certificates are copied only if TLS is used', async (t) =>
     getCACertificates: (kind: string) => [`the ${kind} ones`],
     setDefaultCACertificates: (certificates: unknown) => used.push(certificates),
   })
-  useNetworkSettings(networkSettings({ isSecure: false }))
+  useNetworkSettings(networkSettings({ usesDefaultTrust: false }))
   t.same(used, [])
-  useNetworkSettings(networkSettings({ isSecure: true }))
+  useNetworkSettings(networkSettings({ usesDefaultTrust: true }))
   t.same(used, [['the default ones']])
 })

@@ -13,7 +13,6 @@ import { hangWorkerThread } from '../../support/processes/hang-thread.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { copyClient } from '../deployed.ts'
 import { systemClock } from '../../../src/client/shared/clock.ts'
-import { Stopper } from '../../../src/client/shared/stop-signal.ts'
 import type { HoldfastError } from '../../../src/client/shared/errors.ts'
 import type * as RenewalThread from '../../../src/client/renewal/renewal-thread.ts'
 import type { LeaseManager, LeaseHandle, Lease } from '../../../src/client/renewal/lease-manager.ts'
@@ -233,30 +232,5 @@ t.test('if the file of the thread is missing, the main thread renews instead of 
   hold(leases, { sentAt: longAgo() })
   t.match(await warned, [{ message: /no thread could be started .*renewal-worker/ }])
   t.match(await renewal, { path: '/v1/locks/a%2Fb/renew' })
-  await leases.close()
-})
-
-t.test('after an idle period the embedded code runs, because a deployment may have replaced the file', async (t) => {
-  const deployed = t.testdir()
-  copyClient(deployed)
-  writeFileSync(join(deployed, 'package.json'), '{"type":"module"}')
-  await packing.writeWorkerText(join(deployed, 'client'))
-  const module: typeof RenewalThread = await import(join(deployed, 'client/renewal/renewal-thread.js'))
-  const server = new Renewals()
-  const leases = module.workerLeaseManager({ endpoints: [await server.listen()], followLeader: true })
-  const restart = () => leases.restartRenewer({ signal: new Stopper(), timeoutMs: 60_000 })
-  hold(leases).forget()
-  leases.stopRenewer()
-  await restart()
-  leases.stopRenewer()
-  const otherRelease = "import { parentPort } from 'node:worker_threads'; parentPort.postMessage('began')"
-  writeFileSync(join(deployed, 'client/renewal/renewal-worker.js'), otherRelease)
-  const warnings: Error[] = []
-  const onWarning = (warning: Error): void => void warnings.push(warning)
-  process.on('warning', onWarning)
-  await restart()
-  await untilRenewed(hold(leases, { sentAt: longAgo() }))
-  process.off('warning', onWarning)
-  t.same(warnings, [])
   await leases.close()
 })

@@ -14,7 +14,6 @@ import type { RenewerDeps } from '../../../src/client/renewal/renewer.ts'
 import { suspensionCheckMs } from '../../../src/client/shared/clock.ts'
 import type { Clock } from '../../../src/client/shared/clock.ts'
 import type { Time } from '../../../src/testing/time.ts'
-import type { CallsEvents } from './rare-events.ts'
 import { MachineClock, VirtualProcess } from './simulated-process.ts'
 
 /** The time that a resumed thread gets to act, because timers fire on whole milliseconds. */
@@ -27,21 +26,6 @@ export interface ClientMachine {
   readonly hasBootClock: boolean
 }
 
-/** The connections of one renewal thread. */
-export interface ThreadNetwork extends Pick<RenewerDeps, 'send'> {
-  close(): void
-}
-
-export interface ThreadDeps extends Pick<RenewerDeps, 'random'> {
-  readonly connect: () => ThreadNetwork
-  /** Draws the time that a thread after the first needs to start. */
-  readonly restartMs: () => number
-  /** Terminates the process, as `onLost` demands. */
-  readonly end: () => void
-  readonly events: CallsEvents
-  readonly broken: (error: unknown) => void
-}
-
 export class ClientProcess {
   readonly main: VirtualProcess
   readonly renewal: VirtualProcess
@@ -50,10 +34,7 @@ export class ClientProcess {
   swallowedLock: string | null = null
   /** The responses to renewals arrive up to this much later than their connection delivers them. */
   renewalDelayMs = 0
-  /** Whether a renewal thread is starting or running. */
-  hasRenewer = false
   readonly #machineClock: MachineClock
-  #renewers = 0
 
   constructor(name: string, time: Time, { rate, hasBootClock }: ClientMachine) {
     const machineClock = (this.#machineClock = new MachineClock(time, rate))
@@ -78,37 +59,36 @@ export class ClientProcess {
     return thread.isRunning && thread.now() > since + reactionMs
   }
 
-  createLeaseManager(options: RenewalOptions, deps: ThreadDeps): LeaseManager {
+  /** `end` terminates the process, as `onLost` demands. */
+  createLeaseManager(
+    options: RenewalOptions,
+    deps: Pick<RenewerDeps, 'random' | 'send'> & { readonly end: () => void },
+  ): LeaseManager {
     const { clock, main } = this
     return new RenewingLeaseManager({
       clock,
       setTimer: (delayMs, fire) => main.setTimer(delayMs, fire),
       setBackgroundTimer: (delayMs, fire) => main.setTimer(delayMs, fire),
-      connect: (events) => this.#startRenewer(options, deps, events),
+      connect: (events) => this.#startRenewer(options, { ...deps, kill: deps.end }, events),
       exit: deps.end,
       killAfter: (delayMs) => main.setTimer(delayMs, deps.end),
     })
   }
 
-  /** Starts a renewer, which does nothing before its thread has started or after its link is closed. */
-  #startRenewer(options: RenewalOptions, deps: ThreadDeps, link: LinkEvents): RenewerLink {
+  #startRenewer(
+    options: RenewalOptions,
+    { random, send, kill }: Pick<RenewerDeps, 'random' | 'send' | 'kill'>,
+    events: LinkEvents,
+  ): RenewerLink {
     const { clock, main, renewal } = this
-    const { random, events, broken } = deps
-    const { send, close } = deps.connect()
     const [toRenewer, fromRenewer]: [ToRenewer[], FromRenewer[]] = [[], []]
-    this.hasRenewer = true
-    const isRestart = this.#renewers++ > 0
-    const startMs = isRestart ? deps.restartMs() : 0
-    const startsAt = renewal.now() + startMs
-    let stage: 'starting' | 'running' | 'ended' = isRestart ? 'starting' : 'running'
-    const ifRunning = (run: () => void) => () => (stage === 'running' ? run() : undefined)
     const renewer = new Renewer(options, {
-      ...{ clock, random, kill: deps.end },
-      setTimer: (delayMs, fire) => renewal.setTimer(delayMs, ifRunning(fire)),
+      ...{ clock, random, kill },
+      setTimer: (delayMs, fire) => renewal.setTimer(delayMs, fire),
       receive: () => toRenewer.shift(),
       post: (message) => {
         fromRenewer.push(message)
-        main.soon(ifRunning(() => fromRenewer.splice(0, 1).forEach((first) => link.received(first))))
+        main.soon(() => fromRenewer.splice(0, 1).forEach((first) => events.received(first)))
       },
       send: (call, callbacks) => {
         if (this.swallowedLock !== null && call.path.includes(`/${encodeURIComponent(this.swallowedLock)}/`))
@@ -121,34 +101,13 @@ export class ClientProcess {
         })
       },
     })
-    if (isRestart) {
-      events.count('renewal threads restarted')
-      renewal.setTimer(startMs, () => {
-        if (stage === 'ended') return
-        stage = 'running'
-        main.soon(ifRunning(() => link.started()))
-        renewer.run()
-      })
-    }
     return {
       post: (message) => {
-        if (stage === 'ended') broken(new Error(`${main.name} sent ${message.kind} to a thread that has ended`))
-        if (message.kind === 'hold' && isRestart) {
-          events.count('leases given to a restarted thread')
-          if (renewal.now() < startsAt - 1e-6)
-            broken(new Error(`a lease of ${main.name} waits for its thread to start`))
-        }
         toRenewer.push(message)
-        renewal.soon(ifRunning(() => renewer.run()))
+        renewal.soon(() => renewer.run())
       },
       receive: () => fromRenewer.shift(),
-      close: async () => {
-        // The renewer first cancels its requests, so that closing their connections does not count as a failure.
-        renewer.run()
-        stage = 'ended'
-        this.hasRenewer = false
-        close()
-      },
+      close: async () => renewer.run(),
     }
   }
 }

@@ -6,15 +6,12 @@ import { Transports } from '../../../src/client/calls/transport.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import type { Environment } from '../../../src/client/locks/context.ts'
 import { sendBy } from '../../../src/client/renewal/renewer.ts'
-import { IdleMonitor } from '../../../src/client/shared/idle-monitor.ts'
-import type { IdlePolicy, MonitoredClient } from '../../../src/client/shared/idle-monitor.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { Random } from '../../support/random.ts'
 import type { Trace } from '../engine/trace.ts'
 import { findMismatch } from './checks.ts'
-import type { ClientProcess, ThreadNetwork } from './client-process.ts'
-import type { CallsEvents } from './rare-events.ts'
+import type { ClientProcess } from './client-process.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior } from './connection.ts'
 import type { ClientNetwork } from './network.ts'
@@ -30,8 +27,6 @@ export interface ClientProgramDeps {
   readonly proxy: ProxyBehavior
   /** The client does not multiplex: it sends every call as a separate HTTP request. */
   readonly isUnmultiplexed: boolean
-  readonly idlePolicy: IdlePolicy
-  readonly events: CallsEvents
   readonly trace: Trace
   /** Whether all faults have ended. */
   readonly isCalm: () => boolean
@@ -48,8 +43,6 @@ type Exchange = (request: ExchangeRequest) => Promise<ExchangeResponse>
 const quickMs = (delayMs: number): number => 500 + 30 * delayMs
 /** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
 const lateMs = 2
-/** The times that a renewal thread needs to restart. The longest exceeds the shortest TTL. */
-const restartsMs = [0, 5, 40, 40, 300, 1500]
 
 export class ClientProgram {
   readonly name: string
@@ -62,12 +55,9 @@ export class ClientProgram {
   readonly #deps: ClientProgramDeps
   readonly #open = new Map<ExchangeRequest, { readonly thread: VirtualProcess; readonly since: number }>()
   #isClosed = false
-  #idle: IdleMonitor | null = null
-  /** Whether the client has been idle since its last response. */
-  #wasIdle = false
 
   constructor(deps: ClientProgramDeps) {
-    const { process, onLost, endpoints, random, exit: end, events, broken } = deps
+    const { process, onLost, endpoints, random, exit: end } = deps
     this.name = process.main.name
     this.process = process
     this.onLost = onLost
@@ -75,7 +65,7 @@ export class ClientProgram {
     const chance = createSeededRandom(random.whole(0, 2 ** 31))
     const calls = this.#exchanges(process.main)
     this.exchange = calls.exchange
-    const restarts = random.fork('restarts')
+    const renewals = this.#exchanges(process.renewal)
     const environment: Environment = {
       clock: process.clock,
       setTimer: (delayMs, fire) => process.main.setTimer(delayMs, fire),
@@ -84,19 +74,15 @@ export class ClientProgram {
       exchange: calls.exchange,
       wallClock: () => 0,
       createLeaseManager: (options) => {
-        const leases = process.createLeaseManager(options, {
-          ...{ end, events, broken, random: () => chance.random() },
-          connect: () => this.#connectRenewer(),
-          restartMs: () => restarts.pick(restartsMs),
-        })
+        const send = sendBy(renewals.exchange)
+        const leases = process.createLeaseManager(options, { random: () => chance.random(), send, end })
         calls.exchanges.onHint = (hint) => leases.hint(hint)
         return leases
       },
-      createIdleMonitor: (client) => (this.#idle = this.#monitorIdle(client, calls.exchanges)),
       close: () => {
         this.#isClosed = true
-        this.#idle?.close()
         calls.exchanges.close()
+        renewals.exchanges.close()
       },
     }
     const options = {
@@ -138,35 +124,6 @@ export class ClientProgram {
     this.#open.clear()
   }
 
-  #connectRenewer(): ThreadNetwork {
-    const { exchange, exchanges } = this.#exchanges(this.process.renewal)
-    return { send: sendBy(exchange), close: () => exchanges.close() }
-  }
-
-  #monitorIdle(client: MonitoredClient, exchanges: Transports): IdleMonitor {
-    const { idlePolicy: policy, network, events, trace } = this.#deps
-    const { main } = this.process
-    const connections = () => network.all.filter((wire) => wire.client === main && !wire.clientSocket.destroyed).length
-    const release = (): void => {
-      const hadRenewer = this.process.hasRenewer
-      client.release()
-      if (hadRenewer && !this.process.hasRenewer) events.count('renewal threads stopped while idle')
-    }
-    const deps = {
-      policy,
-      setBackgroundTimer: (delayMs: number, fire: () => void) => main.setTimer(delayMs, fire),
-      closeIdleConnections: () => {
-        trace.note(`${this.name} is idle`)
-        const before = connections()
-        exchanges.closeIdle()
-        events.counts['connections closed while idle'] += before - connections()
-        this.#wasIdle = true
-      },
-      onActivity: () => {},
-    }
-    return new IdleMonitor({ isBusy: () => client.isBusy(), release }, deps)
-  }
-
   #exchanges(thread: VirtualProcess): { readonly exchange: Exchange; readonly exchanges: Transports } {
     const { network, proxy, isUnmultiplexed } = this.#deps
     const deps = network.depsFor(thread, proxy)
@@ -187,8 +144,6 @@ export class ClientProgram {
     try {
       const answer = await exchange(request)
       trace.note(`${call}: ${answer.status} ${codeIn(answer)}`)
-      if (this.#wasIdle) this.#deps.events.count('responses after an idle period')
-      this.#wasIdle = false
       const contradiction = findMismatch(request, answer)
       if (contradiction !== null) broken(new Error(`an answer to another call: ${contradiction}`))
       return answer

@@ -2,7 +2,6 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { asLockName } from '../../../src/base/ids.ts'
-import { defaultIdlePolicy } from '../../../src/client/shared/idle-monitor.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'
 import { viewLock } from '../../../src/lockfsm/views/queries.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
@@ -25,17 +24,13 @@ t.teardown(() => servers.close())
 /** Every chunk takes five times the mean delay, as the slowest of thirty random ones often does. */
 const slowest: Random = { ...createRandom(1), exponential: (mean) => 5 * mean, fork: () => slowest }
 
-async function start(
-  t: Test,
-  { delayMs = 0, proxy = 'transparent' as ProxyBehavior, onLost = 'abort' as OnLost, idlePolicy = defaultIdlePolicy },
-) {
-  const events = new CallsEvents()
+async function start(t: Test, { delayMs = 0, proxy = 'transparent' as ProxyBehavior, onLost = 'abort' as OnLost }) {
   const time = new VirtualTime()
   const cluster = await Cluster.bootstrap({ nodes: 3, time, chance: createSeededRandom(1), servers })
   const violations: string[] = []
   const broken = (error: unknown): void => void violations.push(String(error))
   const network = new ClientNetwork({
-    ...{ broken, random: slowest, events, time: new VirtualProcess('network', time) },
+    ...{ broken, random: slowest, events: new CallsEvents(), time: new VirtualProcess('network', time) },
     style: { delayMs, pieceBytes: 20, windowBytes: 100_000 },
     hostAt: (endpoint) => cluster.at(endpoint),
     isCut: (client, host) => cluster.isCut(client, host),
@@ -46,8 +41,6 @@ async function start(
       network,
       proxy,
       onLost,
-      events,
-      idlePolicy,
       endpoints: cluster.endpoints,
       random: createRandom(1),
       isUnmultiplexed: false,
@@ -78,7 +71,7 @@ async function start(
       const table = member.node?.replica?.table
       return table !== undefined && viewLock(table, asLockName('a')).holders.length > 0
     })
-  return { time, cluster, network, events, program, violations, finish, acquire, isHeld }
+  return { time, cluster, program, violations, finish, acquire, isHeld }
 }
 
 t.test('a call may time out on a slow network, if a declined upgrade has used up half of its time', async (t) => {
@@ -137,67 +130,4 @@ t.test('a revoked holder that releases its lock lives on after the deadline of t
   await finish(lock.release())
   await time.advance(3800)
   t.equal(main.hasExited, false)
-})
-
-const idlePolicy = { intervalMs: 100, checks: 2 }
-
-t.test(
-  'S5 a holder that blocks right after an idle period keeps a short lock, however slowly its thread starts',
-  async (t) => {
-    const { time, network, events, program, violations, finish } = await start(t, { idlePolicy })
-    const { client, process } = program
-    await finish(client.withLock('a', () => {}))
-    const rounds = 8
-    for (let round = 0; round < rounds; round++) {
-      await time.advance(300)
-      t.same([process.hasRenewer, network.all.length], [false, 0])
-      const holder = round % 2 === 0 ? client.acquire('a', { ttlMs: 1000 }) : client.session({ ttlMs: 1000 })
-      const held = await finish(holder.then((granted) => (process.main.pause(), granted)))
-      await time.advance(1200)
-      process.main.resume()
-      t.equal(held.signal.aborted, false)
-      await finish(Promise.resolve(held[Symbol.asyncDispose]()))
-    }
-    t.equal(events.counts['renewal threads restarted'], rounds)
-    t.same(violations, [])
-  },
-)
-
-t.test('a lock, a session, a wait and a watch each keep the thread and the connections', async (t) => {
-  const { time, events, program, finish, acquire } = await start(t, { idlePolicy })
-  const { client } = program
-  const staysActive = async (what: string): Promise<void> => {
-    await time.advance(500)
-    t.match(events.counts, { 'renewal threads stopped while idle': 0, 'connections closed while idle': 0 }, what)
-  }
-  const lock = await finish(client.acquire('b'))
-  await staysActive('a lock')
-  await finish(lock.release())
-  const session = await finish(client.session())
-  await staysActive('a session')
-  await finish(session.close())
-  await acquire(1000)
-  const waiting = t.rejects(client.acquire('a', { waitMs: 600 }), { code: 'wait_timeout' })
-  await staysActive('a wait')
-  await finish(waiting)
-  const watching = new AbortController()
-  const watch = client.watch('c', { signal: watching.signal })
-  const watched = (async () => {
-    for await (const _ of watch);
-  })()
-  await staysActive('a watch')
-  watching.abort()
-  await finish(watched)
-  await time.advance(300)
-  t.equal(events.counts['renewal threads stopped while idle'], 1)
-})
-
-t.test('a client is not idle while its release waits for an upgrade that a proxy keeps back', async (t) => {
-  const { program, finish, violations } = await start(t, {
-    proxy: 'keepsBack',
-    idlePolicy: { intervalMs: 20, checks: 2 },
-  })
-  const lock = await finish(program.client.acquire('a'))
-  await t.resolves(finish(lock.release()))
-  t.same(violations, [])
 })

@@ -216,8 +216,6 @@ class CallsWorld {
     const broken = (error: unknown): void => this.#fail(error)
     const program = new ClientProgram({
       ...{ process, broken, trace, random: own, network: this.#network, endpoints: cluster.endpoints },
-      events: this.events,
-      idlePolicy: scenario.idlePolicy,
       isCalm: () => this.#isHealed,
       onLost: own.fork('onLost').pick(scenario.onLost),
       exit: () => {
@@ -231,7 +229,6 @@ class CallsWorld {
     const work = new Workload({
       ...{ program, random: own.fork('work'), beliefs: this.beliefs, locks: scenario.locks },
       holdsMs: scenario.holdsMs,
-      pauseMs: scenario.pauseMs,
       isOver: () => this.#isFinishing,
     })
     const tasks = Array.from({ length: scenario.tasks }, () => work.run().catch(broken))

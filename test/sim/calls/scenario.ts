@@ -1,6 +1,4 @@
 // Draws the parameters of one multiplexed-connection simulation from its seed.
-import { defaultIdlePolicy } from '../../../src/client/shared/idle-monitor.ts'
-import type { IdlePolicy } from '../../../src/client/shared/idle-monitor.ts'
 import type { OnLost } from '../../../src/client/shared/types.ts'
 import type { Random } from '../../support/random.ts'
 import { callsFaultKinds, leaseFaultKinds } from './faults.ts'
@@ -22,27 +20,16 @@ export interface CallsScenario {
   readonly faultMs: number
   readonly faultsMs: number
   readonly holdsMs: readonly number[]
-  /** The mean time between two actions of a task. */
-  readonly pauseMs: number
-  readonly idlePolicy: IdlePolicy
   readonly renewalDelaysMs: readonly number[]
   readonly onLost: readonly OnLost[]
   /** Whether the clients' clocks drift, and count suspended time. */
   readonly hasRealClocks: boolean
 }
 
-/** Every fourth seed is about leases. The others are about connections. Two of eight add idle clients to either. */
+/** Every fourth seed is about leases. The others are about connections. */
 export function drawCallsScenario(seed: number, random: Random): CallsScenario {
   const scenario = drawConnections(random)
-  if (seed % 8 === 2) return { ...scenario, ...drawLeases(random), ...drawIdling(random), holdsMs: [10, 300, 3000] }
-  if (seed % 8 === 3) return { ...scenario, ...drawIdling(random) }
   return seed % 4 === 0 ? { ...scenario, ...drawLeases(random) } : scenario
-}
-
-/** Clients pause for about as long as they need to become idle, so calls arrive just before and just after that. */
-function drawIdling(random: Random): Partial<CallsScenario> {
-  const idlePolicy = { intervalMs: random.pick([20, 50, 100]), checks: random.whole(1, 2) }
-  return { tasks: random.pick([1, 1, 2]), pauseMs: 300, faultsMs: 12_000, idlePolicy }
 }
 
 /** Clients hold few locks for longer than their TTL, and most faults hit the clients. */
@@ -81,8 +68,6 @@ function drawConnections(random: Random): CallsScenario {
     faultMs: random.pick([50, 500, 3000]),
     faultsMs: random.pick([1500, 3000, 6000]),
     holdsMs: [1, 10, 50, 1500],
-    pauseMs: 100,
-    idlePolicy: defaultIdlePolicy,
     renewalDelaysMs: [0],
     onLost: ['abort'],
     hasRealClocks: false,

@@ -8,8 +8,6 @@ import { SharedServers } from './servers.ts'
 const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 89, 500141]
 /** Every fourth seed is about leases. */
 const leaseSeeds = Array.from({ length: 12 }, (_, position) => 4 * (position + 1))
-/** Seeds whose clients often become idle. */
-const idleSeeds = [2]
 
 t.setTimeout(600_000)
 
@@ -34,10 +32,6 @@ t.test(
     for (const seed of leaseSeeds) await run(t, seed, seed === leaseSeeds[0])
   },
 )
-
-t.test('S5 clients that become idle get their threads and connections back safely', async (t) => {
-  for (const seed of idleSeeds) await run(t, seed, false)
-})
 
 t.test(
   'connections break at every critical moment, such as after a grant was written and before it was read',

@@ -29,8 +29,6 @@ export interface WorkloadDeps {
   readonly locks: readonly string[]
   /** The mean hold times to choose from. A holder does not react to the loss of its lock. */
   readonly holdsMs: readonly number[]
-  /** The mean time between two actions. */
-  readonly pauseMs: number
   readonly isOver: () => boolean
 }
 
@@ -46,9 +44,9 @@ export class Workload {
 
   /** Runs until the simulation ends the workload. Rejects if a call fails with an unexpected error. */
   async run(): Promise<void> {
-    const { random, pauseMs, isOver } = this.#deps
+    const { random, isOver } = this.#deps
     while (!isOver()) {
-      await this.#sleep(random.exponential(pauseMs))
+      await this.#sleep(random.exponential(100))
       try {
         await this.#act()
       } catch (error) {

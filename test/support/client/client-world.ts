@@ -42,10 +42,6 @@ export class ManualLeaseManager implements LeaseManager {
     return this.all.filter(({ isForgotten }) => !isForgotten)
   }
 
-  get isIdle(): boolean {
-    return this.held.length === 0
-  }
-
   get last(): WatchedLease {
     const last = this.all.at(-1)
     if (last === undefined) throw new Error('no lease was ever kept')
@@ -85,12 +81,6 @@ export class ManualLeaseManager implements LeaseManager {
         watched.isRunningOut = true
       },
     }
-  }
-
-  stopRenewer(): void {}
-
-  restartRenewer(): null {
-    return null
   }
 
   hint(): void {}
