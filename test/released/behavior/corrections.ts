@@ -97,11 +97,11 @@ export const corrections: readonly Correction[] = [
     changes: ['python # try_lock is tested before it is entered | output.raised: null -> "TypeError"'],
   },
   {
-    releases: ['0.5.0'],
+    releases: ['0.6.0'],
     scenario: 'python',
-    reason: 'An asyncio lock waited for the threads of unrelated tasks, and expired instead of being released.',
+    reason: 'An asyncio lock passed on while a thread of another task could still be doing its work.',
     changes: [
-      'python # an asyncio leader closes its client while an unrelated task waits in a thread | output.handover: "8 s or more" -> "under 8 s"',
+      'python # an asyncio leader closes its client while an unrelated task waits in a thread | output.handover: "under 8 s" -> "8 s or more"',
     ],
   },
 ]
