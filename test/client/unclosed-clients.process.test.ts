@@ -115,8 +115,7 @@ t.test('the lock of a forgotten client is renewed, and the client is reclaimed a
 
 t.test('a candidate and a schedule outlive the last reference to their client', async (t) => {
   const { counts } = countResources(t)
-  const client = new WeakRef(new LockClient(options))
-  const election = client.deref()?.elect('d')
+  const election = new LockClient(options).elect('d')
   const controller = new AbortController()
   let [isDue, runs] = [false, 0]
   const often = '*/2 * * * * *'
@@ -124,11 +123,11 @@ t.test('a candidate and a schedule outlive the last reference to their client', 
   t.teardown(() => controller.abort())
   await until('the schedule has started its thread', async () => counts.threads === 1)
   await reclaimAnother(counts)
-  t.equal(client.deref(), undefined)
   isDue = true
   await until('the job has run again', async () => runs > 0)
-  t.ok(await election?.campaign())
-  await election?.resign()
+  await election.campaign()
+  await election.resign()
+  t.match(counts, { threads: 3, openThreads: 2 })
 })
 
 t.test('25 open clients cause one warning, and closed or reclaimed clients cause none', async (t) => {
@@ -150,4 +149,11 @@ t.test('25 open clients cause one warning, and closed or reclaimed clients cause
   t.same(warnings, [])
   while (open.length < 27) open.push(await use())
   t.match(warnings, [/^25 LockClients are open.* share one client/])
+})
+
+t.test('forgotten clients are reclaimed without a forced garbage collection', async (t) => {
+  const { counts } = countResources(t)
+  const use = (): Promise<void> => new LockClient(options).withLock('f', () => {})
+  while (counts.threads === counts.openThreads && counts.threads < 50) await use()
+  t.ok(counts.openThreads < counts.threads)
 })
