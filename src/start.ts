@@ -134,14 +134,13 @@ async function assemble(): Promise<Process> {
   for (const warning of [...config.warnings, ...unknownVariableWarnings(process.env)]) log.warn(warning)
   const memory = createMemory(tableBytes(config))
   const clientsMax = Math.min(connectionsMaxByFiles(), connectionsMaxByMemory({ usesTls: config.httpTls !== null }))
-  rejectMarker(config)
   const bootstrapStore = new BootstrapFile(join(config.dataDirectory, 'founding'))
   // The backup is read before anything is written, so that a wrong file leaves the data directory unchanged.
   const record = bootstrapStore.read()
   const backup = record === null ? await readRestore(config, log) : null
   const peerTls = await openTls('peer', config, log)
   const httpTls = await openTls('http', config, log)
-  keepDataPrivate(config.dataDirectory, (message) => log.warn(message))
+  prepareDataDirectory(config, log)
   const store = await openLevelLogStore(join(config.dataDirectory, 'log'), { observer: observerOf('log', config, log) })
   checkOwner(config, store.stored.meta?.node ?? config.id)
   const restored = record === null ? backup : await resumeRestore(config, record, store.stored.meta)
@@ -162,10 +161,7 @@ async function assemble(): Promise<Process> {
   const host = createProcessHost({
     expectRecords,
     report: (report) => writeReport(log, report),
-    fatal: (failure) => {
-      const deletion = deletionBehind(config, failure)
-      return deletion === null ? exitWithFailure(failure) : exitAfterDeletion(config, log, deletion)
-    },
+    fatal: (failure) => exitAfterFailure(config, log, failure),
   })
   const volume = createVolume(config.dataDirectory)
   const tlsPorts = [httpTls, peerTls].filter((port) => port !== null)
@@ -289,6 +285,11 @@ function recordCertifiedHost({ setup: { credentials } }: TlsPort, { dataDirector
       log.warn({ err: error }, 'failed to record the host that the certificate names'),
     )
   })
+}
+
+function prepareDataDirectory(config: Config, log: Log): void {
+  rejectMarker(config)
+  keepDataPrivate(config.dataDirectory, (message) => log.warn(message))
 }
 
 function checkOwner({ id, dataDirectory }: Config, owner: string): void {
@@ -457,6 +458,11 @@ function stopNode({ log, node, server, redis, wire }: Process): void {
       process.exit(0)
     }, exitWithError)
   })
+}
+
+function exitAfterFailure(config: Config, log: Log, failure: Failure): never {
+  const deletion = deletionBehind(config, failure)
+  return deletion === null ? exitWithFailure(failure) : exitAfterDeletion(config, log, deletion)
 }
 
 function exitAfterDeletion(config: Config, log: Log, deletion: Deletion): never {

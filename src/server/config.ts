@@ -94,14 +94,13 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   // Treat an empty variable as unset, because Docker Compose passes unset variables as empty. Trimming removes the
   // carriage return that env files from Windows leave.
   const variable = (name: string): string | undefined => environment[name]?.trim() || undefined
+  const variableOf = (flag: string): string => knownOptions.find((known) => known.flag === flag)?.variable ?? ''
+  const given = (flag: string): string | null => flags[flag] ?? variable(variableOf(flag)) ?? null
   const text = (flag: string, defaultValue?: string): string => {
-    const option = knownOptions.find((known) => known.flag === flag)
-    const value = flags[flag] ?? variable(option?.variable ?? '') ?? defaultValue
-    if (value === undefined || value === '') throw new ConfigError(`--${flag} (or ${option?.variable}) is missing`)
+    const value = given(flag) ?? defaultValue
+    if (value === undefined || value === '') throw new ConfigError(`--${flag} (or ${variableOf(flag)}) is missing`)
     return value
   }
-  const given = (flag: string): string | null =>
-    flags[flag] ?? variable(knownOptions.find((known) => known.flag === flag)?.variable ?? '') ?? null
   const warnings = checkPaths(given)
   const { id, own, members, join } = readMembers(text, given)
   const http = parseAddress('http', text('http', '127.0.0.1:7100'))

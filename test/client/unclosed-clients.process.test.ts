@@ -113,19 +113,22 @@ t.test('the lock of a forgotten client is renewed, and the client is reclaimed a
   t.equal(counts.threads, 2)
 })
 
-t.test('a candidate and a schedule outlive the last reference to their client', async (t) => {
+t.test('a resigned candidate and a schedule outlive the last reference to their client', async (t) => {
   const { counts } = countResources(t)
   const election = new LockClient(options).elect('d')
+  await election.elected()
+  await election.resign()
   const controller = new AbortController()
   let [isDue, runs] = [false, 0]
   const often = '*/2 * * * * *'
   new LockClient(options).schedule('d-job', often, () => isDue && runs++, { signal: controller.signal })
   t.teardown(() => controller.abort())
-  await until('the schedule has started its thread', async () => counts.threads === 1)
+  await until('the schedule has started its thread', async () => counts.threads === 2)
   await reclaimAnother(counts)
   isDue = true
   await until('the job has run again', async () => runs > 0)
-  await election.campaign()
+  election.campaign()
+  await election.elected()
   await election.resign()
   t.match(counts, { threads: 3, openThreads: 2 })
 })
