@@ -147,16 +147,17 @@ func (a *acquisition) request(ctx context.Context) (*grant, error) {
 // poll repeats the acquire until it is granted. The request ID keeps its queue
 // position, at any node.
 func (a *acquisition) poll(ctx context.Context) (*response, error) {
-	c, id := a.client, a.body.RequestID
+	c, body := a.client, a.body
 	for {
 		acquire := &call{
-			method:  http.MethodPost,
-			path:    a.path + "/acquire",
-			body:    a.attemptBody,
-			matches: func(r *response) bool { return r.RequestID == id },
+			method:   http.MethodPost,
+			path:     a.path + "/acquire",
+			priority: ordinary,
+			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, isProbe) },
+			matches:  func(r *response) bool { return r.RequestID == body.RequestID },
 		}
 		resp, err := c.transport.do(ctx, acquire)
-		a.mayExist = a.mayExist || acquire.isInDoubt || err == nil
+		a.mayExist = a.mayExist || acquire.isInDoubt() || err == nil
 		if err != nil || !resp.isQueued {
 			return resp, err
 		}
@@ -170,8 +171,8 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 }
 
 // attemptBody returns the body of an attempt, and how long a node may hold it.
-func (a *acquisition) attemptBody(isRetry bool) (any, time.Duration) {
-	body, wait := a.body, waitPerAttempt
+func (a *acquisition) attemptBody(body acquireBody, isProbe bool) (any, time.Duration) {
+	wait := waitPerAttempt
 	if a.maxWait != nil {
 		if *a.maxWait == 0 {
 			return body, 0
@@ -181,7 +182,7 @@ func (a *acquisition) attemptBody(isRetry bool) (any, time.Duration) {
 	}
 	// The poll outlasts a short wait, so that the node ends it with a rejection.
 	poll := min(longPoll, wait+250*time.Millisecond)
-	if isRetry {
+	if isProbe {
 		// Otherwise a second silent node would go unnoticed for another long poll.
 		poll = 100 * time.Millisecond
 	}

@@ -8,16 +8,20 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // A Client takes locks on one cluster. It is safe for concurrent use.
 type Client struct {
-	transport *transport
-	owner     string
-	timeout   time.Duration
-	log       *slog.Logger
-	now       clock
+	transport    *transport
+	lag          *lagMeter
+	owner        string
+	timeout      time.Duration
+	canRotateKey bool
+	log          *slog.Logger
+	now          clock
+	held         atomic.Int64 // the number of locks
 
 	// Close has two phases. The end of open stops all waits and all work. The
 	// end of running also stops renewals, releases and withdrawals.
@@ -32,25 +36,30 @@ type Client struct {
 // New returns a client, or an error if the configuration is invalid. The client
 // connects when it is first used.
 func New(config Config) (*Client, error) {
-	dialer := net.Dialer{Timeout: patienceMin}
-	return newClient(config.withDefaults(), systemClock, network{net.DefaultResolver.LookupHost, dialer.DialContext})
+	return newClient(config, systemClock, network{net.DefaultResolver.LookupHost, new(net.Dialer).DialContext})
 }
 
 func newClient(config Config, now clock, network network) (*Client, error) {
-	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","))
+	config, defaultsErr := config.withDefaults()
+	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","), config.TLS != nil)
 	key, keyErr := loadKey(config)
-	rootCAs, caErr := followFile("CAFile (HOLDFAST_CA_FILE)", config.CAFile, parseCAs, config.Logger)
-	if err := cmp.Or(endpointsErr, keyErr, caErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
+	tlsConfig, tlsErr := loadTLS(config)
+	headers, headersErr := config.Headers.encode(config.hasKey())
+	if err := cmp.Or(defaultsErr, endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}
-	router := newRouter(origins, config, now, func(origin string) *endpoint { return newEndpoint(origin, network, rootCAs) })
 	c := &Client{
-		transport: &transport{router: router, key: key, now: now, log: config.Logger},
-		owner:     config.Owner,
-		timeout:   config.Timeout,
-		log:       config.Logger,
-		now:       now,
+		lag:          &lagMeter{log: config.Logger},
+		owner:        config.Owner,
+		timeout:      config.Timeout,
+		canRotateKey: config.KeyFile != "" || config.KeyFunc != nil,
+		log:          config.Logger,
+		now:          now,
 	}
+	router := newRouter(origins, config, now, func(origin string) *endpoint {
+		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })
+	})
+	c.transport = &transport{router: router, throttle: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
 	c.open, c.beginClose = context.WithCancelCause(context.Background())
 	c.running, c.endClose = context.WithCancelCause(context.Background())
 	return c, nil

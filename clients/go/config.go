@@ -2,6 +2,8 @@ package holdfast
 
 import (
 	"cmp"
+	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -12,7 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 	"unicode"
 )
@@ -27,9 +29,19 @@ type Config struct {
 	// and that may be replaced at any time. If both are empty, the defaults are
 	// HOLDFAST_KEY and HOLDFAST_KEY_FILE.
 	Key, KeyFile string
+	// KeyFunc returns the current key, instead of Key or KeyFile. The client calls
+	// it concurrently and before every request, so it should cache the key, and
+	// refresh it in the background. After an error, the previous key stays in use.
+	KeyFunc func(context.Context) (string, error) `json:"-"`
 	// CAFile names a PEM file with the only CAs to trust, which may be replaced
 	// at any time. The default is HOLDFAST_CA_FILE, or else the system's CAs.
 	CAFile string
+	// TLS configures TLS, for example with a client certificate for a gateway. All
+	// endpoints must then use https. Its RootCAs, if any, replace CAFile.
+	TLS *tls.Config `json:"-"`
+	// Headers are added to every request, for example to pass a gateway. If it is
+	// nil, the default is HOLDFAST_HEADERS, with one "Name: value" per line.
+	Headers Headers
 	// Owner is the name under which operators see this client. The default is
 	// the host name and the process ID.
 	Owner string
@@ -46,31 +58,38 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-func (c Config) withDefaults() Config {
+func (c Config) withDefaults() (_ Config, err error) {
 	env := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{env("HOLDFAST_ENDPOINTS")}
 	}
-	if c.Key == "" && c.KeyFile == "" {
+	if !c.hasKey() {
 		c.Key, c.KeyFile = env("HOLDFAST_KEY"), env("HOLDFAST_KEY_FILE")
 	}
+	if c.TLS == nil || c.TLS.RootCAs == nil {
+		c.CAFile = cmp.Or(c.CAFile, env("HOLDFAST_CA_FILE"))
+	}
+	if c.Headers == nil {
+		c.Headers, err = parseHeaders(env("HOLDFAST_HEADERS"))
+	}
 	host, _ := os.Hostname() // The process ID alone is still a label.
-	c.CAFile = cmp.Or(c.CAFile, env("HOLDFAST_CA_FILE"))
 	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
-	return c
+	return c, err
 }
+
+func (c Config) hasKey() bool { return c.Key != "" || c.KeyFile != "" || c.KeyFunc != nil }
 
 // parseEndpoints parses URLs that are separated by commas, semicolons or
 // whitespace, as the CLI does.
-func parseEndpoints(list string) ([]string, error) {
+func parseEndpoints(list string, needsTLS bool) ([]string, error) {
 	if strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint cannot have a user name or password: set Key or HOLDFAST_KEY")
 	}
 	// If any entry uses TLS, those without a scheme must not send the key in clear text.
 	scheme := "http"
-	if strings.Contains(strings.ToLower(list), "https://") {
+	if needsTLS || strings.Contains(strings.ToLower(list), "https://") {
 		scheme = "https"
 	}
 	var origins []string
@@ -78,6 +97,9 @@ func parseEndpoints(list string) ([]string, error) {
 		origin := parseOrigin(entry, scheme)
 		if origin == "" {
 			return nil, fmt.Errorf("invalid endpoint %.40q: write a scheme, host and port, like http://10.0.0.1:7100", entry)
+		}
+		if needsTLS && isCleartext(origin) {
+			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", origin)
 		}
 		if !slices.Contains(origins, origin) {
 			origins = append(origins, origin)
@@ -113,18 +135,66 @@ func parseOrigin(address, defaultScheme string) string {
 func isCleartext(origin string) bool { return strings.HasPrefix(origin, "http:") }
 
 // loadKey returns a function that returns the current key, or "". No error contains a key.
-func loadKey(config Config) (func() string, error) {
-	if config.Key == "" {
-		return followFile("KeyFile (HOLDFAST_KEY_FILE)", config.KeyFile, parseKey, config.Logger)
-	}
-	if config.KeyFile != "" {
+func loadKey(config Config) (func(context.Context) (string, error), error) {
+	switch {
+	case config.KeyFunc != nil && (config.Key != "" || config.KeyFile != ""):
+		return nil, errors.New("KeyFunc cannot be combined with Key or KeyFile")
+	case config.KeyFunc != nil:
+		return followKeyFunc(config.KeyFunc, config.Logger), nil
+	case config.Key == "":
+		current, err := followFile("KeyFile (HOLDFAST_KEY_FILE)", config.KeyFile, parseKey, config.Logger)
+		return func(context.Context) (string, error) { return current(), nil }, err
+	case config.KeyFile != "":
 		return nil, errors.New("set either Key (HOLDFAST_KEY) or KeyFile (HOLDFAST_KEY_FILE), not both")
 	}
 	key, err := parseKey([]byte(config.Key))
 	if err != nil {
 		return nil, fmt.Errorf("invalid Key (HOLDFAST_KEY): %w", err)
 	}
-	return func() string { return key }, nil
+	return func(context.Context) (string, error) { return key, nil }, nil
+}
+
+// followKeyFunc validates the keys of f, and keeps the last valid one while f fails.
+func followKeyFunc(f func(context.Context) (string, error), log *slog.Logger) func(context.Context) (string, error) {
+	var last atomic.Pointer[string]
+	var warnings rateLimit
+	return func(ctx context.Context) (string, error) {
+		key, err := f(ctx)
+		if err == nil {
+			key, err = parseKey([]byte(key))
+		}
+		if err == nil {
+			last.Store(&key)
+			return key, nil
+		}
+		previous := last.Load()
+		if previous == nil {
+			// The error is not wrapped, because it must not pass for a response.
+			return "", errors.New("KeyFunc returned no valid key: " + err.Error())
+		}
+		if ctx.Err() == nil && warnings.allow() {
+			log.Warn("holdfast: KeyFunc returned no valid key, so the previous one stays in use", "error", err)
+		}
+		return *previous, nil
+	}
+}
+
+// loadTLS returns a function that returns the configuration for a new connection.
+func loadTLS(config Config) (func() *tls.Config, error) {
+	base := cmp.Or(config.TLS.Clone(), new(tls.Config))
+	base.NextProtos = nil // A configuration that is shared with net/http may offer HTTP/2.
+	if config.CAFile == "" {
+		return base.Clone, nil
+	}
+	if base.RootCAs != nil {
+		return nil, errors.New("set either CAFile or TLS.RootCAs, not both")
+	}
+	rootCAs, err := followFile("CAFile (HOLDFAST_CA_FILE)", config.CAFile, parseCAs, config.Logger)
+	return func() *tls.Config {
+		current := base.Clone()
+		current.RootCAs = rootCAs()
+		return current
+	}, err
 }
 
 func parseKey(data []byte) (string, error) {
@@ -172,18 +242,18 @@ func followFile[T any](option, path string, parse func([]byte) (T, error), log *
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return func() T { return current }, nil
 	}
-	var mu sync.Mutex
-	var hasWarned bool
+	// A mutex would make renewals wait for the reads of other calls.
+	var last atomic.Pointer[T]
+	var hasWarned atomic.Bool
+	last.Store(&current)
 	return func() T {
-		mu.Lock()
-		defer mu.Unlock()
 		value, err := load()
-		if err == nil {
-			current = value
-		} else if !hasWarned {
+		if hadWarned := hasWarned.Swap(err != nil); err == nil {
+			last.Store(&value)
+			return value
+		} else if !hadWarned {
 			log.Warn("holdfast: cannot reload a file, so its previous content stays in use", "file", path, "error", err)
 		}
-		hasWarned = err != nil
-		return current
+		return *last.Load()
 	}, nil
 }

@@ -1,6 +1,9 @@
 package holdfast
 
 import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"os"
 	"slices"
 	"strings"
@@ -10,7 +13,7 @@ import (
 
 // TestMain keeps the tests away from a cluster that the environment names.
 func TestMain(m *testing.M) {
-	for _, name := range []string{"ENDPOINTS", "KEY", "KEY_FILE", "CA_FILE"} {
+	for _, name := range []string{"ENDPOINTS", "KEY", "KEY_FILE", "CA_FILE", "HEADERS"} {
 		os.Setenv("HOLDFAST_"+name, "")
 	}
 	m.Run()
@@ -19,12 +22,20 @@ func TestMain(m *testing.M) {
 func TestEnvironment(t *testing.T) {
 	t.Setenv("HOLDFAST_ENDPOINTS", "HTTPS://A/; b:7100 [::1]:7100,https://a:443")
 	t.Setenv("HOLDFAST_KEY", "hf_key\n")
+	t.Setenv("HOLDFAST_HEADERS", "X-Id: a:b\r\n\nX-Token:secret\n")
 	c, err := New(Config{})
 	wantErr(t, err, nil)
 	defer c.Close()
 	wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), "https://a:443 https://b:7100 https://[::1]:7100")
-	wantEqual(t, "key", c.transport.key(), "hf_key")
-	wantEqual(t, "key beside a configured file", Config{KeyFile: "file"}.withDefaults().Key, "")
+	key, _ := c.transport.key(t.Context())
+	wantEqual(t, "key", key, "hf_key")
+	wantEqual(t, "headers", c.transport.headers, "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
+	config, _ := Config{KeyFile: "file"}.withDefaults()
+	wantEqual(t, "key beside a configured file", config.Key, "")
+
+	t.Setenv("HOLDFAST_HEADERS", "secret")
+	_, err = New(Config{})
+	wantText(t, err.Error(), "invalid HOLDFAST_HEADERS")
 }
 
 func TestInvalidConfig(t *testing.T) {
@@ -41,6 +52,15 @@ func TestInvalidConfig(t *testing.T) {
 		"not its content":           {Endpoints: endpoints, KeyFile: secret},
 		"invalid KeyFile":           {Endpoints: endpoints, KeyFile: "missing"},
 		"PEM certificates":          {Endpoints: endpoints, CAFile: "go.mod"},
+		"would not use the TLS":     {Endpoints: []string{"http://a"}, TLS: &tls.Config{}},
+		"either CAFile or":          {Endpoints: endpoints, CAFile: "file", TLS: &tls.Config{RootCAs: x509.NewCertPool()}},
+		"KeyFunc cannot":            {Endpoints: endpoints, Key: secret, KeyFunc: func(context.Context) (string, error) { return secret, nil }},
+		"an HTTP token":             {Endpoints: endpoints, Headers: Headers{"X-Token: " + secret: ""}},
+		"control character":         {Endpoints: endpoints, Headers: Headers{"X-Token": secret + "\r\nHost: b"}},
+		"sets HOST itself":          {Endpoints: endpoints, Headers: Headers{"HOST": secret}},
+		"sets holdfast-api itself":  {Endpoints: endpoints, Headers: Headers{"holdfast-api": secret}},
+		"needs another header":      {Endpoints: endpoints, Key: secret, Headers: Headers{"Authorization": secret}},
+		"given twice":               {Endpoints: endpoints, Headers: Headers{"X-Token": secret, "x-token": secret}},
 		"invalid Timeout":           {Endpoints: endpoints, Timeout: 15},
 	} {
 		if _, err := New(config); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret) {

@@ -1,230 +1,233 @@
 package holdfast
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"errors"
-	"fmt"
 	"math/rand/v2"
-	"net"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
-var (
-	// errConnect marks the failure of an attempt that was never sent.
-	errConnect = errors.New("cannot connect")
-	// errStale says nothing about a node's health, because nodes and proxies close idle connections.
-	errStale = errors.New("an idle connection was closed")
-	// errSilent replaces the cause of an attempt's context. That cause can be any
-	// error, even the rejection of another call, and must not pass for a response.
-	errSilent = errors.New("no response in time")
+const (
+	// idleTimeout frees connections, which count toward the identity's quota.
+	idleTimeout = 90 * time.Second
+	idleMax     = 256
+	// dialsMax limits the concurrent handshakes of a lane. A burst of calls then
+	// shares the connections that exist, instead of swamping the node with new ones.
+	dialsMax = 64
 )
 
-// idleTimeout frees connections, which count toward the identity's quota.
-const idleTimeout = 90 * time.Second
-
-// A network is the system's, except in tests.
-type network struct {
-	lookup func(ctx context.Context, host string) ([]string, error)
-	dial   func(ctx context.Context, network, address string) (net.Conn, error)
-}
-
-// An endpoint has the connections to one address. The address may be a load
-// balancer or a name with several IP addresses, so a new connection can succeed
-// where an old one failed.
+// An endpoint pools the connections to one origin.
 //
-// A request runs in its caller's goroutine. An [http.Transport] hands it through
-// two others, and an acquire with its release then takes 55% more CPU time.
+// The origin may be a load balancer or a name with several IP addresses, so a new
+// connection can succeed where an old one failed. The reverse happens too, when
+// DNS fails or a gateway is full. A failure therefore closes no other connection.
+// It only makes the idle ones suspect, and calls return to those if a new
+// connection fails as well. A [net/http.Transport] offers no such choice, and
+// cannot reserve a connection for renewals.
 type endpoint struct {
-	origin  string
-	address string // host:port
-	host    string // the Host header
-	network network
-	rootCAs func() *x509.CertPool
-	// generation increases when the endpoint drops its connections, and selects
-	// the first IP address to dial.
-	generation atomic.Uint32
+	dialer
+	// holdsLocks reports whether to keep the best idle connection for urgent calls.
+	holdsLocks       func() bool
+	ordinary, urgent lane
+	open             context.Context // ends when the endpoint is closed
+	markClosed       context.CancelFunc
 
-	mu            sync.Mutex
-	idle          []*conn
-	reconnectedAt time.Time
-	isClosed      bool
+	mu               sync.Mutex
+	trusted, suspect []*conn // the idle connections, with the best one last
+	generation       uint32  // increases when the trusted connections become suspect
+	doubtedAt        time.Time
 }
 
-type conn struct {
-	net.Conn
-	socket     net.Conn // closing it never blocks, unlike closing a TLS connection
-	reader     *bufio.Reader
-	generation uint32
-	idleTimer  *time.Timer // closes the socket, and runs only while it is idle
+// A lane has the calls of one priority that wait for a connection.
+type lane struct {
+	freed chan *conn    // hands a connection to a waiting call
+	dials chan struct{} // has an element for each dial in progress
 }
 
-type request struct {
-	method, path string
-	cluster, key string // may be ""
-	body         []byte
-}
-
-func newEndpoint(origin string, network network, rootCAs func() *x509.CertPool) *endpoint {
-	e := &endpoint{origin: origin, network: network, rootCAs: rootCAs}
-	scheme, address, _ := strings.Cut(origin, "://")
-	// Some proxies do not match a host name that is followed by the default port.
-	e.address, e.host = address, strings.TrimSuffix(address, ":"+defaultPorts[scheme])
-	e.generation.Store(rand.Uint32())
+func newEndpoint(origin string, network network, tlsConfig func() *tls.Config, holdsLocks func() bool) *endpoint {
+	e := &endpoint{
+		dialer:     dialer{origin: origin, network: network, tlsConfig: tlsConfig},
+		holdsLocks: holdsLocks,
+		ordinary:   lane{make(chan *conn), make(chan struct{}, dialsMax)},
+		urgent:     lane{make(chan *conn), make(chan struct{}, dialsMax)},
+	}
+	e.open, e.markClosed = context.WithCancel(context.Background())
+	e.first.Store(rand.Uint32N(1 << 16))
 	return e
 }
 
-// roundTrip sends a request, and passes the response to read. Unless read returns
-// an error, it must consume the whole body.
-func (e *endpoint) roundTrip(ctx context.Context, req request, read func(*http.Response) error) (err error) {
-	c := e.takeIdle()
-	wasIdle := c != nil
-	if !wasIdle {
-		if c, err = e.connect(ctx); err != nil {
-			return fmt.Errorf("%w: %w", errConnect, orSilence(ctx, err))
-		}
-	}
-	stop := context.AfterFunc(ctx, func() { c.socket.Close() })
-	isReusable := false
-	defer func() {
-		if !stop() || !isReusable || !e.putIdle(c) {
-			c.socket.Close()
-		}
-		err = orSilence(ctx, err)
-	}()
+// A claim describes the connection that an attempt needs.
+type claim struct {
+	isUrgent       bool
+	acceptsSuspect bool
+	patience       time.Duration // how long to wait for it
+}
 
-	if _, err = c.Write(req.encode(e.host)); err == nil {
-		_, err = c.reader.Peek(1)
+type dialResult struct {
+	conn *conn
+	err  error
+}
+
+// get returns an idle connection, or else the first that is opened or freed. The
+// caller must pass it to put.
+func (e *endpoint) get(ctx context.Context, claim claim) (*conn, error) {
+	if ctx.Err() != nil {
+		return nil, errSilent
 	}
-	if err != nil && wasIdle {
-		return errStale
-	} else if err != nil {
-		return err
+	if c := e.takeIdle(claim); c != nil {
+		return c, nil
 	}
-	for {
-		resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // Closing the body would wait for the end of a stream.
-		if err != nil {
-			return err
-		}
-		// A proxy may send informational responses first.
-		if resp.StatusCode >= http.StatusOK {
-			err = read(resp)
-			isReusable = err == nil && !resp.Close && c.reader.Buffered() == 0
-			return err
+	lane := e.ordinary
+	if claim.isUrgent {
+		lane = e.urgent
+	}
+	ctx, cancel := context.WithTimeout(ctx, claim.patience)
+	defer cancel()
+	first, dialed := e.first.Load(), make(chan dialResult)
+	for dials := lane.dials; ; dials = nil {
+		select {
+		case dials <- struct{}{}:
+			go e.dial(lane, dialed, ctx.Done())
+		case result := <-dialed:
+			return result.conn, result.err
+		case c := <-lane.freed:
+			return c, nil
+		case <-ctx.Done():
+			e.first.CompareAndSwap(first, first+1)
+			return nil, errSilent
 		}
 	}
 }
 
-// orSilence returns errSilent if the end of ctx explains err.
-func orSilence(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil {
-		return errSilent
-	}
-	return err
-}
+// dial opens a connection for a call. If the call abandons it, the dial continues
+// for the next one, so that a slow handshake is not repeated forever.
+func (e *endpoint) dial(lane lane, result chan<- dialResult, abandoned <-chan struct{}) {
+	// Dials that hang must not keep others from trying another address.
+	leaveLane := sync.OnceFunc(func() { <-lane.dials })
+	defer time.AfterFunc(patienceMax/2, leaveLane).Stop()
+	defer leaveLane()
 
-// encode needs no escaping, because all its parts are already escaped or validated.
-func (r request) encode(host string) []byte {
-	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.body))
-	b = fmt.Appendf(b, "%s %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: holdfast-go\r\nHoldfast-Api: 7\r\n", r.method, r.path, host)
-	if r.cluster != "" {
-		b = fmt.Appendf(b, "Holdfast-Cluster: %s\r\n", r.cluster)
+	c, err := e.connect(e.open)
+	if err == nil {
+		e.mu.Lock()
+		c.generation, c.isReusable = e.generation, true
+		e.mu.Unlock()
 	}
-	if r.key != "" {
-		b = fmt.Appendf(b, "Authorization: Bearer %s\r\n", r.key)
-	}
-	if r.body != nil {
-		b = fmt.Appendf(b, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(r.body))
-	}
-	return append(append(b, "\r\n"...), r.body...)
-}
-
-func (e *endpoint) connect(ctx context.Context) (*conn, error) {
-	host, port, _ := net.SplitHostPort(e.address) // An origin always has a port.
-	ips, err := e.network.lookup(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	slices.Sort(ips)
-	c := &conn{generation: e.generation.Load()}
-	first := c.generation % uint32(len(ips))
-	for _, ip := range slices.Concat(ips[first:], ips[:first]) {
-		if c.socket, err = e.network.dial(ctx, "tcp", net.JoinHostPort(ip, port)); err == nil {
-			break
+	select {
+	case result <- dialResult{c, err}:
+	case <-abandoned:
+		if err == nil {
+			e.put(c, true)
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	c.Conn = c.socket
-	if !isCleartext(e.origin) {
-		secure := tls.Client(c.socket, &tls.Config{ServerName: host, RootCAs: e.rootCAs()})
-		if err := secure.HandshakeContext(ctx); err != nil {
-			c.socket.Close()
-			return nil, err
-		}
-		c.Conn = secure
-	}
-	c.reader = bufio.NewReader(c.Conn)
-	c.idleTimer = time.AfterFunc(idleTimeout, func() { c.socket.Close() })
-	c.idleTimer.Stop()
-	return c, nil
 }
 
-// takeIdle returns the connection that was used last, or nil.
-func (e *endpoint) takeIdle() *conn {
+func (e *endpoint) takeIdle(claim claim) *conn {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for i, c := range slices.Backward(e.idle) {
-		if e.idle = e.idle[:i]; c.idleTimer.Stop() {
-			return c
-		}
+	reserved := 0
+	if !claim.isUrgent && e.holdsLocks() {
+		reserved = 1
+	}
+	if len(e.trusted) > reserved {
+		return take(&e.trusted, len(e.trusted)-1-reserved)
+	}
+	if reserved -= len(e.trusted); claim.acceptsSuspect && len(e.suspect) > reserved {
+		return take(&e.suspect, len(e.suspect)-1-reserved)
 	}
 	return nil
 }
 
-func (e *endpoint) putIdle(c *conn) (isKept bool) {
-	const idleMax = 256
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.isClosed || c.generation != e.generation.Load() || len(e.idle) == idleMax {
-		return false
-	}
-	c.idleTimer.Reset(idleTimeout)
-	e.idle = append(e.idle, c)
-	return true
+func take(idle *[]*conn, i int) *conn {
+	c := (*idle)[i]
+	*idle = slices.Delete(*idle, i, i+1)
+	c.idleTimer.Stop()
+	return c
 }
 
-// reconnect makes later attempts use new connections. Attempts that fail
-// together count once. Unless it is urgent, it acts at most once a second, so that
-// the error responses during an election do not cause a storm of connections.
-func (e *endpoint) reconnect(failed uint32, isUrgent bool) {
+// put returns a connection to the pool. hasWorked says whether it is new, or has
+// just delivered a definite response.
+func (e *endpoint) put(c *conn, hasWorked bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if (isUrgent || time.Since(e.reconnectedAt) > time.Second) && e.generation.CompareAndSwap(failed, failed+1) {
-		e.reconnectedAt = time.Now()
-		e.dropIdleLocked()
+	if !c.isReusable || e.open.Err() != nil {
+		c.close()
+		return
+	}
+	c.isPooled = true
+	switch {
+	case hasWorked:
+		if c.generation = e.generation; e.handOver(c) {
+			return
+		}
+		e.trusted = append(e.trusted, c)
+	case c.generation == e.generation:
+		e.trusted = slices.Insert(e.trusted, 0, c)
+	default:
+		e.suspect = slices.Insert(e.suspect, 0, c)
+	}
+	c.idleTimer = time.AfterFunc(idleTimeout, func() { e.expire(c) })
+	if len(e.trusted)+len(e.suspect) > idleMax {
+		if len(e.suspect) > 0 {
+			take(&e.suspect, 0).close()
+		} else {
+			take(&e.trusted, 0).close()
+		}
+	}
+}
+
+// handOver gives the connection to a waiting call, if there is one that may have it.
+func (e *endpoint) handOver(c *conn) bool {
+	select {
+	case e.urgent.freed <- c:
+		return true
+	default:
+	}
+	if len(e.trusted) == 0 && e.holdsLocks() {
+		return false
+	}
+	select {
+	case e.ordinary.freed <- c:
+		return true
+	default:
+		return false
+	}
+}
+
+func (e *endpoint) expire(c *conn) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, idle := range []*[]*conn{&e.trusted, &e.suspect} {
+		if i := slices.Index(*idle, c); i >= 0 {
+			take(idle, i).close()
+		}
+	}
+}
+
+// doubt records that a connection has failed, so that the next attempt opens a new
+// one, to the next IP address. After an error response, doubt acts at most once a
+// second, so that an election does not cause a storm of connections.
+func (e *endpoint) doubt(failed route, hasResponded bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.first.Store(failed.ipIndex + 1)
+	// A new connection says nothing about the old ones, and those that fail together count once.
+	if failed.isPooled && failed.generation == e.generation && (!hasResponded || time.Since(e.doubtedAt) > time.Second) {
+		e.generation++
+		e.doubtedAt = time.Now()
+		e.trusted, e.suspect = nil, append(e.suspect, e.trusted...)
 	}
 }
 
 func (e *endpoint) close() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.isClosed = true
-	e.dropIdleLocked()
-}
-
-func (e *endpoint) dropIdleLocked() {
-	for _, c := range e.idle {
+	e.markClosed()
+	for _, c := range slices.Concat(e.trusted, e.suspect) {
 		c.idleTimer.Stop()
-		c.socket.Close()
+		c.close()
 	}
-	e.idle = nil
+	e.trusted, e.suspect = nil, nil
 }

@@ -38,6 +38,11 @@ type fakeState struct {
 	// fault may respond instead of a node. Without a response, the node hangs.
 	fault func(fakeRequest) (status int, body object, isFaulty bool)
 
+	// connect may delay or fail a lookup or a dial.
+	connect    func(ctx context.Context, step string) error
+	retryAfter string
+
+	log      []byte
 	requests []fakeRequest
 	conns    []net.Conn
 	token    int64
@@ -52,6 +57,8 @@ type object = map[string]any
 type fakeRequest struct {
 	node, action, key string
 	host, apiVersion  string
+	header            http.Header
+	conn              *nodeAddr
 	RequestID         string
 	Token             int64
 	TTLMs, PollMs     millis
@@ -67,7 +74,10 @@ func simulate(t *testing.T, test func(*testing.T, *fakeCluster)) {
 		f := &fakeCluster{t: t, listener: make(pipeListener), fakeState: fakeState{id: "first"}}
 		server := http.Server{Handler: f, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}
 		go func() { _ = server.Serve(f.listener) }()
-		t.Cleanup(func() { close(f.listener) })
+		t.Cleanup(func() {
+			time.Sleep(time.Minute) // A slow node may still be working on an abandoned attempt.
+			f.listener <- nil
+		})
 		test(t, f)
 	})
 }
@@ -77,17 +87,21 @@ func (f *fakeCluster) client(config Config, nodes ...string) *Client {
 	for _, node := range nodes {
 		config.Endpoints = append(config.Endpoints, "http://"+node)
 	}
-	config.Logger = slog.New(slog.DiscardHandler)
+	config.Logger = slog.New(slog.NewTextHandler(f, nil))
 	now := func() time.Time { return time.Now().Add(f.state().suspended) }
-	// The name a-b has the addresses a and b.
-	lookup := func(_ context.Context, host string) ([]string, error) { return strings.Split(host, "-"), nil }
-	c, err := newClient(config.withDefaults(), now, network{lookup, f.dial})
+	c, err := newClient(config, now, network{f.lookup, f.dial})
 	if err != nil {
 		f.t.Fatal(err)
 	}
 	slices.SortFunc(c.transport.router.endpoints, func(a, b *endpoint) int { return strings.Compare(a.origin, b.origin) })
 	f.t.Cleanup(func() { _ = c.Close() })
 	return c
+}
+
+// Write collects the clients' logs.
+func (f *fakeCluster) Write(line []byte) (int, error) {
+	f.change(func(s *fakeState) { s.log = append(s.log, line...) })
+	return len(line), nil
 }
 
 func (f *fakeCluster) change(edit func(*fakeState)) {
@@ -135,7 +149,7 @@ func problem(code, endedBy string) object {
 func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	conn := req.Context().Value(http.LocalAddrContextKey).(*nodeAddr)
 	r := fakeRequest{node: conn.node, action: path.Base(req.URL.Path), key: req.Header.Get("Authorization"), host: req.Host}
-	r.apiVersion = req.Header.Get("Holdfast-Api")
+	r.apiVersion, r.header, r.conn = req.Header.Get("Holdfast-Api"), req.Header, conn
 	body, _ := io.ReadAll(req.Body)
 	_ = json.Unmarshal(body, &r)
 	if req.Method == http.MethodDelete {
@@ -154,6 +168,7 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.Header().Set("Holdfast-Cluster", s.id)
 	w.Header().Set("Holdfast-Members", s.members)
 	w.Header().Set("Holdfast-Leader", s.leader)
+	w.Header().Set("Retry-After", s.retryAfter)
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(response)
 }
@@ -213,11 +228,26 @@ func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 	return http.StatusOK, body
 }
 
+// lookup gives the name a-b the addresses a and b.
+func (f *fakeCluster) lookup(ctx context.Context, host string) ([]string, error) {
+	return strings.Split(host, "-"), f.before(ctx, "lookup")
+}
+
+func (f *fakeCluster) before(ctx context.Context, step string) error {
+	if connect := f.state().connect; connect != nil {
+		return connect(ctx, step)
+	}
+	return nil
+}
+
 // dial connects to a node, unless its name is "down".
-func (f *fakeCluster) dial(_ context.Context, _, address string) (net.Conn, error) {
+func (f *fakeCluster) dial(ctx context.Context, _, address string) (net.Conn, error) {
 	node, port, _ := net.SplitHostPort(address)
 	if node == "down" {
 		return nil, errors.New("connection refused")
+	}
+	if err := f.before(ctx, "dial"); err != nil {
+		return nil, err
 	}
 	near, far := net.Pipe()
 	var conn net.Conn = nodeConn{far, &nodeAddr{node: node}}
@@ -254,10 +284,11 @@ type nodeConn struct {
 
 func (c nodeConn) LocalAddr() net.Addr { return c.addr }
 
+// A pipeListener accepts the connections that are sent to it, until it gets nil.
 type pipeListener chan net.Conn
 
 func (l pipeListener) Accept() (net.Conn, error) {
-	if conn, ok := <-l; ok {
+	if conn := <-l; conn != nil {
 		return conn, nil
 	}
 	return nil, net.ErrClosed
@@ -284,6 +315,13 @@ func wantEqual[T comparable](t *testing.T, what string, got, want T) {
 	t.Helper()
 	if got != want {
 		t.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func wantText(t *testing.T, got, want string) {
+	t.Helper()
+	if !strings.Contains(got, want) {
+		t.Fatalf("got %q, want it to contain %q", got, want)
 	}
 }
 

@@ -43,11 +43,12 @@ func (g *grant) call(action string, o outcome) *call {
 		outcome
 	}{g.token, o}
 	return &call{
-		method:  http.MethodPost,
-		path:    g.path + "/" + action,
-		cluster: g.cluster,
-		body:    func(bool) (any, time.Duration) { return body, 0 },
-		matches: func(r *response) bool { return r.Token == g.token },
+		method:   http.MethodPost,
+		path:     g.path + "/" + action,
+		cluster:  g.cluster,
+		priority: urgent,
+		body:     func(bool) (any, time.Duration) { return body, 0 },
+		matches:  func(r *response) bool { return r.Token == g.token },
 	}
 }
 

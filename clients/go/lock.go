@@ -42,9 +42,11 @@ func (c *Client) hold(parent context.Context, g *grant) *Lock {
 	l.ctx, l.stopWork = c.untilClosed(parent)
 	renewals, stopRenewals := context.WithCancel(c.running)
 	l.stopRenewals = stopRenewals
+	c.held.Add(1)
 	l.watch()
 	go func() {
 		defer c.pending.Done()
+		defer c.held.Add(-1)
 		l.keepAlive(renewals)
 		l.settle()
 	}()
@@ -121,20 +123,29 @@ func (l *Lock) currentLoss() *LostError {
 }
 
 func (l *Lock) checkLocked() {
-	c, lease := l.client, &l.grant.lease
+	c := l.client
 	switch {
 	case l.loss != nil || l.isFinished:
 	case c.transport.router.hasReplaced(l.grant.cluster):
 		l.loseLocked("", errClusterReplaced.Error())
-	case lease.remaining(c.now()) > 0:
+	case l.remainingLocked() > 0:
 		if c.open.Err() != nil {
 			l.stopWork(ErrClosed)
 		}
-	case lease.endsAtHoldLimit():
+	case l.grant.lease.endsAtHoldLimit():
 		l.loseLocked("max_hold", "it reached its maximum hold time")
+	case c.lag.current() >= starvedLag:
+		l.loseLocked("", "its lease was not renewed in time, while the process was starved of CPU")
 	default:
 		l.loseLocked("", "its lease was not renewed in time")
 	}
+}
+
+// remainingLocked returns how long the work may continue without a renewal. A
+// derived context ends only when the watchdog runs, so the margin grows by the
+// time for which that may wait for a CPU.
+func (l *Lock) remainingLocked() time.Duration {
+	return l.grant.lease.remaining(l.client.now()) - l.client.lag.current()
 }
 
 // watch checks the lease now and again later, for work that only waits on its context.
@@ -142,7 +153,8 @@ func (l *Lock) watch() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.checkLocked(); l.loss == nil && !l.isFinished {
-		l.watchdog = time.AfterFunc(min(l.grant.lease.remaining(l.client.now()), clockCheckInterval), l.watch)
+		l.watchdog = time.AfterFunc(min(l.remainingLocked(), clockCheckInterval), l.watch)
+		l.client.lag.probe()
 	}
 }
 
@@ -190,8 +202,15 @@ func (l *Lock) finish(workErr error) error {
 func (l *Lock) keepAlive(ctx context.Context) {
 	c := l.client
 	renewAt, failures := l.grant.lease.renewAt, 0
-	for sleep(ctx, min(renewAt.Sub(c.now()), clockCheckInterval)) && l.currentLoss() == nil {
-		if c.now().Before(renewAt) && !c.transport.router.claimRefresh() {
+	untilDue := func() time.Duration {
+		if failures > 0 {
+			return renewAt.Sub(c.now())
+		}
+		// A starved process needs longer for a renewal, and has less time for it.
+		return renewAt.Sub(c.now()) - min(2*c.lag.current(), l.grant.lease.ttl/4)
+	}
+	for sleep(ctx, min(untilDue(), clockCheckInterval)) && l.currentLoss() == nil {
+		if untilDue() > 0 && !c.transport.router.claimRefresh() {
 			continue
 		}
 		if err := l.renew(ctx); err == nil {
@@ -209,7 +228,7 @@ func (l *Lock) keepAlive(ctx context.Context) {
 
 func (l *Lock) renew(ctx context.Context) error {
 	c := l.client
-	resp, err := c.callWithin(ctx, l.grant.lease.remaining(c.now()), l.grant.call("renew", outcome{}))
+	resp, err := c.callWithin(ctx, l.grant.lease.deadline.Sub(c.now()), l.grant.call("renew", outcome{}))
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	// This check comes first, so that a late response cannot revive the lock.
@@ -257,7 +276,7 @@ func (l *Lock) release() error {
 	release := l.grant.call("release", l.outcome)
 	resp, err := c.callWithin(c.running, c.timeout, release)
 	switch rejection := asAPIError(err); {
-	case err == nil && resp.Repeated && !release.isInDoubt:
+	case err == nil && resp.Repeated && !release.isInDoubt():
 		return l.lose("released", "another client released it")
 	case err == nil:
 		return nil

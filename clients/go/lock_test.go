@@ -3,7 +3,10 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
+	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -41,6 +44,49 @@ func TestWorkStopsBeforeTheLeaseEnds(t *testing.T) {
 		wantErr(t, err, ErrLost)
 		wantEqual(t, "looks like a shutdown", errors.Is(err, context.Canceled), false)
 	})
+}
+
+func TestMarginGrowsInAStarvedProcess(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, began := f.client(Config{}, "a"), time.Now()
+		lock := acquire(t, c, TTL(10*time.Second))
+		child, cancel := context.WithCancel(lock.Context())
+		defer cancel()
+		f.fail(0, "", always)
+		for time.Since(began) < 7*time.Second {
+			c.lag.record(2 * time.Second)
+			time.Sleep(time.Second)
+		}
+		<-child.Done()
+		wantEqual(t, "time until the stop", time.Since(began), 7500*time.Millisecond)
+		wantText(t, lock.Err().Error(), "starved of CPU")
+		log := string(f.state().log)
+		wantText(t, log, "the process is starved of CPU")
+		wantEqual(t, "blames the cluster", strings.Contains(log, "unavailable"), false)
+		time.Sleep(5 * time.Second)
+		wantEqual(t, "lag after the starvation", c.lag.current(), 0)
+	})
+}
+
+// This test runs on real time, because the scheduler is its subject.
+func TestLagMeterSeesBusyGoroutines(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const goroutines, slice = 8, 5 * time.Millisecond // Go preempts after 10 ms.
+	meter := lagMeter{log: slog.New(slog.DiscardHandler)}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var busy sync.WaitGroup
+	defer busy.Wait()
+	defer cancel()
+	for range goroutines {
+		busy.Go(func() {
+			for ctx.Err() == nil {
+				meter.probe()
+			}
+		})
+	}
+	for meter.current() < goroutines*slice {
+		wantEqual(t, "measures in time", sleep(ctx, slice), true)
+	}
 }
 
 func TestSuspensionCounts(t *testing.T) {

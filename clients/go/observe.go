@@ -122,10 +122,18 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 		silence := time.AfterFunc(silenceMax, cancel)
 		defer silence.Stop()
 
-		e, cluster, _ := t.router.pick()
-		generation := e.generation.Load()
-		req, wantsMore := request{method: http.MethodGet, path: path, cluster: cluster, key: t.key()}, true
-		err := e.roundTrip(streaming, req, func(resp *http.Response) error {
+		req, err := t.newRequest(streaming, http.MethodGet, path, "")
+		if err != nil {
+			return
+		}
+		e, _ := t.router.pick(nil)
+		conn, err := e.get(streaming, claim{patience: patienceMax})
+		if err != nil {
+			return
+		}
+		defer conn.close()
+		wantsMore := true
+		err = conn.roundTrip(streaming, req, func(resp *http.Response) error {
 			if resp.StatusCode != http.StatusOK {
 				t.log.Warn("holdfast: cannot stream events", "endpoint", e.origin, "status", resp.StatusCode)
 			}
@@ -139,7 +147,7 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 			return io.ErrUnexpectedEOF
 		})
 		if wantsMore && ctx.Err() == nil && !errors.Is(err, errStale) {
-			e.reconnect(generation, streaming.Err() != nil)
+			e.doubt(conn.route, streaming.Err() == nil)
 			t.router.failOver(e)
 		}
 	}

@@ -23,7 +23,7 @@ type router struct {
 	newEndpoint   func(origin string) *endpoint
 
 	mu sync.Mutex
-	// All calls use the first endpoint. One that fails moves to the end.
+	// Each call starts at the first endpoint.
 	endpoints []*endpoint
 	cluster   string
 	votes     map[string]string // the cluster of each configured endpoint
@@ -38,7 +38,7 @@ func newRouter(origins []string, config Config, now clock, newEndpoint func(stri
 	r := &router{
 		configured:    origins,
 		followMembers: !config.IgnoreMembers,
-		needsTLS:      config.Key != "" || config.KeyFile != "" || !slices.ContainsFunc(origins, isCleartext),
+		needsTLS:      config.hasKey() || len(config.Headers) > 0 || !slices.ContainsFunc(origins, isCleartext),
 		now:           now,
 		newEndpoint:   newEndpoint,
 		votes:         map[string]string{},
@@ -50,14 +50,33 @@ func newRouter(origins []string, config Config, now clock, newEndpoint func(stri
 	return r
 }
 
-// pick returns the endpoint to use, the ID of its cluster if that is known, and
-// the number of endpoints.
-func (r *router) pick() (e *endpoint, cluster string, count int) {
+// pick returns the best endpoint that a call has not tried, and the number of endpoints.
+func (r *router) pick(tried []*endpoint) (e *endpoint, count int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.endpoints[0], r.cluster, len(r.endpoints)
+	i := slices.IndexFunc(r.endpoints, func(e *endpoint) bool { return !slices.Contains(tried, e) })
+	return r.endpoints[max(i, 0)], len(r.endpoints)
 }
 
+// clusterID returns the ID of the cluster in use, or "" if it is unknown.
+func (r *router) clusterID() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.cluster
+}
+
+// replace records that a call began at one endpoint, and was completed by another.
+// A failure alone changes nothing, because the other endpoints may be worse.
+func (r *router) replace(first, better *endpoint) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if first != better && r.endpoints[0] == first {
+		r.move(first.origin, len(r.endpoints)-1)
+		r.move(better.origin, 0)
+	}
+}
+
+// failOver makes calls try an endpoint last.
 func (r *router) failOver(failed *endpoint) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -154,8 +173,7 @@ func (r *router) move(origin string, to int) {
 
 // hasReplaced reports whether the router has switched from the given cluster to another.
 func (r *router) hasReplaced(cluster string) bool {
-	_, current, _ := r.pick()
-	return cluster != "" && cluster != current
+	return cluster != "" && cluster != r.clusterID()
 }
 
 const refreshInterval = 20 * time.Second

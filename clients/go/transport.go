@@ -8,32 +8,54 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"maps"
 	"net/http"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
 )
 
 var (
+	// errConnect marks the failure of an attempt that was never sent.
+	errConnect = errors.New("cannot connect")
+	// errStale says nothing about a node's health, because nodes and proxies close idle connections.
+	errStale = errors.New("an idle connection was closed")
+	// errSilent replaces the cause of an attempt's context. That cause can be any
+	// error, even the rejection of another call, and must not pass for a response.
+	errSilent          = errors.New("no response in time")
+	errGateway         = errors.New("not from a Holdfast node")
 	errForeign         = errors.New("the node belongs to another cluster")
 	errKeyRotated      = errors.New("the key was rotated during the call")
 	errClusterReplaced = errors.New("the endpoints now belong to another cluster")
 )
 
-// A call is idempotent, so an attempt without a response can always be retried.
+// A priority decides which calls go first when connections or requests are scarce.
+type priority int
+
+const (
+	ordinary priority = iota
+	// An urgent call is about a held lock. It has a reserved connection, and is not throttled.
+	urgent
+	// A background call has no caller that waits for it, so it retries less often.
+	background
+)
+
+// A call is idempotent, so its attempts can be repeated and can overlap.
 type call struct {
 	method, path string
 	// body returns the body of an attempt, and how long a node may hold it. It may be nil.
-	body func(isRetry bool) (body any, poll time.Duration)
+	body func(isProbe bool) (body any, poll time.Duration)
 	// matches recognizes a successful response. Any other comes from a different server.
 	matches func(*response) bool
 	// cluster is the only cluster in which the call may take effect, or "".
-	cluster string
-	// isInDoubt is set if an attempt may have taken effect without a response that says so.
-	isInDoubt bool
+	cluster  string
+	priority priority
+
+	unresolved atomic.Int32 // attempts that were sent, and whose effect is unknown
 }
+
+// isInDoubt reports whether an attempt may have taken effect, apart from the one
+// whose response ended the call.
+func (c *call) isInDoubt() bool { return c.unresolved.Load() > 0 }
 
 // A response has the fields of all successful responses that the client reads.
 type response struct {
@@ -61,118 +83,159 @@ type response struct {
 	sentAt   time.Time // just before the attempt was sent
 }
 
-// A transport retries calls at different nodes until one gives a definite response.
+// A transport sends calls to the cluster.
 type transport struct {
 	router   *router
-	key      func() string
+	throttle *throttle
+	lag      *lagMeter
+	key      func(context.Context) (string, error)
+	headers  string // encoded
 	now      clock
 	log      *slog.Logger
-	warnedAt atomic.Int64 // in Unix seconds
+	warnings rateLimit
 }
 
-// An attempt fails after patienceMin without a response. The limit triples after
-// each silence, in case all nodes are slow.
-const (
-	patienceMin = 2 * time.Second
-	patienceMax = 18 * time.Second
-)
-
-// do returns a successful response, a rejection, or the cause of ctx.
-func (t *transport) do(ctx context.Context, c *call) (*response, error) {
-	began, patience, failures := time.Now(), patienceMin, failures{}
-	if deadline, ok := ctx.Deadline(); ok {
-		// One silent node must not use up all the time.
-		patience = min(patience, max(time.Until(deadline)/4, 250*time.Millisecond))
-	}
-	for attempts := 1; ctx.Err() == nil; attempts++ {
-		if t.router.hasReplaced(c.cluster) {
-			return nil, errClusterReplaced
-		}
-		e, cluster, endpoints := t.router.pick()
-		generation := e.generation.Load()
-		resp, err := t.attempt(ctx, e, cmp.Or(c.cluster, cluster), c, attempts > 1, patience)
-		if err == nil || isRejection(err) {
-			return resp, err
-		}
-		c.isInDoubt = c.isInDoubt || !hadNoEffect(err)
-		if ctx.Err() != nil {
-			break
-		}
-		if errors.Is(err, errStale) {
-			e.reconnect(generation, true)
-			continue
-		}
-		wasSilent := errors.Is(err, errSilent)
-		if wasSilent {
-			patience = min(3*patience, patienceMax)
-		}
-		e.reconnect(generation, wasSilent)
-		t.router.failOver(e)
-		failures[e.origin] = err
-		if denial := failures.finalDenial(endpoints); denial != nil {
-			return nil, denial
-		}
-		t.warnOfOutage(began, failures)
-		if rounds := attempts / endpoints; rounds > 0 {
-			// The delay stays short, because a disconnected waiter keeps its queue position for only 2 s.
-			sleep(ctx, backoff(rounds-1, 25*time.Millisecond, 400*time.Millisecond))
-		}
-	}
-	if len(failures) == 0 {
-		return nil, context.Cause(ctx)
-	}
-	return nil, fmt.Errorf("%w (%v)", context.Cause(ctx), failures)
+// An attempt sends a call once.
+type attempt struct {
+	call     *call
+	endpoint *endpoint
+	claim    claim
+	isProbe  bool // it follows a failure, so a node should respond soon
+	cancel   context.CancelFunc
 }
 
-func (t *transport) warnOfOutage(since time.Time, causes failures) {
-	now, last := time.Now(), t.warnedAt.Load()
-	// A leader election takes about a second, and is not worth a warning.
-	if now.Sub(since) > 3*time.Second && now.Unix() > last+60 && t.warnedAt.CompareAndSwap(last, now.Unix()) {
-		t.log.Warn("holdfast: the cluster is unavailable, and the client keeps trying", "causes", causes.String())
-	}
+// A report says how an attempt has ended, or that it is late.
+type report struct {
+	*attempt
+	resp       *response
+	err        error
+	isOpen     bool          // the attempt is late, and will report again
+	wasNew     bool          // it had a new connection, or failed to get one
+	retryAfter time.Duration // the pause that the response asks for
 }
 
-// attempt sends the call once, to a node that must belong to the cluster unless that is "".
-func (t *transport) attempt(ctx context.Context, e *endpoint, cluster string, c *call, isRetry bool, patience time.Duration) (*response, error) {
-	req := request{method: c.method, path: c.path, cluster: cluster, key: t.key()}
+// isDefinite reports whether another attempt would end in the same way.
+func (r report) isDefinite() bool {
+	return r.err == nil || isRejection(r.err) || errors.Is(r.err, errClusterReplaced)
+}
+
+// send makes an attempt. If that is late, it calls onLate and keeps waiting.
+func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) report {
+	c, e := a.call, a.endpoint
+	if t.router.hasReplaced(c.cluster) {
+		return report{attempt: a, err: errClusterReplaced}
+	}
+	req, err := t.newRequest(ctx, c.method, c.path, c.cluster)
+	if err != nil {
+		return report{attempt: a, err: err}
+	}
+	conn, err := e.get(ctx, a.claim)
+	if err != nil {
+		return report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, err), wasNew: true}
+	}
+	// If the call ends after this check, it sees the count. Otherwise nothing is sent.
+	if c.unresolved.Add(1); ctx.Err() != nil {
+		e.put(conn, true)
+		return report{attempt: a, err: errSilent}
+	}
+	var poll time.Duration
 	if c.body != nil {
-		body, poll := c.body(isRetry)
+		var body any
+		body, poll = c.body(a.isProbe)
 		req.body, _ = json.Marshal(body) // All bodies are plain structs.
-		patience += poll
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+
+	route := conn.route
+	late := time.AfterFunc(poll+a.claim.patience, func() {
+		e.doubt(route, false)
+		onLate(report{attempt: a, err: errSilent, isOpen: true, wasNew: !route.isPooled})
+	})
+	r := t.exchange(ctx, a, conn, req, poll+attemptTimeout)
+	late.Stop()
+	r.attempt, r.wasNew = a, !route.isPooled
+
+	// A gateway that limits its clients would reject a new connection too. Only a
+	// lease is worth the try, in case one of several gateways is down.
+	isLimited := r.retryAfter > 0 && errors.Is(r.err, errGateway) && !a.claim.isUrgent
+	if !r.isDefinite() && !isLimited && !errors.Is(r.err, errSilent) {
+		e.doubt(route, !errors.Is(r.err, errStale))
+	}
+	e.put(conn, r.isDefinite())
+	if hadNoEffect(r.err) {
+		c.unresolved.Add(-1)
+	}
+	return r
+}
+
+// newRequest returns a request for a node of the cluster, or of the one in use if that is "".
+func (t *transport) newRequest(ctx context.Context, method, path, cluster string) (request, error) {
+	key, err := t.key(ctx)
+	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: t.headers}, err
+}
+
+// exchange sends a request, and interprets its response.
+func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req request, timeout time.Duration) report {
+	exchanging, cancel := context.WithTimeout(a.endpoint.open, timeout)
 	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		// Abandoning a request closes its connection, which may be the only one that renewals have.
+		if a.claim.isUrgent {
+			sleep(exchanging, a.claim.patience)
+		}
+		cancel()
+	})()
 	resp := &response{sentAt: t.now()}
 	var raw *http.Response
 	var content []byte
-	err := e.roundTrip(ctx, req, func(r *http.Response) (err error) {
+	err := conn.roundTrip(exchanging, req, func(r *http.Response) (err error) {
 		raw = r
 		content, err = io.ReadAll(http.MaxBytesReader(nil, r.Body, 16<<20))
 		return err
 	})
 	if err != nil {
-		return nil, err
+		return report{err: err}
 	}
 
 	// Nodes before 0.6.0 ignore the cluster in the request.
-	cluster, ok := t.router.learn(e.origin, raw.Header)
-	if !ok || (c.cluster != "" && c.cluster != cluster) {
-		return nil, errForeign
+	cluster, ok := t.router.learn(a.endpoint.origin, raw.Header)
+	if !ok || (a.call.cluster != "" && a.call.cluster != cluster) {
+		return report{err: errForeign}
 	}
 	resp.cluster, resp.isQueued = cluster, raw.StatusCode == http.StatusAccepted
-	if (raw.StatusCode == http.StatusOK || resp.isQueued) && json.Unmarshal(content, resp) == nil && c.matches(resp) {
-		return resp, nil
+	if (raw.StatusCode == http.StatusOK || resp.isQueued) && json.Unmarshal(content, resp) == nil && a.call.matches(resp) {
+		return report{resp: resp}
 	}
-	switch problem := parseProblem(raw.StatusCode, content); {
+	problem := parseProblem(raw.StatusCode, content)
+	return report{err: t.explain(ctx, req, raw.StatusCode, problem), retryAfter: retryAfter(raw, problem != nil)}
+}
+
+// explain returns the error for a response that is not a success. The problem is
+// nil unless it comes from a node.
+func (t *transport) explain(ctx context.Context, req request, status int, problem *APIError) error {
+	const slashAdvice = "the %2F that encodes a slash in the lock name: make it forward paths unchanged"
+	hasSlash := strings.Contains(req.path, "%2F")
+	switch {
+	case problem == nil && hasSlash && (status == http.StatusBadRequest || status == http.StatusNotFound):
+		return fmt.Errorf("the response with status %d is %w, and a proxy may have rejected %s", status, errGateway, slashAdvice)
 	case problem == nil:
 		// A gateway's 4xx says nothing about the lock.
-		return nil, fmt.Errorf("the response with status %d is not from a Holdfast node", raw.StatusCode)
+		return fmt.Errorf("the response with status %d is %w", status, errGateway)
+	case problem.Code == "not_found" && hasSlash:
+		problem.Detail = "a proxy in front of the node has decoded " + slashAdvice
 	case problem.Code == "wrong_cluster":
-		return nil, errForeign
-	case problem.Code == "unauthenticated" && req.key != t.key():
-		return nil, errKeyRotated
-	default:
-		return nil, problem
+		return errForeign
+	case problem.Code == "unauthenticated":
+		if key, err := t.key(ctx); err == nil && key != req.key {
+			return errKeyRotated
+		}
+	}
+	return problem
+}
+
+func (t *transport) warnOfOutage(since time.Time, causes failures) {
+	// A leader election takes about a second, and is not worth a warning. Starvation has its own.
+	if time.Since(since) > 3*time.Second && t.lag.current() < starvedLag && t.warnings.allow() {
+		t.log.Warn("holdfast: the cluster is unavailable, and the client keeps trying", "causes", causes.String())
 	}
 }
 
@@ -188,37 +251,7 @@ func isDenial(err error) bool {
 }
 
 func hadNoEffect(err error) bool {
-	return isDenial(err) || errors.Is(err, errConnect) || errors.Is(err, errForeign) || errors.Is(err, errKeyRotated)
-}
-
-// failures has the latest error of each endpoint in one call.
-type failures map[string]error
-
-// finalDenial returns a denial once it ends the call. A node with an old access
-// file denies a key that the others accept, so the call first asks them. It stops
-// when most have denied it, and so does not search for one that accepts a revoked key.
-func (f failures) finalDenial(endpoints int) (denial error) {
-	denied, unreachable := 0, 0
-	for _, err := range f {
-		if isDenial(err) {
-			denial = err
-			denied++
-		} else if errors.Is(err, errConnect) {
-			unreachable++
-		}
-	}
-	if denied*2 > endpoints || denied+unreachable >= endpoints {
-		return denial
-	}
-	return nil
-}
-
-func (f failures) String() string {
-	var causes []string
-	for _, origin := range slices.Sorted(maps.Keys(f)) {
-		causes = append(causes, fmt.Sprintf("%s: %v", origin, f[origin]))
-	}
-	return strings.Join(causes, "; ")
+	return isDenial(err) || errors.Is(err, errForeign) || errors.Is(err, errKeyRotated)
 }
 
 // parseProblem returns nil unless the response is an error response of a node.

@@ -1,17 +1,24 @@
 package holdfast
 
 import (
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"encoding/pem"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -57,6 +64,257 @@ func TestLeaseSurvivesASlowCluster(t *testing.T) {
 		f.fail(0, "", func(fakeRequest) bool { time.Sleep(5 * time.Second); return false })
 		time.Sleep(2 * time.Minute)
 		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestLeaseSurvivesSilentAttemptsInARow(t *testing.T) {
+	for _, nodes := range []string{"a", "a b c d e"} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			lock := acquire(t, f.client(Config{}, strings.Fields(nodes)...), TTL(10*time.Second))
+			f.fail(0, "", func(fakeRequest) bool { return len(f.received("renew")) <= 4 })
+			time.Sleep(time.Minute)
+			wantErr(t, lock.Release(), nil)
+		})
+	}
+}
+
+func TestCallInAnOutageOccupiesFewConnections(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.fail(0, "", always)
+		f.startWaiters(f.client(Config{}, "a"), 1)
+		time.Sleep(time.Minute + time.Millisecond)
+		wantEqual(t, "open connections", f.openConnections(), openAttemptsMax)
+	})
+}
+
+// startWaiters makes calls that wait for the lock until the client is closed.
+func (f *fakeCluster) startWaiters(c *Client, count int) {
+	for range count {
+		go func() { _ = c.WithLock(context.Background(), "lock", succeed) }()
+	}
+	synctest.Wait()
+}
+
+func (f *fakeCluster) openConnections() (count int) {
+	for _, conn := range f.state().conns {
+		if conn.SetWriteDeadline(time.Time{}) == nil {
+			count++
+		}
+	}
+	return count
+}
+
+func refuse(context.Context) error { return errors.New("refused") }
+
+func hang(ctx context.Context) error {
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (f *fakeCluster) failToConnect(failing string, fail func(context.Context) error) {
+	f.change(func(s *fakeState) {
+		s.connect = func(ctx context.Context, step string) error {
+			if step == failing {
+				return fail(ctx)
+			}
+			return nil
+		}
+	})
+}
+
+func TestRenewalsKeepTheOnlyConnection(t *testing.T) {
+	for _, fail := range []func(context.Context) error{refuse, hang} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a", "b", "c", "d", "e")
+			lock := acquire(t, c, TTL(2*time.Second))
+			f.failToConnect("dial", fail)
+			f.startWaiters(c, 3)
+			time.Sleep(10 * time.Second) // The release interrupts a renewal.
+			wantErr(t, lock.Release(), nil)
+		})
+	}
+}
+
+func TestRenewalReturnsToAnOldConnection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		f.failToConnect("dial", hang)
+		f.fail(http.StatusBadGateway, "", func(fakeRequest) bool { return len(f.received("renew")) == 1 })
+		time.Sleep(time.Minute)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestAddressesOutlastADNSOutage(t *testing.T) {
+	for _, fail := range []func(context.Context) error{refuse, hang} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			lock := acquire(t, f.client(Config{}, "a"), TTL(5*time.Second))
+			f.failToConnect("lookup", fail)
+			f.state().conns[0].Close()
+			time.Sleep(time.Minute)
+			wantErr(t, lock.Release(), nil)
+		})
+	}
+}
+
+func TestSlowHandshakeIsNotAbandoned(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.failToConnect("dial", func(ctx context.Context) error { sleep(ctx, 5*time.Second); return ctx.Err() })
+		wantErr(t, f.client(Config{}, "a").WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
+	})
+}
+
+func TestBurstSharesItsConnections(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.failToConnect("dial", func(ctx context.Context) error { sleep(ctx, 100*time.Millisecond); return ctx.Err() })
+		f.fail(http.StatusLocked, "lock_held", always)
+		f.startWaiters(f.client(Config{}, "a"), 3*dialsMax)
+		time.Sleep(time.Second)
+		wantEqual(t, "calls", len(f.received("acquire")), 3*dialsMax)
+		wantEqual(t, "fewer connections than calls", len(f.state().conns) < 3*dialsMax, true)
+	})
+}
+
+func TestOneSilentRequestReplacesOneConnection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		defer acquire(t, f.client(Config{}, "a"), TTL(time.Hour)).Release() //nolint:errcheck // The lock only makes the others wait.
+		c := f.client(Config{}, "a")
+		for range 20 {
+			f.startWaiters(c, 1)
+			time.Sleep(time.Millisecond)
+		}
+		before := len(f.state().conns)
+		var hasHung atomic.Bool
+		f.fail(0, "", func(fakeRequest) bool { return !hasHung.Swap(true) })
+		time.Sleep(15 * time.Second)
+		wantEqual(t, "new connections", len(f.state().conns)-before, 1)
+	})
+}
+
+func TestShortDeadlineSaysNothingAboutANode(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a", "b")
+		f.fail(0, "", func(fakeRequest) bool { time.Sleep(time.Second); return false })
+		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+		defer cancel()
+		_, err := c.Inspect(ctx, "lock")
+		wantErr(t, err, context.DeadlineExceeded)
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+		wantEqual(t, "nodes", f.nodesOf("acquire"), "a")
+	})
+}
+
+func TestWaitersYieldToRenewalsAtARateLimit(t *testing.T) {
+	for _, retryAfter := range []string{"", "1", "30"} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a")
+			lock := acquire(t, c, TTL(5*time.Second))
+			var mu sync.Mutex
+			var next time.Time
+			var rejected atomic.Int32
+			f.change(func(s *fakeState) { s.retryAfter = retryAfter })
+			f.fail(http.StatusTooManyRequests, "", func(fakeRequest) bool {
+				mu.Lock()
+				defer mu.Unlock()
+				if time.Now().Before(next) {
+					rejected.Add(1)
+					return true
+				}
+				next = time.Now().Add(200 * time.Millisecond)
+				return false
+			})
+			f.startWaiters(c, 100)
+			time.Sleep(20 * time.Second)
+			wantErr(t, lock.Err(), nil)
+			wantEqual(t, "fewer than three rejections per waiter", rejected.Load() < 300, true)
+			f.heal()
+			wantErr(t, lock.Release(), nil)
+		})
+	}
+}
+
+func TestRetryAfterPausesTheWholeClient(t *testing.T) {
+	const inSevenSeconds = "Sat, 01 Jan 2000 00:00:07 GMT"
+	tests := []struct {
+		code, retryAfter string
+		want             time.Duration
+	}{{"", "7", 7 * time.Second}, {"", inSevenSeconds, 7 * time.Second}, {"", "9999", time.Minute}, {"disk_low", "30", time.Second}}
+	for _, test := range tests {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c, began := f.client(Config{}, "a"), time.Now()
+			f.change(func(s *fakeState) { s.retryAfter = test.retryAfter })
+			f.fail(http.StatusServiceUnavailable, test.code, always)
+			f.startWaiters(c, 1)
+			f.heal()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			defer cancel()
+			_, err := c.Inspect(ctx, "lock")
+			wantText(t, err.Error(), "the client is backing off")
+			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+			wantEqual(t, "pause", time.Since(began).Truncate(time.Second), test.want)
+		})
+	}
+}
+
+func TestErrorNamesAProxyThatChangesSlashes(t *testing.T) {
+	for code, want := range map[string]string{"not_found": "a proxy in front of the node has decoded the %2F", "": "a proxy may have rejected the %2F"} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a")
+			f.fail(http.StatusNotFound, code, always)
+			_, err := c.Inspect(t.Context(), "orders/17")
+			wantText(t, err.Error(), want)
+			_, err = c.Inspect(t.Context(), "orders%2F17")
+			wantEqual(t, "blames a proxy without a slash", strings.Contains(err.Error(), "proxy"), false)
+		})
+	}
+}
+
+func TestHeaders(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		config := Config{Headers: Headers{"authorization": "Basic secret", "User-Agent": "billing"}}
+		wantErr(t, f.client(config, "a").WithLock(t.Context(), "lock", succeed), nil)
+		for _, r := range f.state().requests {
+			wantEqual(t, "headers", fmt.Sprint(r.header["Authorization"], r.header["User-Agent"]), "[Basic secret] [billing]")
+		}
+		encoded, err := json.Marshal(config)
+		wantErr(t, err, nil)
+		printed := fmt.Sprintf("%v %+v %#v %s", config, &config, config, encoded)
+		wantText(t, printed, "authorization")
+		wantEqual(t, "prints a value", strings.Contains(printed, "secret"), false)
+	})
+}
+
+func TestKeyFunc(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var key atomic.Value
+		key.Store("hf_a\r\nInjected: line")
+		c := f.client(Config{KeyFunc: func(context.Context) (string, error) { return key.Load().(string), nil }}, "a")
+		_, err := c.TryAcquire(t.Context(), "lock")
+		wantText(t, err.Error(), "KeyFunc returned no valid key")
+		wantEqual(t, "requests", len(f.state().requests), 0)
+
+		key.Store("hf_first")
+		lock := acquire(t, c)
+		key.Store("")
+		time.Sleep(time.Minute)
+		wantEqual(t, "key while the function fails", f.received("renew")[0].key, "Bearer hf_first")
+		wantText(t, string(f.state().log), "the previous one stays in use")
+		key.Store("hf_second")
+		wantErr(t, lock.Release(), nil)
+		wantEqual(t, "key", f.received("release")[0].key, "Bearer hf_second")
+	})
+}
+
+func TestTLSConfig(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		roots, err := parseCAs([]byte(f.newCertificate("gateway")))
+		wantErr(t, err, nil)
+		server := f.state().tls
+		server.ClientAuth, server.NextProtos = tls.RequireAnyClientCert, []string{"h2"}
+		config := Config{Endpoints: []string{"a:443"}, Timeout: time.Second, TLS: &tls.Config{RootCAs: roots, ServerName: "gateway", NextProtos: []string{"h2"}}}
+		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), ErrUnavailable)
+		config.TLS.Certificates = server.Certificates
+		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
 	})
 }
 
@@ -147,6 +405,7 @@ func TestMembers(t *testing.T) {
 		{"prefers the leader", "http://a,http://b", Config{}, "b"},
 		{"behind a proxy", "http://b,http://c", Config{}, "a"},
 		{"ignored", "http://a,http://b", Config{IgnoreMembers: true}, "a"},
+		{"no headers in clear text", "http://a,http://b", Config{Headers: Headers{"X-Token": "secret"}}, "a"},
 		{"no key in clear text", "http://a,http://b", Config{Key: "hf_key"}, "a"},
 	}
 	for _, test := range tests {

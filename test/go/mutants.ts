@@ -22,13 +22,11 @@ export const mutants: readonly GoMutant[] = [
     ['lock.go', 'revive the lock.\n\tl.checkLocked()', ''],
   ),
   mutant('has no safety margin', 'safety margin', ['grant.go', 'Sub(now) - l.margin()', 'Sub(now)']),
-  mutant(
-    'counts a deadline from the arrival of the response',
-    'late response before an outage',
-    ['transport.go', '\t\treturn resp, nil\n', '\t\tresp.sentAt = t.now()\n\t\treturn resp, nil\n'],
-    // Otherwise the client abandons the late response.
-    ['transport.go', 'patience += poll', 'patience += poll + 8*time.Second'],
-  ),
+  mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
+    'transport.go',
+    'return report{resp: resp}',
+    'resp.sentAt = t.now()\n\t\treturn report{resp: resp}',
+  ]),
   mutant(
     'starts its work under an expired grant',
     'grant that expires while the client is paused',
@@ -37,7 +35,8 @@ export const mutants: readonly GoMutant[] = [
       '\tc := a.client\n\tif resp.MustConfirm {',
       '\tc := a.client\n\tif !resp.MustConfirm {\n\t\treturn g, nil\n\t} else {',
     ],
-    ['transport.go', 'patience += poll', 'patience += poll + time.Hour'],
+    ['transport.go', 'poll+a.claim.patience', 'poll+time.Hour'],
+    ['transport.go', 'poll+attemptTimeout', 'time.Hour'],
   ),
   mutant('derives the next renewal from a capped deadline', 'renewals under a maximum hold time', [
     'grant.go',
@@ -63,13 +62,13 @@ export const mutants: readonly GoMutant[] = [
   mutant('does not retry a 5xx', '503 responses', ['transport.go', ' && status < http.StatusInternalServerError', '']),
   mutant('does not withdraw a request in doubt', 'rejected retry of an acquire that took effect', [
     'acquire.go',
-    ' || acquire.isInDoubt',
+    ' || acquire.isInDoubt()',
     '',
   ]),
   mutant('does not confirm the grant of a run', 'grant that never arrives', ['work.go', 'Confirm: true, ', '']),
   mutant('takes its own retried release for a loss', 'lost response to a release', [
     'lock.go',
-    ' && !release.isInDoubt',
+    ' && !release.isInDoubt()',
     '',
   ]),
   mutant('repeats work whose release failed', 'outage during release', [
@@ -82,11 +81,15 @@ export const mutants: readonly GoMutant[] = [
     'rejection.Code == "token_stale" &&',
     'rejection.Code != "" &&',
   ]),
-  mutant('does not fail over', 'one of two nodes is down', ['transport.go', 't.router.failOver(e)', '']),
-  mutant('never waits longer for a slow cluster', 'slow cluster', ['transport.go', '3*patience', 'patience']),
+  mutant('does not fail over', 'one of two nodes is down', ['retry.go', 'pick(r.tried)', 'pick(nil)']),
+  mutant('abandons a late attempt', 'slow cluster', [
+    'transport.go',
+    'poll+attemptTimeout',
+    'poll+a.claim.patience+time.Second/10',
+  ]),
   mutant('retries on pooled connections', 'hung node behind a balancer, while holding', [
     'endpoint.go',
-    'e.reconnectedAt = time.Now()\n\t\te.dropIdleLocked()',
+    'e.trusted, e.suspect = nil, append(e.suspect, e.trusted...)',
     '',
   ]),
   mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
@@ -96,7 +99,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster, ', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [
-    'endpoint.go',
+    'conn.go',
     'if r.cluster != "" {',
     'if false {',
   ]),

@@ -1,0 +1,184 @@
+package holdfast
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// A network is the system's, except in tests.
+type network struct {
+	lookup func(ctx context.Context, host string) ([]string, error)
+	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// A dialer opens connections to one origin.
+type dialer struct {
+	origin    string
+	network   network
+	tlsConfig func() *tls.Config // returns a copy
+
+	ips   atomic.Pointer[[]string] // from the last successful lookup
+	first atomic.Uint32            // selects the IP address to try first
+}
+
+// connect tries each IP address until one accepts a connection.
+func (d *dialer) connect(ctx context.Context) (*conn, error) {
+	scheme, address, _ := strings.Cut(d.origin, "://")
+	host, port, _ := net.SplitHostPort(address) // An origin always has a port.
+	ips, err := d.resolve(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	// Some proxies do not match a host name that is followed by the default port.
+	c := &conn{host: strings.TrimSuffix(address, ":"+defaultPorts[scheme])}
+	first, count := d.first.Load(), uint32(len(ips))
+	for i := range count {
+		c.ipIndex = (first + i) % count
+		timeout := patienceMax
+		if i == count-1 {
+			timeout = attemptTimeout
+		}
+		dialing, cancel := context.WithTimeout(ctx, timeout)
+		c.socket, err = d.network.dial(dialing, "tcp", net.JoinHostPort(ips[c.ipIndex], port))
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.stream = c.socket
+	if !isCleartext(d.origin) {
+		config := d.tlsConfig()
+		if config.ServerName == "" {
+			config.ServerName = host
+		}
+		secure := tls.Client(c.socket, config)
+		if err := secure.HandshakeContext(ctx); err != nil {
+			c.close()
+			return nil, err
+		}
+		c.stream = secure
+	}
+	c.reader = bufio.NewReader(c.stream)
+	return c, nil
+}
+
+// resolve returns the host's IP addresses. If the lookup fails or is slow, it
+// returns the previous ones, and a late result serves the next connection.
+func (d *dialer) resolve(ctx context.Context, host string) ([]string, error) {
+	var slow <-chan time.Time
+	if d.ips.Load() != nil {
+		slow = time.After(patienceMin / 2)
+	}
+	done := make(chan error, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		defer cancel()
+		ips, err := d.network.lookup(ctx, host)
+		if err == nil {
+			slices.Sort(ips)
+			d.ips.Store(&ips)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		if d.ips.Load() == nil {
+			return nil, err
+		}
+	case <-slow:
+	}
+	return *d.ips.Load(), nil
+}
+
+// A conn is an HTTP/1.1 connection, which carries one request at a time.
+type conn struct {
+	stream net.Conn
+	socket net.Conn // closing it never blocks, unlike closing a TLS stream
+	reader *bufio.Reader
+	host   string // the Host header
+	route
+
+	isReusable bool // whether the last response was read to its end
+	idleTimer  *time.Timer
+}
+
+// A route says which other connections may share the fate of one that fails.
+type route struct {
+	ipIndex    uint32
+	generation uint32 // the endpoint's, when the connection last proved to work
+	isPooled   bool   // whether it has been in the pool, where the peer may have closed it
+}
+
+func (c *conn) close() { c.socket.Close() }
+
+// roundTrip sends a request, and passes the response to read. Unless read returns
+// an error, it must consume the whole body. The end of ctx closes the connection.
+func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Response) error) (err error) {
+	c.isReusable = false
+	stop := context.AfterFunc(ctx, c.close)
+	defer func() {
+		if !stop() {
+			c.isReusable = false
+			if err != nil {
+				err = errSilent
+			}
+		}
+	}()
+
+	if _, err = c.stream.Write(req.encode(c.host)); err == nil {
+		_, err = c.reader.Peek(1)
+	}
+	if err != nil && c.isPooled {
+		return errStale
+	} else if err != nil {
+		return err
+	}
+	for {
+		resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // Closing the body would wait for the end of a stream.
+		if err != nil {
+			return err
+		}
+		// A proxy may send informational responses first.
+		if resp.StatusCode >= http.StatusOK {
+			err = read(resp)
+			c.isReusable = err == nil && !resp.Close && c.reader.Buffered() == 0
+			return err
+		}
+	}
+}
+
+type request struct {
+	method, path string
+	cluster, key string // may be ""
+	headers      string // the lines that all requests have
+	body         []byte
+}
+
+// encode needs no escaping, because all its parts are already escaped or validated.
+func (r request) encode(host string) []byte {
+	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.headers)+len(r.body))
+	b = fmt.Appendf(b, "%s %s HTTP/1.1\r\nHost: %s\r\nHoldfast-Api: 7\r\n%s", r.method, r.path, host, r.headers)
+	if r.cluster != "" {
+		b = fmt.Appendf(b, "Holdfast-Cluster: %s\r\n", r.cluster)
+	}
+	if r.key != "" {
+		b = fmt.Appendf(b, "Authorization: Bearer %s\r\n", r.key)
+	}
+	if r.body != nil {
+		b = fmt.Appendf(b, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(r.body))
+	}
+	return append(append(b, "\r\n"...), r.body...)
+}

@@ -1,0 +1,84 @@
+package holdfast
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// Headers are extra HTTP headers, by name. Their values are treated as secrets: they
+// are hidden when Headers are printed or encoded as JSON, and an address that the
+// client learns from the cluster gets them only over TLS.
+//
+// [New] rejects the headers that the client sets itself: Host, Connection, Upgrade,
+// Content-Length, Content-Type, Transfer-Encoding, those that start with Holdfast-,
+// and Authorization if the client has a key.
+type Headers map[string]string
+
+// Format prints the names without their values.
+func (h Headers) Format(f fmt.State, _ rune) { fmt.Fprint(f, h.redacted()) }
+
+// MarshalJSON encodes the names without their values.
+func (h Headers) MarshalJSON() ([]byte, error) { return json.Marshal(h.redacted()) }
+
+func (h Headers) redacted() map[string]string {
+	redacted := make(map[string]string, len(h))
+	for name := range h {
+		redacted[name] = "[redacted]"
+	}
+	return redacted
+}
+
+var (
+	headerNamePattern = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+	reservedHeaders   = []string{"Host", "Connection", "Upgrade", "Content-Length", "Content-Type", "Transfer-Encoding"}
+)
+
+// parseHeaders parses the value of HOLDFAST_HEADERS.
+func parseHeaders(lines string) (Headers, error) {
+	headers := Headers{}
+	for line := range strings.Lines(lines) {
+		if line = strings.TrimSpace(line); line == "" {
+			continue
+		}
+		name, value, ok := strings.Cut(line, ":")
+		if _, isRepeated := headers[name]; !ok || isRepeated {
+			return nil, errors.New(`invalid HOLDFAST_HEADERS: each line must have the form "Name: value", and a name of its own`)
+		}
+		headers[name] = strings.TrimSpace(value)
+	}
+	return headers, nil
+}
+
+// encode returns the header lines that all requests have. No error contains a value.
+func (h Headers) encode(hasKey bool) (string, error) {
+	header := http.Header{}
+	for _, name := range slices.Sorted(maps.Keys(h)) {
+		switch canonical := http.CanonicalHeaderKey(name); {
+		case !headerNamePattern.MatchString(name):
+			// The name may be a whole line, with its value.
+			return "", errors.New("invalid Headers (HOLDFAST_HEADERS): a name must be an HTTP token, without spaces or a colon")
+		case slices.Contains(reservedHeaders, canonical) || strings.HasPrefix(canonical, "Holdfast-"):
+			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the client sets %s itself", name)
+		case canonical == "Authorization" && hasKey:
+			return "", errors.New("invalid Headers (HOLDFAST_HEADERS): the client sends its key as Authorization, so a gateway needs another header")
+		case strings.ContainsFunc(h[name], unicode.IsControl):
+			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the value of %s contains a control character, such as a line break", name)
+		case header[canonical] != nil:
+			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): %s is given twice", name)
+		}
+		header.Set(name, h[name])
+	}
+	if header["User-Agent"] == nil {
+		header.Set("User-Agent", "holdfast-go")
+	}
+	var lines strings.Builder
+	err := header.Write(&lines)
+	return lines.String(), err
+}

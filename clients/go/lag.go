@@ -1,0 +1,73 @@
+package holdfast
+
+import (
+	"log/slog"
+	"runtime"
+	"sync/atomic"
+	"time"
+)
+
+// starvedLag is the lag from which the process, and not the cluster, explains a delay.
+const starvedLag = 500 * time.Millisecond
+
+// A lagMeter measures how long a runnable goroutine waits for a CPU. Timers and
+// responses can be that late, which is seconds if hundreds of goroutines compute.
+// It has no mutex, because a goroutine that is preempted would hold it as long.
+type lagMeter struct {
+	log      *slog.Logger
+	warnings rateLimit
+	probing  atomic.Pointer[time.Time] // when the current probe began
+	peak     atomic.Pointer[lagPeak]
+}
+
+type lagPeak struct {
+	lag     time.Duration
+	expires time.Time
+}
+
+// probe starts a measurement, unless one is in progress.
+func (m *lagMeter) probe() {
+	began := time.Now()
+	if !m.probing.CompareAndSwap(nil, &began) {
+		return
+	}
+	go func() {
+		// A new goroutine runs next, so it must yield to wait behind all others.
+		runtime.Gosched()
+		m.record(time.Since(began))
+		m.probing.Store(nil)
+	}()
+}
+
+func (m *lagMeter) record(lag time.Duration) {
+	now := time.Now()
+	if peak := m.peak.Load(); peak == nil || lag > peak.lag || now.After(peak.expires) {
+		m.peak.Store(&lagPeak{lag, now.Add(2 * (lag + clockCheckInterval))})
+	}
+	if lag >= starvedLag && m.warnings.allow() {
+		m.log.Warn("holdfast: the process is starved of CPU, which can cost it its locks: run fewer goroutines at a time, or raise the TTL",
+			"lag", lag.Round(time.Millisecond))
+	}
+}
+
+// current returns the highest recent lag.
+func (m *lagMeter) current() (lag time.Duration) {
+	now := time.Now()
+	if began := m.probing.Load(); began != nil {
+		lag = now.Sub(*began)
+	}
+	if peak := m.peak.Load(); peak != nil && now.Before(peak.expires) {
+		lag = max(lag, peak.lag)
+	}
+	return lag
+}
+
+// A rateLimit allows one event a minute.
+type rateLimit struct {
+	last atomic.Int64 // in Unix seconds
+}
+
+func (r *rateLimit) allow() bool {
+	now, last := time.Now().Unix(), r.last.Load()
+	return now > last+60 && r.last.CompareAndSwap(last, now)
+}
