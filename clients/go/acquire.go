@@ -36,7 +36,7 @@ func (c *Client) Acquire(ctx context.Context, name string, opts ...Option) (*Loc
 	if err != nil {
 		return nil, err
 	}
-	return c.hold(context.WithoutCancel(ctx), grant), nil
+	return c.hold(context.WithoutCancel(ctx), grant, nil), nil
 }
 
 // TryAcquire is like [Client.Acquire], but fails with [ErrHeld] if the lock is busy.
@@ -47,45 +47,48 @@ func (c *Client) TryAcquire(ctx context.Context, name string, opts ...Option) (*
 // acquire waits for a grant. The caller must pass it to hold, because Close
 // waits for its release.
 func (c *Client) acquire(ctx context.Context, name string, o options) (*grant, error) {
-	path, err := lockPath(name)
-	if err != nil {
+	if err := checkName(name); err != nil {
 		return nil, err
 	}
-	a := acquisition{client: c, name: name, path: path, options: o}
-	grant, err := a.run(ctx)
+	a := acquisition{client: c, name: name, options: o}
+	grants, err := a.run(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("acquire lock %q: %w", name, err)
+		return nil, fmt.Errorf("acquire lock %q: %w", name, withContextErr(ctx, err))
 	}
-	return grant, nil
+	return grants[0], nil
 }
 
-func lockPath(name string) (string, error) {
+func checkName(name string) error {
 	if name == "" || name == "." || name == ".." || len(name) > 512 || !utf8.ValidString(name) {
-		return "", fmt.Errorf(`holdfast: invalid lock name %.80q: it must be 1 to 512 bytes of UTF-8, and not "." or ".."`, name)
+		return fmt.Errorf(`holdfast: invalid lock name %.80q: it must be 1 to 512 bytes of UTF-8, and not "." or ".."`, name)
 	}
-	return "/v1/locks/" + url.PathEscape(name), nil
+	return nil
 }
+
+func lockPath(name string) string { return "/v1/locks/" + url.PathEscape(name) }
 
 // An acquisition makes requests for a lock until one yields a usable grant.
 type acquisition struct {
 	options
-	client     *Client
-	name, path string
-	waitUntil  time.Time // with maxWait
+	client    *Client
+	name      string    // the lock, or the first lock of a multi-lock
+	waitUntil time.Time // with maxWait
 	// mayExist says whether the current request may be queued, granted or in flight.
 	mayExist bool
 }
 
-func (a *acquisition) run(ctx context.Context) (g *grant, err error) {
+// run returns a grant for each lock. Close waits for the release of each.
+func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 	c := a.client
 	if err := c.addPending(); err != nil {
 		return nil, err
 	}
 	defer func() {
-		if g == nil {
+		if grants == nil {
 			a.withdraw()
-			c.pending.Done()
 		}
+		c.pending.Add(len(grants))
+		c.pending.Done()
 	}()
 	ctx, cancel := c.untilClosed(ctx)
 	defer cancel(nil)
@@ -99,13 +102,13 @@ func (a *acquisition) run(ctx context.Context) (g *grant, err error) {
 	a.body.Owner = c.owner
 	for {
 		a.body.RequestID = rand.Text()
-		g, err := a.request(ctx)
+		grants, err := a.request(ctx)
 		// A grant can end before the work starts, if its response is lost or late.
 		code := asAPIError(err).Code
 		hasEnded := code == "already_released" || code == "token_stale" ||
 			errors.Is(err, errLateGrant) || errors.Is(err, errClusterReplaced)
 		if !hasEnded || ctx.Err() != nil {
-			return g, err
+			return grants, err
 		}
 		select {
 		case <-a.withdraw():
@@ -116,45 +119,67 @@ func (a *acquisition) run(ctx context.Context) (g *grant, err error) {
 
 var errLateGrant = errors.New("holdfast: the grant arrived too late to be used")
 
-// request makes one request, and prepares its grant for the work.
-func (a *acquisition) request(ctx context.Context) (*grant, error) {
+// request makes one request, and prepares its grants for the work.
+func (a *acquisition) request(ctx context.Context) (grants []*grant, err error) {
 	resp, err := a.poll(ctx)
 	if err != nil {
 		return nil, err
 	}
-	g := newGrant(a.name, a.path, a.body, resp)
-	c := a.client
-	if resp.MustConfirm {
-		if _, err := c.transport.do(ctx, g.call("confirm", outcome{})); err != nil {
+	locks := resp.Locks
+	if a.recipe != recipeMulti {
+		locks = []grantedLock{{a.name, resp.Token}}
+	}
+	for _, lock := range locks {
+		g := newGrant(lock, a.options, resp)
+		if err := a.prepare(ctx, g, resp.MustConfirm); err != nil {
 			return nil, err
 		}
+		grants = append(grants, g)
 	}
-	if !c.now().Before(g.lease.renewAt) {
-		if resp, err = c.transport.do(ctx, g.call("renew", outcome{})); err != nil {
-			return nil, err
-		}
-		g.lease.extend(resp)
-	}
-	if g.lease.remaining(c.now()) <= 0 {
+	if slices.ContainsFunc(grants, func(g *grant) bool { return g.lease.remaining(a.client.now()) <= 0 }) {
 		return nil, errLateGrant
 	}
 	if err := context.Cause(ctx); err != nil {
 		return nil, err
 	}
-	return g, nil
+	return grants, nil
+}
+
+// prepare confirms the grant of a run, and renews a grant that has arrived late.
+func (a *acquisition) prepare(ctx context.Context, g *grant, mustConfirm bool) error {
+	c := a.client
+	if mustConfirm {
+		if _, err := c.transport.do(ctx, g.call("confirm", outcome{})); err != nil {
+			return err
+		}
+	}
+	if c.now().Before(g.lease.renewAt) {
+		return nil
+	}
+	resp, err := c.transport.do(ctx, g.call("renew", outcome{}))
+	if err == nil {
+		g.lease.extend(resp)
+	}
+	return err
 }
 
 // poll repeats the acquire until it is granted. The request ID keeps its queue
 // position, at any node.
 func (a *acquisition) poll(ctx context.Context) (*response, error) {
-	c, body := a.client, a.body
+	c, body, path := a.client, a.body, lockPath(a.name)
+	if a.recipe == recipeMulti {
+		path = "/v1/locks"
+	}
+	matches := func(r *response) bool {
+		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
+	}
 	for {
 		acquire := &call{
 			method:   http.MethodPost,
-			path:     a.path + "/acquire",
+			path:     path + "/acquire",
 			priority: ordinary,
 			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, isProbe) },
-			matches:  func(r *response) bool { return r.RequestID == body.RequestID },
+			matches:  matches,
 		}
 		resp, err := c.transport.do(ctx, acquire)
 		a.mayExist = a.mayExist || acquire.isInDoubt() || err == nil
@@ -202,12 +227,13 @@ func (a *acquisition) withdraw() <-chan struct{} {
 	c := a.client
 	withdrawal := &call{
 		method:  http.MethodDelete,
-		path:    a.path + "/requests/" + a.body.RequestID,
+		path:    lockPath(a.name) + "/requests/" + a.body.RequestID,
 		matches: func(r *response) bool { return r.State != "" },
 	}
-	c.pending.Go(func() {
+	c.cleanups.Go(func() {
 		defer close(done)
 		if _, err := c.callWithin(c.running, c.timeout, withdrawal); err != nil {
+			c.noteAbandoned()
 			c.log.Warn("holdfast: cannot withdraw a request, so it is left to expire", "lock", a.name, "error", err)
 		}
 	})

@@ -30,7 +30,11 @@ type Client struct {
 	endClose      context.CancelCauseFunc
 
 	mu      sync.Mutex     // orders additions to pending before the end of open
-	pending sync.WaitGroup // acquires, locks and withdrawals
+	pending sync.WaitGroup // acquires and locks
+	// cleanups are withdrawals and releases that no caller waits for. Only something
+	// that is pending may add one.
+	cleanups     sync.WaitGroup
+	hasAbandoned atomic.Bool // whether Close has cut a cleanup short
 }
 
 // New returns a client, or an error if the configuration is invalid. The client
@@ -72,22 +76,39 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 //
 // Close never releases a lock whose work may still run. After [Config.Timeout]
 // it leaves the remaining locks to expire, and returns an error. Work must
-// therefore not call Close itself. Close stops all goroutines of the client,
-// and may be called more than once.
+// therefore not call Close itself. Calls that the client is still retrying in the
+// background get only a third of that time. Close stops all goroutines of the
+// client, and may be called more than once.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.beginClose(ErrClosed)
 	c.mu.Unlock()
 
-	timer := time.AfterFunc(c.timeout, func() { c.endClose(ErrClosed) })
+	began, end := time.Now(), func() { c.endClose(ErrClosed) }
+	timer := time.AfterFunc(c.timeout, end)
 	c.pending.Wait()
 	isInTime := timer.Stop()
-	c.endClose(ErrClosed)
+	timer.Reset(min(c.shutdownTimeout(), c.timeout-time.Since(began)))
+	c.cleanups.Wait()
+	timer.Stop()
+	end()
 	c.transport.router.close()
-	if !isInTime {
-		return fmt.Errorf("holdfast: some locks or requests were not released within %v, and are left to expire", c.timeout)
+	if hasAbandoned := c.hasAbandoned.Swap(false); hasAbandoned || !isInTime {
+		waited := time.Since(began).Round(time.Millisecond)
+		return fmt.Errorf("holdfast: some locks or requests were not released within %v, and are left to expire", waited)
 	}
 	return nil
+}
+
+// shutdownTimeout limits each step of a shutdown that waits only for the cluster.
+// A process that is told to stop during an outage then exits before it is killed.
+func (c *Client) shutdownTimeout() time.Duration { return c.timeout / 3 }
+
+// noteAbandoned makes Close fail if it is the reason why a cleanup has ended.
+func (c *Client) noteAbandoned() {
+	if c.running.Err() != nil {
+		c.hasAbandoned.Store(true)
+	}
 }
 
 // addPending makes Close wait for a call of c.pending.Done.

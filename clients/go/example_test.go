@@ -96,6 +96,30 @@ func ExampleClient_Observe() {
 	}
 }
 
+func ExampleClient_WithLocks() {
+	err := client.WithLocks(ctx, []string{"accounts/17", "accounts/42"}, func(ctx context.Context, multi *holdfast.MultiLock) error {
+		from, to := multi.Locks()[0], multi.Locks()[1]
+		return errors.Join(write(ctx, from.Token()), write(ctx, to.Token()))
+	})
+	if err != nil {
+		log.Print(err)
+	}
+}
+
+func ExampleStub() {
+	work := func(ctx context.Context, lock *holdfast.Lock) error { return write(ctx, lock.Token()) }
+
+	lock, lose := holdfast.Stub{Token: 7}.Lock(context.Background())
+	fmt.Println(work(lock.Context(), lock))
+	lose()
+	fmt.Println(work(lock.Context(), lock))
+	// Output:
+	// writing with token 7
+	// <nil>
+	// writing with token 7
+	// context canceled
+}
+
 func ExampleSemaphore() {
 	export := func(ctx context.Context, lock *holdfast.Lock) error { return write(ctx, lock.Token()) }
 	// At most three exports run at a time.

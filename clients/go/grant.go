@@ -8,16 +8,31 @@ import (
 
 // A grant is the cluster's permission to hold a lock.
 type grant struct {
-	name, path   string
-	cluster      string // "" if a proxy hides the cluster's ID
+	name    string
+	cluster string // "" if a proxy hides the cluster's ID
+	// isBound says whether another cluster would reject a call about the grant.
+	isBound      bool
 	token        int64
 	readingToken int64
-	attempt      int // 0 unless the grant is for a run
+	run          string // "" unless the grant is for a run
+	attempt      int
+	isLeader     bool
 	lease        lease
 }
 
-func newGrant(name, path string, request acquireBody, resp *response) *grant {
-	g := &grant{name: name, path: path, cluster: resp.cluster, token: resp.Token, readingToken: resp.Token, attempt: resp.Attempt}
+func newGrant(lock grantedLock, o options, resp *response) *grant {
+	request := o.body
+	g := &grant{
+		name:    lock.Name,
+		cluster: resp.cluster,
+		// Release 0.6.0 added both renewInMs and the check of the cluster.
+		isBound:      resp.cluster != "" && resp.RenewIn != nil,
+		token:        lock.Token,
+		readingToken: lock.Token,
+		run:          request.Run,
+		attempt:      resp.Attempt,
+		isLeader:     o.recipe == recipeLead,
+	}
 	if request.Mode == "shared" {
 		g.readingToken = resp.Fence + 1
 	}
@@ -35,20 +50,25 @@ type outcome struct {
 	Cause   string `json:"cause,omitzero"`
 }
 
-// call returns a call about the grant. It names the grant's cluster, because
-// the same token may belong to another holder in another cluster.
+// call returns an urgent call that confirms, renews or releases the grant.
 func (g *grant) call(action string, o outcome) *call {
-	body := struct {
+	c := g.callWith(action, struct {
 		Token int64 `json:"token"`
 		outcome
-	}{g.token, o}
+	}{g.token, o})
+	c.priority = urgent
+	return c
+}
+
+// callWith returns a call about the grant. It names the grant's cluster, because
+// the same token may belong to another holder in another cluster.
+func (g *grant) callWith(action string, body any) *call {
 	return &call{
-		method:   http.MethodPost,
-		path:     g.path + "/" + action,
-		cluster:  g.cluster,
-		priority: urgent,
-		body:     func(bool) (any, time.Duration) { return body, 0 },
-		matches:  func(r *response) bool { return r.Token == g.token },
+		method:  http.MethodPost,
+		path:    lockPath(g.name) + "/" + action,
+		cluster: g.cluster,
+		body:    func(bool) (any, time.Duration) { return body, 0 },
+		matches: func(r *response) bool { return r.Token == g.token },
 	}
 }
 

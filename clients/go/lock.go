@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,27 +19,31 @@ type Lock struct {
 	// compares the deadline with the clock, so a stuck or starved goroutine can
 	// lose the lock but cannot hide the loss.
 
-	client *Client
+	client *Client // nil for a stub
+	stub   *Stub
 	grant  *grant // mu guards its lease, which only the goroutine changes
 
 	ctx          context.Context // the work's, without the clock check
 	stopWork     context.CancelCauseFunc
 	stopRenewals context.CancelFunc
+	onLoss       func(error)   // may be nil
 	finished     chan struct{} // closed when the work has ended
 	settled      chan struct{} // closed when releaseErr is set
 	releaseErr   error
+	revision     atomic.Int64 // of the last Proclaim
 
 	mu         sync.Mutex
 	watchdog   *time.Timer
 	loss       *LostError
 	isFinished bool
-	stopCause  error   // why the work was told to stop before it ended
-	outcome    outcome // what the release reports
+	isDone     bool       // see MarkDone
+	stop       stopSignal // what the work had been told when it ended
+	outcome    outcome    // what the release reports
 }
 
 // hold starts to renew a grant. The lock's context is a child of parent.
-func (c *Client) hold(parent context.Context, g *grant) *Lock {
-	l := &Lock{client: c, grant: g, finished: make(chan struct{}), settled: make(chan struct{})}
+func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Lock {
+	l := &Lock{client: c, grant: g, onLoss: onLoss, finished: make(chan struct{}), settled: make(chan struct{})}
 	l.ctx, l.stopWork = c.untilClosed(parent)
 	renewals, stopRenewals := context.WithCancel(c.running)
 	l.stopRenewals = stopRenewals
@@ -64,6 +69,19 @@ func (l *Lock) Token() int64 { return l.grant.token }
 // concurrent holders of a [Shared] lock, and otherwise equals [Lock.Token].
 func (l *Lock) ReadingToken() int64 { return l.grant.readingToken }
 
+// Run returns the name of the run of [Client.Once], which suits an idempotency
+// key. It returns "" for other locks.
+func (l *Lock) Run() string { return l.grant.run }
+
+// MarkDone makes [Client.Once] record the run as done however the work ends, unless
+// the lock is lost. Call it when the result is committed, so that a shutdown at that
+// moment does not repeat the run. It has no effect on other locks.
+func (l *Lock) MarkDone() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isDone = true
+}
+
 // Attempt returns the number of this attempt at a run of [Client.Once],
 // starting at 1. It returns 0 for other locks.
 func (l *Lock) Attempt() int { return l.grant.attempt }
@@ -73,8 +91,10 @@ func (l *Lock) Attempt() int { return l.grant.attempt }
 // passed along with the [Work] ended first.
 //
 // Its methods read the clock, so they report a loss at once after a pause of the
-// process. A context that is derived from it follows within half a second.
-func (l *Lock) Context() context.Context { return lockContext{l.ctx, l} }
+// process. A context that is derived from it ends when a timer fires. The client
+// allows for the delay that it measures in a busy process, but cannot foresee a
+// sudden burst of computing goroutines. Such work should call [Lock.Err].
+func (l *Lock) Context() context.Context { return leaseContext{l.ctx, l} }
 
 // Err returns nil while the work may continue, and afterwards the cause of
 // [Lock.Context]. It reads the clock, and sends no request.
@@ -85,26 +105,38 @@ func (l *Lock) Err() error {
 
 // Release releases the lock, and must be called only after the work has ended.
 // It returns a [LostError] if the lock did not protect the work to its end.
-// After [ErrUnavailable], the client keeps trying until the lock expires.
-// Further calls return the same result.
+// After [ErrUnavailable], the client keeps trying in the background. Further
+// calls return the same result.
+//
+// Within [Client.Once], Release only ends the lock's context. The release itself
+// reports the outcome of the run, and so waits until the work has returned.
 //
 // Release takes no context, because the caller's has often ended by then.
-func (l *Lock) Release() error { return l.finish(nil) }
-
-// A lockContext checks the lease whenever it is consulted. A timer alone would
-// fire too late for work that resumes after a pause.
-type lockContext struct {
-	context.Context
-	lock *Lock
+func (l *Lock) Release() error {
+	if l.grant.run == "" {
+		return l.finish(nil)
+	}
+	if loss := l.currentLoss(); loss != nil {
+		return loss
+	}
+	l.stopWork(ErrReleased)
+	return nil
 }
 
-func (c lockContext) Done() <-chan struct{} {
-	c.lock.check()
+// A leaseContext checks the lease whenever it is consulted. A timer alone would
+// fire too late for work that resumes after a pause.
+type leaseContext struct {
+	context.Context
+	lease interface{ check() }
+}
+
+func (c leaseContext) Done() <-chan struct{} {
+	c.lease.check()
 	return c.Context.Done()
 }
 
-func (c lockContext) Err() error {
-	c.lock.check()
+func (c leaseContext) Err() error {
+	c.lease.check()
 	return c.Context.Err()
 }
 
@@ -125,7 +157,7 @@ func (l *Lock) currentLoss() *LostError {
 func (l *Lock) checkLocked() {
 	c := l.client
 	switch {
-	case l.loss != nil || l.isFinished:
+	case l.loss != nil || l.isFinished || l.stub != nil:
 	case c.transport.router.hasReplaced(l.grant.cluster):
 		l.loseLocked("", errClusterReplaced.Error())
 	case l.remainingLocked() > 0:
@@ -170,6 +202,9 @@ func (l *Lock) loseLocked(endedBy, detail string) {
 	if l.loss == nil {
 		l.loss = &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
 		l.stopLocked(l.loss)
+		if l.onLoss != nil {
+			l.onLoss(l.loss)
+		}
 	}
 }
 
@@ -184,18 +219,42 @@ func (l *Lock) stopLocked(cause error) {
 // finish records that the work has ended with workErr, and waits for the release.
 func (l *Lock) finish(workErr error) error {
 	l.mu.Lock()
-	if l.checkLocked(); !l.isFinished {
-		l.isFinished, l.stopCause = true, context.Cause(l.ctx)
-		if l.grant.attempt > 0 {
-			isShutdown := l.loss == nil && errors.Is(l.ctx.Err(), context.Canceled)
-			l.outcome = outcomeOf(cmp.Or(l.stopCause, workErr), isShutdown)
+	l.checkLocked()
+	isFirst, loss := !l.isFinished, l.loss
+	if isFirst {
+		l.isFinished, l.stop = true, stopSignalOf(l.ctx)
+		if l.grant.run != "" {
+			l.outcome = l.outcomeLocked(workErr)
 		}
 		l.stopLocked(ErrReleased)
 		close(l.finished)
 	}
 	l.mu.Unlock()
+	if l.stub != nil {
+		if loss != nil {
+			return loss
+		}
+		return nil
+	}
 	<-l.settled
+
+	// Leases do not run during an outage, so a grant that the client has given up may
+	// still exist. It would block the lock for another TTL.
+	if c := l.client; isFirst && loss != nil && loss.EndedBy == "" && l.grant.isBound && c.addPending() == nil {
+		c.cleanups.Go(func() { _ = l.releaseInBackground() }) // The loss is the result.
+		c.pending.Done()
+	}
 	return l.releaseErr
+}
+
+func (l *Lock) outcomeLocked(workErr error) outcome {
+	switch {
+	case l.loss != nil:
+		return outcomeOf(l.loss, false)
+	case l.isDone:
+		return outcomeOf(nil, false)
+	}
+	return outcomeOf(cmp.Or(l.stop.cause, workErr), errors.Is(l.stop.err, context.Canceled))
 }
 
 // keepAlive renews the lease until ctx ends.
@@ -249,9 +308,25 @@ func (l *Lock) settle() {
 	}
 	close(l.settled)
 	if errors.Is(l.releaseErr, ErrUnavailable) {
-		// With a long TTL, the lock would otherwise stay blocked long after the outage.
-		_, _ = c.callWithin(c.running, l.grant.lease.deadline.Sub(c.now()), l.grant.call("release", l.outcome))
+		c.cleanups.Go(func() {
+			if err := l.releaseInBackground(); err != nil {
+				c.noteAbandoned()
+			}
+		})
 	}
+}
+
+// releaseInBackground retries the release until the outage ends or the client is closed.
+func (l *Lock) releaseInBackground() error {
+	c, release := l.client, l.grant.call("release", l.outcome)
+	release.priority = background
+	if !l.grant.isBound {
+		// Later on, the token may belong to a holder in a rebuilt cluster.
+		_, err := c.callWithin(c.running, l.grant.lease.deadline.Sub(c.now()), release)
+		return err
+	}
+	_, err := c.transport.do(c.running, release)
+	return err
 }
 
 func (l *Lock) release() error {
@@ -273,8 +348,11 @@ func (l *Lock) release() error {
 		return loss
 	}
 
-	release := l.grant.call("release", l.outcome)
-	resp, err := c.callWithin(c.running, c.timeout, release)
+	release, timeout := l.grant.call("release", l.outcome), c.timeout
+	if errors.Is(l.stop.err, context.Canceled) && c.open.Err() == nil {
+		timeout = c.shutdownTimeout() // Close usually follows, with a wait of its own.
+	}
+	resp, err := c.callWithin(c.running, timeout, release)
 	switch rejection := asAPIError(err); {
 	case err == nil && resp.Repeated && !release.isInDoubt():
 		return l.lose("released", "another client released it")
@@ -285,7 +363,7 @@ func (l *Lock) release() error {
 	case rejection.Code == "token_stale":
 		// A lease that ran out after the work had ended has protected all of it. A run is not done, however.
 		hasRunOut := !c.now().Before(deadline) && slices.Contains([]string{"expired", "max_hold", "unknown"}, rejection.endedBy)
-		if hasRunOut && l.grant.attempt == 0 {
+		if hasRunOut && l.grant.run == "" {
 			return nil
 		}
 		return l.lose(rejection.endedBy, rejection.Detail)

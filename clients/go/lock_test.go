@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"runtime"
@@ -236,6 +237,43 @@ func TestReleaseOutlastsAnOutage(t *testing.T) {
 		f.heal()
 		time.Sleep(time.Second)
 		wantEqual(t, "held", f.isHeld(), false)
+	})
+}
+
+func TestLostLockIsReleasedAfterItsWork(t *testing.T) {
+	// An old release would not reject the call if the cluster had been replaced meanwhile.
+	for _, isOldRelease := range []bool{false, true} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			f.change(func(s *fakeState) { s.isOldRelease = isOldRelease })
+			lock := acquire(t, f.client(Config{}, "a"))
+			f.fail(http.StatusServiceUnavailable, "no_leader", always)
+			f.change(func(s *fakeState) { s.expiry = time.Now().Add(time.Hour) }) // Leases do not run during an outage.
+			time.Sleep(time.Minute)
+			wantEqual(t, "releases while the work may run", len(f.received("release")), 0)
+			began := time.Now()
+			wantErr(t, lock.Release(), ErrLost)
+			wantEqual(t, "wait", time.Since(began), 0)
+			time.Sleep(time.Minute)
+			f.heal()
+			time.Sleep(2 * time.Second)
+			wantEqual(t, "held", f.isHeld(), isOldRelease)
+		})
+	}
+}
+
+func TestShutdownDuringAnOutage(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		ctx, cancel := context.WithCancel(t.Context())
+		holder := inBackground(func() error { return c.WithLock(ctx, "lock", untilStopped) })
+		f.startWaiters(c, 1)
+		f.fail(0, "", always)
+		began := time.Now()
+		cancel()
+		wantErr(t, <-holder, context.Canceled)
+		wantText(t, fmt.Sprint(c.Close()), "left to expire")
+		wantEqual(t, "time to exit", time.Since(began), 10*time.Second)
+		wantErr(t, c.Close(), nil)
 	})
 }
 

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"iter"
@@ -27,6 +28,7 @@ func TestRealNode(t *testing.T) {
 	wantErr(t, err, nil)
 	t.Run("modes", func(t *testing.T) { testModes(t, c) })
 	t.Run("runs", func(t *testing.T) { testRuns(t, c) })
+	t.Run("multi-locks", func(t *testing.T) { testMultiLocks(t, c) })
 	t.Run("observer", func(t *testing.T) { testObserver(t, c) })
 	_, err = c.TryAcquire(t.Context(), "payroll/lock")
 	wantErr(t, err, ErrDenied)
@@ -85,6 +87,44 @@ func testRuns(t *testing.T, c *Client) {
 	once("given up", 1, false, ErrAttemptsExhausted)
 }
 
+func testMultiLocks(t *testing.T, c *Client) {
+	names := []string{"billing/from", "billing/to"}
+	isHeld := func(name string) bool {
+		info, err := c.Inspect(t.Context(), name)
+		wantErr(t, err, nil)
+		return len(info.Holders) > 0
+	}
+	blocker, err := c.Acquire(t.Context(), names[1])
+	wantErr(t, err, nil)
+	wantText(t, blocker.Proclaim(t.Context(), 1).Error(), "only to Lead")
+	_, err = c.AcquireAll(t.Context(), names, MaxWait(50*time.Millisecond))
+	wantErr(t, err, ErrHeld)
+	wantEqual(t, "holds a part", isHeld(names[0]), false)
+	wantErr(t, blocker.Release(), nil)
+
+	multi, err := c.AcquireAll(t.Context(), names)
+	wantErr(t, err, nil)
+	from, to := multi.Locks()[0], multi.Locks()[1]
+	wantEqual(t, "second lock", to.Name() == names[1] && to.Token() > blocker.Token() && to.Token() != from.Token(), true)
+	wantErr(t, from.Release(), nil)
+	wantErr(t, multi.Err(), nil)
+	wantEqual(t, "holds the rest", !isHeld(names[0]) && isHeld(names[1]), true)
+	wantErr(t, multi.Release(), nil)
+	wantErr(t, multi.Err(), ErrReleased)
+
+	err = c.WithLocks(t.Context(), names, func(ctx context.Context, multi *MultiLock) error {
+		// Another caller releases the second lock, which its next renewal finds out.
+		_, err := c.transport.do(ctx, multi.Locks()[1].grant.call("release", outcome{}))
+		wantErr(t, err, nil)
+		_ = multi.Locks()[1].renew(t.Context())
+		wantErr(t, context.Cause(ctx), ErrLost)
+		wantEqual(t, "holds the first lock while the work stops", isHeld(names[0]), true)
+		return nil
+	})
+	wantErr(t, err, ErrLost)
+	wantEqual(t, "holds the first lock", isHeld(names[0]), false)
+}
+
 func testObserver(t *testing.T, c *Client) {
 	const name = "billing/a b+c&d"
 	ctx, cancel := context.WithCancel(t.Context())
@@ -102,8 +142,12 @@ func testObserver(t *testing.T, c *Client) {
 		wantEqual(t, "leader", got, want)
 	}
 	expect("vacant")
-	wantErr(t, c.Lead(ctx, name, func(context.Context, *Lock) error {
+	wantErr(t, c.Lead(ctx, name, func(ctx context.Context, lock *Lock) error {
 		expect("tester at 8080")
+		for _, port := range []string{"8090", "8091"} {
+			wantErr(t, lock.Proclaim(ctx, json.Number(port)), nil)
+			expect("tester at " + port)
+		}
 		return nil
 	}, Value(8080)), nil)
 	expect("vacant")

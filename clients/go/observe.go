@@ -38,19 +38,19 @@ type Holder struct {
 
 // Inspect reads the current state of a lock.
 func (c *Client) Inspect(ctx context.Context, name string) (LockInfo, error) {
-	ctx, stop := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
+	reading, stop := context.WithTimeoutCause(ctx, c.timeout, ErrUnavailable)
 	defer stop()
-	ctx, cancel := c.untilClosed(ctx)
+	reading, cancel := c.untilClosed(reading)
 	defer cancel(nil)
-	return c.inspect(ctx, name)
+	info, err := c.inspect(reading, name)
+	return info, withContextErr(ctx, err)
 }
 
 func (c *Client) inspect(ctx context.Context, name string) (LockInfo, error) {
-	path, err := lockPath(name)
-	if err != nil {
+	if err := checkName(name); err != nil {
 		return LockInfo{}, err
 	}
-	read := &call{method: http.MethodGet, path: path, matches: func(r *response) bool { return r.Lock == name }}
+	read := &call{method: http.MethodGet, path: lockPath(name), matches: func(r *response) bool { return r.Lock == name }}
 	resp, err := c.transport.do(ctx, read)
 	if err != nil {
 		return LockInfo{}, fmt.Errorf("read lock %q: %w", name, err)
@@ -70,14 +70,14 @@ func (c *Client) inspect(ctx context.Context, name string) (LockInfo, error) {
 // closed or a node rejects the read.
 func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[*Holder, error] {
 	return func(yield func(*Holder, error) bool) {
-		ctx, cancel := c.untilClosed(ctx)
+		observing, cancel := c.untilClosed(ctx)
 		defer cancel(nil)
 		// Events only say when to read the lock again, so a broken stream has no state to resume.
 		previous := Holder{Token: -1}
-		for range c.changes(ctx, name) {
-			info, err := c.inspect(ctx, name)
+		for range c.changes(observing, name) {
+			info, err := c.inspect(observing, name)
 			if err != nil {
-				yield(nil, err)
+				yield(nil, withContextErr(ctx, err))
 				return
 			}
 			var leader *Holder

@@ -15,21 +15,24 @@ type Option func(*options) error
 type recipe string
 
 const (
-	recipeLock recipe = "WithLock, Acquire and TryAcquire"
-	recipeOnce recipe = "Once"
-	recipeLead recipe = "Lead"
+	recipeLock  recipe = "WithLock, Acquire and TryAcquire"
+	recipeMulti recipe = "WithLocks and AcquireAll"
+	recipeOnce  recipe = "Once"
+	recipeLead  recipe = "Lead"
 
 	day = 24 * time.Hour
 )
 
 type options struct {
-	recipe  recipe
-	body    acquireBody
-	maxWait *time.Duration // nil waits until the context ends
-	onError func(error)
+	recipe      recipe
+	body        acquireBody
+	maxWait     *time.Duration // nil waits until the context ends
+	onError     func(error)
+	retryDenied bool
 }
 
 type acquireBody struct {
+	Locks       []string        `json:"locks,omitzero"` // for a multi-lock
 	RequestID   string          `json:"requestId"`
 	Wait        millis          `json:"waitMs,omitzero"`
 	Poll        millis          `json:"pollMs,omitzero"`
@@ -156,10 +159,27 @@ func Permits(n int) Option {
 // leader's address, as [Holder.Value]. It is limited to 4 KiB.
 func Value(v any) Option {
 	return func(o *options) (err error) {
-		if o.body.Metadata, err = json.Marshal(map[string]any{"value": v}); err != nil {
-			return fmt.Errorf("invalid Value: %w", err)
-		}
-		return errors.Join(o.require(recipeLead, "Value"), inRange("size of Value", len(o.body.Metadata), 0, 4096))
+		o.body.Metadata, err = encodeValue(v)
+		return errors.Join(o.require(recipeLead, "Value"), err)
+	}
+}
+
+// encodeValue returns the metadata of a leader.
+func encodeValue(v any) (json.RawMessage, error) {
+	metadata, err := json.Marshal(map[string]any{"value": v})
+	if err != nil {
+		return nil, fmt.Errorf("invalid Value: %w", err)
+	}
+	return metadata, inRange("size of Value", len(metadata), 0, 4096)
+}
+
+// RetryDenied says whether [Client.Lead] reports a denial to [OnError] and campaigns
+// again, instead of returning [ErrDenied]. The default is true if the client has a
+// [Config.KeyFile] or [Config.KeyFunc], because a valid key may still arrive.
+func RetryDenied(retry bool) Option {
+	return func(o *options) error {
+		o.retryDenied = retry
+		return o.require(recipeLead, "RetryDenied")
 	}
 }
 

@@ -59,18 +59,19 @@ func (c *call) isInDoubt() bool { return c.unresolved.Load() > 0 }
 
 // A response has the fields of all successful responses that the client reads.
 type response struct {
-	Lock        string  `json:"lock"`
-	RequestID   string  `json:"requestId"`
-	Token       int64   `json:"token"`
-	Fence       int64   `json:"fence"`
-	Attempt     int     `json:"attempt"`
-	MustConfirm bool    `json:"mustConfirm"`
-	ValidFor    millis  `json:"validForMs"`
-	MaxValidFor *millis `json:"maxValidForMs"`
-	RenewIn     *millis `json:"renewInMs"`
-	Repeated    bool    `json:"repeated"`
-	State       string  `json:"state"`
-	QueueLength int     `json:"queueLength"`
+	Lock        string        `json:"lock"`
+	RequestID   string        `json:"requestId"`
+	Token       int64         `json:"token"`
+	Fence       int64         `json:"fence"`
+	Attempt     int           `json:"attempt"`
+	MustConfirm bool          `json:"mustConfirm"`
+	ValidFor    millis        `json:"validForMs"`
+	MaxValidFor *millis       `json:"maxValidForMs"`
+	RenewIn     *millis       `json:"renewInMs"`
+	Repeated    bool          `json:"repeated"`
+	State       string        `json:"state"`
+	QueueLength int           `json:"queueLength"`
+	Locks       []grantedLock `json:"locks"`
 	Holders     []struct {
 		Token    int64                      `json:"token"`
 		Owner    string                     `json:"owner"`
@@ -81,6 +82,11 @@ type response struct {
 	isQueued bool
 	cluster  string
 	sentAt   time.Time // just before the attempt was sent
+}
+
+type grantedLock struct {
+	Name  string `json:"lock"`
+	Token int64  `json:"token"`
 }
 
 // A transport sends calls to the cluster.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 	"unicode/utf8"
 )
@@ -31,7 +30,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work Work, opts ...O
 	if err != nil {
 		return err
 	}
-	return c.hold(ctx, grant).run(work).err()
+	return c.hold(ctx, grant, nil).run(work).err()
 }
 
 // Once executes one run of a job, such as the run "2026-12" of the job
@@ -41,7 +40,7 @@ func (c *Client) WithLock(ctx context.Context, name string, work Work, opts ...O
 //
 // If the work fails or loses its lock, Once returns the error, and a standby or
 // a later call makes the next attempt. Work that was told to stop does not
-// complete its run, even if it returns nil.
+// complete its run, even if it returns nil, unless it calls [Lock.MarkDone].
 //
 // Execution is at least once: if a process crashes after the work and before
 // reporting it, the work runs again.
@@ -60,8 +59,12 @@ func (c *Client) Once(ctx context.Context, job, run string, work Work, opts ...O
 		}
 		return false, err
 	}
-	r := c.hold(ctx, grant).run(work)
-	return true, cmp.Or(r.err(), r.stopCause, r.releaseErr)
+	lock := c.hold(ctx, grant, nil)
+	r := lock.run(work)
+	if lock.outcome.Outcome == "done" {
+		return true, cmp.Or(r.err(), r.releaseErr)
+	}
+	return true, cmp.Or(r.err(), withContextErr(ctx, r.stop.cause), r.releaseErr)
 }
 
 // Lead campaigns in an election, and runs the work in each leadership term. It
@@ -70,9 +73,9 @@ func (c *Client) Once(ctx context.Context, job, run string, work Work, opts ...O
 //
 // Lead returns nil when the work returns nil while leading. Otherwise it returns
 // the cause of ctx, [ErrClosed], or an error that another campaign would not
-// fix, such as [ErrDenied].
+// fix. That includes [ErrDenied], unless [RetryDenied] applies.
 func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Option) error {
-	o := options{recipe: recipeLead}
+	o := options{recipe: recipeLead, retryDenied: c.canRotateKey}
 	// The cluster recognizes an election by its value.
 	if err := o.apply(append([]Option{Value(nil)}, opts...)); err != nil {
 		return err
@@ -80,15 +83,15 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 	if o.onError == nil {
 		o.onError = func(err error) { c.log.Error("holdfast: a leader or candidate failed", "lock", name, "error", err) }
 	}
-	ctx, cancel := c.untilClosed(ctx)
+	campaign, cancel := c.untilClosed(ctx)
 	defer cancel(nil)
 
 	for failures := 0; ; {
 		grant, err := c.acquire(ctx, name, o)
 		if err == nil {
 			electedAt := c.now()
-			r := c.hold(ctx, grant).run(work)
-			if r.loss == nil && r.stopCause == nil && r.workErr == nil {
+			r := c.hold(ctx, grant, nil).run(work)
+			if r.loss == nil && r.stop.err == nil && r.workErr == nil {
 				return nil
 			}
 			if !r.hasFailed() {
@@ -98,21 +101,18 @@ func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Optio
 			if c.now().Sub(electedAt) > time.Minute {
 				failures = 0
 			}
-		} else if ctx.Err() != nil || asAPIError(err).Code != "quota_exceeded" {
+		} else if ctx.Err() != nil || !o.campaignsAfter(err) {
 			return err
 		}
 		o.onError(err)
-		sleep(ctx, backoff(failures, time.Second, 32*time.Second))
+		sleep(campaign, backoff(failures, time.Second, 32*time.Second))
 		failures++
 	}
 }
 
-// A result says how work under a lock has ended.
-type result struct {
-	workErr    error
-	stopCause  error // why the work was told to stop, if it was
-	loss       *LostError
-	releaseErr error
+// campaignsAfter reports whether a candidate tries again after a rejection.
+func (o *options) campaignsAfter(err error) bool {
+	return asAPIError(err).Code == "quota_exceeded" || o.retryDenied && errors.Is(err, ErrDenied)
 }
 
 var errPanicked = errors.New("the work panicked")
@@ -122,42 +122,57 @@ func (l *Lock) run(work Work) (r result) {
 	r.workErr = errPanicked
 	defer func() {
 		r.releaseErr = l.finish(r.workErr)
-		r.stopCause, r.loss = l.stopCause, l.currentLoss()
+		r.stop, r.loss = l.stop, l.currentLoss()
 	}()
 	r.workErr = work(l.Context(), l)
 	return r
 }
 
-// hasFailed reports whether the work returned an error other than its stop signal.
-func (r result) hasFailed() bool {
-	isSignal := r.stopCause != nil && (errors.Is(r.workErr, context.Canceled) || errors.Is(r.workErr, r.stopCause))
-	return r.workErr != nil && !isSignal
+// Proclaim replaces the [Value] that a leader publishes, for the rest of its term.
+// It applies only to the lock of [Client.Lead].
+func (l *Lock) Proclaim(ctx context.Context, value any) error {
+	if err := l.proclaim(ctx, value); err != nil {
+		return fmt.Errorf("proclaim in election %q: %w", l.grant.name, withContextErr(ctx, err))
+	}
+	return nil
 }
 
-// err replaces a bare cancellation by its cause, so that callers do not mistake
-// a lost lock for a shutdown.
-func (r result) err() error {
-	switch {
-	case r.loss != nil && r.hasFailed():
-		return errors.Join(r.loss, r.workErr)
-	case r.loss != nil:
-		return r.loss
-	case r.workErr == nil || r.hasFailed() || errors.Is(r.workErr, r.stopCause):
-		return r.workErr
+func (l *Lock) proclaim(ctx context.Context, value any) error {
+	if !l.grant.isLeader {
+		return errors.New("holdfast: Proclaim applies only to Lead")
 	}
-	return r.stopCause
-}
+	metadata, err := encodeValue(value)
+	if err != nil {
+		return fmt.Errorf("holdfast: %w", err)
+	}
+	if loss := l.currentLoss(); loss != nil {
+		return loss
+	}
+	select {
+	case <-l.finished:
+		return ErrReleased
+	default:
+	}
+	if l.stub != nil {
+		if l.stub.OnProclaim != nil {
+			l.stub.OnProclaim(value)
+		}
+		return nil
+	}
 
-// outcomeOf returns the outcome of an attempt that ended with err. An orderly
-// shutdown does not use up an attempt.
-func outcomeOf(err error, isShutdown bool) outcome {
-	if err == nil {
-		return outcome{Outcome: "done"}
+	// The revision keeps a delayed attempt from undoing a later call.
+	revision := l.revision.Add(1)
+	proclaim := l.grant.callWith("proclaim", map[string]any{"token": l.grant.token, "metadata": metadata, "revision": revision})
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(l.client.running, func() { cancel(ErrClosed) })()
+	_, err = l.client.callWithin(ctx, l.client.timeout, proclaim)
+	switch rejection := asAPIError(err); {
+	case ctx.Err() != nil: // The rejection may be the cause of ctx.
+	case rejection.Code == "token_stale":
+		return l.lose(rejection.endedBy, rejection.Detail)
+	case rejection.Code == "revision_stale" && l.revision.Load() > revision:
+		return nil // A later call has overtaken this one.
 	}
-	// A cause that the API rejects would prevent the release.
-	cause := strings.ReplaceAll(fmt.Sprintf("%.256s", fmt.Sprint(err)), "\ufeff", "")
-	if isShutdown {
-		return outcome{Outcome: "interrupted", Cause: cause}
-	}
-	return outcome{Outcome: "failed", Cause: cause}
+	return err
 }

@@ -3,7 +3,9 @@ package holdfast
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,6 +37,116 @@ func TestOnceReportsItsOutcome(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOutcomeOfARunIsDecidedWhenTheWorkReturns(t *testing.T) {
+	tests := []struct {
+		name, outcome string
+		work          func(lock *Lock, cancel func()) error
+		err           error
+	}{
+		{"release and failure", "failed", func(l *Lock, _ func()) error { return errors.Join(l.Release(), errWork) }, errWork},
+		{"release and success", "done", func(l *Lock, _ func()) error { defer func() { <-l.Context().Done() }(); return l.Release() }, nil},
+		{"done before a shutdown", "done", func(l *Lock, cancel func()) error { l.MarkDone(); cancel(); return nil }, nil},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, f *fakeCluster) {
+				ctx, cancel := context.WithCancel(t.Context())
+				defer cancel()
+				_, err := f.client(Config{}, "a").Once(ctx, "job", "run", func(_ context.Context, lock *Lock) error {
+					wantEqual(t, "run", lock.Run(), "run")
+					return test.work(lock, cancel)
+				})
+				wantErr(t, err, test.err)
+				wantEqual(t, "outcome", f.received("release")[0].Outcome, test.outcome)
+			})
+		})
+	}
+}
+
+func TestStoppedWorkKeepsItsError(t *testing.T) {
+	errSignal := errors.New("terminated")
+	work := func(ctx context.Context, _ *Lock) error {
+		<-ctx.Done()
+		return fmt.Errorf("ship: %w", errors.Join(ctx.Err(), errWork))
+	}
+	for _, cause := range []error{errSignal, ErrLost, ErrClosed} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a")
+			ctx, cancel := context.WithCancelCause(t.Context())
+			defer cancel(nil)
+			holder := inBackground(func() error { return c.WithLock(ctx, "lock", work) })
+			map[error]func(){
+				errSignal: func() { cancel(errSignal) },
+				ErrLost:   func() { f.change(func(s *fakeState) { s.revoked = true }) },
+				ErrClosed: func() { _ = c.Close() },
+			}[cause]()
+			err := <-holder
+			wantErr(t, err, cause)
+			wantErr(t, err, errWork)
+			wantText(t, err.Error(), "ship: ")
+			wantEqual(t, "looks like a shutdown", errors.Is(err, context.Canceled), !errors.Is(cause, ErrLost))
+		})
+	}
+}
+
+func TestErrorsMatchAContextAndItsCause(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, errWork)
+		defer cancel()
+		_, onceErr := c.Once(ctx, "job", "run", func(ctx context.Context, _ *Lock) error { <-ctx.Done(); return nil })
+		_, acquireErr := c.Acquire(ctx, "lock")
+		_, multiErr := c.AcquireAll(ctx, []string{"a", "b"})
+		_, inspectErr := c.Inspect(ctx, "lock")
+		errs := []error{onceErr, acquireErr, multiErr, inspectErr, c.Lead(ctx, "lock", succeed)}
+		for _, err := range c.Observe(ctx, "lock") {
+			errs = append(errs, err)
+		}
+		for _, err := range errs {
+			wantErr(t, err, errWork)
+			wantErr(t, err, context.DeadlineExceeded)
+		}
+	})
+}
+
+func TestStandbyOutlastsADenial(t *testing.T) {
+	file := writeFile(t, filepath.Join(t.TempDir(), "key"), "hf_key")
+	tests := []struct {
+		config Config
+		opts   []Option
+		want   error
+	}{
+		{Config{KeyFile: file}, nil, nil},
+		{Config{KeyFunc: func(context.Context) (string, error) { return "hf_key", nil }}, nil, nil},
+		{Config{KeyFile: file}, []Option{RetryDenied(false)}, ErrDenied},
+		{Config{Key: "hf_key"}, nil, ErrDenied},
+		{Config{Key: "hf_key"}, []Option{RetryDenied(true)}, nil},
+	}
+	for _, test := range tests {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			f.fail(http.StatusUnauthorized, "unauthenticated", always)
+			onError := OnError(func(err error) { wantErr(t, err, ErrDenied); f.heal() })
+			wantErr(t, f.client(test.config, "a").Lead(t.Context(), "lock", succeed, append(test.opts, onError)...), test.want)
+		})
+	}
+}
+
+func TestStub(t *testing.T) {
+	var proclaimed any
+	lock, lose := Stub{Name: "job", Token: 7, OnProclaim: func(v any) { proclaimed = v }}.Lock(t.Context())
+	wantErr(t, lock.Proclaim(t.Context(), 8080), nil)
+	wantEqual(t, "lock", fmt.Sprint(lock.Name(), lock.Token(), lock.Attempt(), proclaimed, lock.Err()), "job7 0 8080 <nil>")
+	lose()
+	wantErr(t, context.Cause(lock.Context()), ErrLost)
+	wantErr(t, lock.Proclaim(t.Context(), 8081), ErrLost)
+	wantErr(t, lock.Release(), ErrLost)
+
+	lock, _ = Stub{}.Lock(t.Context())
+	wantErr(t, lock.Release(), nil)
+	wantErr(t, lock.Err(), ErrReleased)
+	wantErr(t, lock.Proclaim(t.Context(), 8081), ErrReleased)
 }
 
 func TestPanicReleasesTheLock(t *testing.T) {

@@ -30,11 +30,8 @@ export const mutants: readonly GoMutant[] = [
   mutant(
     'starts its work under an expired grant',
     'grant that expires while the client is paused',
-    [
-      'acquire.go',
-      '\tc := a.client\n\tif resp.MustConfirm {',
-      '\tc := a.client\n\tif !resp.MustConfirm {\n\t\treturn g, nil\n\t} else {',
-    ],
+    ['acquire.go', 'if c.now().Before(g.lease.renewAt) {', 'if true {'],
+    ['acquire.go', 'remaining(a.client.now()) <= 0', 'ttl < 0'],
     ['transport.go', 'poll+a.claim.patience', 'poll+time.Hour'],
     ['transport.go', 'poll+attemptTimeout', 'time.Hour'],
   ),
@@ -97,7 +94,7 @@ export const mutants: readonly GoMutant[] = [
     'longPoll = 3',
     'longPoll = 50',
   ]),
-  mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster, ', '']),
+  mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster,', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [
     'conn.go',
     'if r.cluster != "" {',
@@ -106,6 +103,6 @@ export const mutants: readonly GoMutant[] = [
   mutant('releases the lock of running work when it closes', 'closed', [
     'lock.go',
     '\tl.watch()\n',
-    '\tl.watch()\n\tcontext.AfterFunc(c.open, func() { _ = l.Release() })\n',
+    '\tl.watch()\n\tcontext.AfterFunc(c.open, func() { _ = l.finish(nil) })\n',
   ]),
 ]

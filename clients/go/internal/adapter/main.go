@@ -17,10 +17,10 @@ import (
 )
 
 type command struct {
-	Cell, Command, Recipe, Endpoint, Key, Lock, Mode, Value string
-	Endpoints                                               []string
-	TTLMs, MaxHoldMs                                        int64
-	Limit                                                   int
+	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value string
+	Endpoints                                                        []string
+	TTLMs, MaxHoldMs                                                 int64
+	Limit                                                            int
 }
 
 type fields map[string]any
@@ -30,7 +30,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints"},
+		"features": []string{"endpoints", "keyFile"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -45,7 +45,11 @@ func main() {
 			continue
 		}
 		if clients[cmd.Endpoint] == nil {
-			client, err := holdfast.New(holdfast.Config{Endpoints: cmd.Endpoints, Key: cmd.Key})
+			config := holdfast.Config{Endpoints: cmd.Endpoints, KeyFile: cmd.KeyFile}
+			if cmd.KeyFile == "" {
+				config.Key = cmd.Key
+			}
+			client, err := holdfast.New(config)
 			if err != nil {
 				log.Fatal(err)
 			}

@@ -1,0 +1,107 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// A result says how work under a lock has ended.
+type result struct {
+	workErr    error
+	stop       stopSignal
+	loss       *LostError
+	releaseErr error
+}
+
+// A stopSignal says why work was told to stop. It is zero if the work was not.
+type stopSignal struct {
+	err, cause error // of the work's context
+}
+
+func stopSignalOf(ctx context.Context) stopSignal {
+	err, cause := ctx.Err(), context.Cause(ctx)
+	if err == nil || cause == ErrReleased { //nolint:errorlint // An error that only wraps it comes from the caller.
+		return stopSignal{}
+	}
+	return stopSignal{err, cause}
+}
+
+// isIn reports whether the work's error repeats the signal.
+func (s stopSignal) isIn(err error) bool {
+	return s.err != nil && (errors.Is(err, s.cause) || errors.Is(err, s.err) || errors.Is(err, context.Canceled))
+}
+
+// without returns the part of the work's error that does not merely repeat the
+// signal, such as the second error of errors.Join(ctx.Err(), errRollback).
+func (s stopSignal) without(err error) error {
+	if !s.isIn(err) {
+		return err
+	}
+	if errors.Is(s.cause, err) {
+		return nil
+	}
+	switch wrapper := err.(type) { //nolint:errorlint // This function walks the tree itself.
+	case interface{ Unwrap() error }:
+		return s.without(wrapper.Unwrap())
+	case interface{ Unwrap() []error }:
+		var rest []error
+		for _, part := range wrapper.Unwrap() {
+			rest = append(rest, s.without(part))
+		}
+		return errors.Join(rest...)
+	}
+	return nil
+}
+
+// hasFailed reports whether the work returned an error other than its stop signal.
+func (r result) hasFailed() bool { return r.stop.without(r.workErr) != nil }
+
+// err returns the work's error together with the reason why it was stopped. After
+// a loss it drops the cancellation, so that callers do not mistake it for a shutdown.
+func (r result) err() error {
+	failure := r.stop.without(r.workErr)
+	switch {
+	case r.loss != nil && failure != nil:
+		return &compoundError{errors.Join(r.loss, r.workErr).Error(), []error{r.loss, failure}}
+	case r.loss != nil:
+		return r.loss
+	case !r.stop.isIn(r.workErr) || errors.Is(r.workErr, r.stop.cause):
+		return r.workErr
+	case r.workErr == r.stop.err && r.stop.cause == ErrClosed: //nolint:errorlint // The work adds nothing to the client's own signal.
+		return ErrClosed
+	}
+	return fmt.Errorf("%w: %w", r.stop.cause, r.workErr)
+}
+
+// withContextErr makes an error that matches the cause of ctx match ctx.Err() too.
+func withContextErr(ctx context.Context, err error) error {
+	if ctx.Err() == nil || !errors.Is(err, context.Cause(ctx)) || errors.Is(err, ctx.Err()) {
+		return err
+	}
+	return &compoundError{err.Error(), []error{err, ctx.Err()}}
+}
+
+// A compoundError matches several errors, and has a message of its own.
+type compoundError struct {
+	message string
+	parts   []error
+}
+
+func (e *compoundError) Error() string   { return e.message }
+func (e *compoundError) Unwrap() []error { return e.parts }
+
+// outcomeOf returns the outcome of an attempt that ended with err. An orderly
+// shutdown does not use up an attempt.
+func outcomeOf(err error, isShutdown bool) outcome {
+	if err == nil {
+		return outcome{Outcome: "done"}
+	}
+	// A cause that the API rejects would prevent the release.
+	cause := strings.ReplaceAll(fmt.Sprintf("%.256s", fmt.Sprint(err)), "\ufeff", "")
+	if isShutdown {
+		return outcome{Outcome: "interrupted", Cause: cause}
+	}
+	return outcome{Outcome: "failed", Cause: cause}
+}
