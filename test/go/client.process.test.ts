@@ -1,17 +1,20 @@
 // Lints the Go client, and runs its own tests and a few short conformance cells. The release tier runs all cells.
 import t from 'tap'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
+import { build, buildAdapter, editedFiles, moduleDirectory, run } from './go.ts'
 import { mutants } from './mutants.ts'
 
 // With empty caches, Go first compiles the standard library.
 t.setTimeout(900_000)
 const options = { timeout: 900_000 }
+
+const node = await startSecureNode(t)
 
 t.test('golangci-lint accepts the source, with `go vet` and gofmt', options, async (t) => {
   const linter = join(root, 'node_modules/.cache/holdfast-golangci-lint/bin/golangci-lint')
@@ -21,7 +24,7 @@ t.test('golangci-lint accepts the source, with `go vet` and gofmt', options, asy
 })
 
 t.test('the tests pass under the race detector, on virtual time and with a real node', options, async (t) => {
-  const { url, key, file } = await startSecureNode(t)
+  const { url, key, file } = node
   const flags = [`-node=${url}`, `-key=${key}`, `-ca=${file('ca.pem')}`]
   t.match(await run(['go', 'test', '-vet=off', '-v', '.', '-args', ...flags]), /^--- PASS: TestRealNode /m)
 })
@@ -31,6 +34,13 @@ t.test('the client passes the cells that wait for no lease', options, async (t) 
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   await runMatrix(t, await startTestbed(t), { name: 'Go', command: await buildAdapter(t), select })
+})
+
+t.test('a program written for release 0.6.0 compiles, and prints what it printed then', options, async (t) => {
+  const read = (name: string) => readFileSync(join(root, 'test/go/released', name), 'utf8')
+  const directory = join(moduleDirectory, 'internal/adapter')
+  const program = await build(t, directory, { [join(directory, 'main.go')]: read('main.go') })
+  t.equal(await run([program], root, { ...node.env, HOLDFAST_KEY: node.key }), read('output.txt'))
 })
 
 t.test('every mutant still applies', async (t) => {
