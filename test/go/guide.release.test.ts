@@ -17,7 +17,7 @@ t.test('the program runs in a project that has installed the client', options, a
   t.equal(await run([await buildProject(t, program)], root, env), 'sending invoices with fencing token 1\n')
 })
 
-t.test('the guard rejects a former holder, and replicas of gocron run a job once', options, async (t) => {
+t.test('the guard rejects a former holder, and replicas of gocron execute each run once', options, async (t) => {
   const postgres = await startPostgres(t)
   const database = await postgres.connect()
   const guard = /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''
@@ -34,9 +34,16 @@ t.test('the guard rejects a former holder, and replicas of gocron run a job once
     'holdfast.invalid/holdfast',
   ]
   const source = ['package main', ...imports.map((path) => `import "${path}"`), ...functions].join('\n')
-  const built = await build(t, directory, { [join(directory, 'guide.go')]: source })
+  const built = await build(t, directory, { [join(directory, 'guide.go')]: source.replace('time.Now()', 'now()') })
   const output = await run([built], root, { ...env, DATABASE_URL: postgres.url })
-  t.equal(output, 'former holder: LK412\nruns with Once: 1\nruns with the locker: 1\n')
+  t.same(output.trimEnd().split('\n'), [
+    'former holder: LK412',
+    'runs with Once: 3',
+    'runs with the locker: 3',
+    'CRON_TZ=America/New_York 0 7 * * *: skipped 0 of 365',
+    'CRON_TZ=Europe/Berlin 30 13 * * *: skipped 0 of 365',
+    'CRON_TZ=UTC 0 9,17 * * *: skipped 0 of 730',
+  ])
   t.same((await database.query('SELECT id FROM shipments ORDER BY id')).rows, [{ id: 1 }, { id: 2 }])
 })
 
