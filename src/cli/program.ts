@@ -18,7 +18,9 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
     elect: async () => (await import('./commands/elect.ts')).addElect,
     proclaim: async () => (await import('./commands/elect.ts')).addProclaim,
   },
-  Jobs: {
+  'Jobs and partitions': {
+    schedule: async () => (await import('./commands/workers.ts')).addSchedule,
+    work: async () => (await import('./commands/workers.ts')).addWork,
     jobs: async () => (await import('./commands/jobs.ts')).addJobs,
     runs: async () => (await import('./commands/jobs.ts')).addRuns,
     'retry-run': async () => (await import('./commands/jobs.ts')).addRetryRun,

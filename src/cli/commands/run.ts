@@ -182,11 +182,10 @@ ${(
 async function run(cluster: Cluster, name: string, command: readonly string[], flags: RunFlags): Promise<number> {
   const { output } = cluster
   const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup }))
-  const { maxHold = Infinity, grace = 0 } = flags
-  if (grace > maxHold / 2) throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
   const prepared = await prepare({
     command,
-    ttlMs: Math.min(flags.ttl, maxHold),
+    ttlMs: flags.ttl,
+    maxHoldMs: flags.maxHold,
     graceMs: flags.grace,
     lingerMs: flags.linger,
     forwardsReload: flags.forwardReload,

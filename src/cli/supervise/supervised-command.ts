@@ -7,7 +7,7 @@ import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ChildProcess } from 'node:child_process'
-import { clusterOfLock, elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
+import { categoryOf, clusterOfLock, elapsedMs, isRevocation, systemClock } from '../../client/internal.ts'
 import type { ClientLock, Lock } from '../../client/internal.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
@@ -32,6 +32,8 @@ import type { WatchdogLink } from './watchdog-link.ts'
 export interface CommandOptions extends LaunchOptions {
   readonly lock: Pick<Lock, 'name' | 'token' | 'signal' | 'remainingMs'> &
     Partial<Pick<ClientLock, 'run' | 'mode' | 'fence'>> & { readonly locks?: readonly Pick<Lock, 'name' | 'token'>[] }
+  /** Further environment variables for the command. */
+  readonly variables?: Readonly<Record<string, string>>
   readonly graceMs: number
   /** How long leftover processes may keep running after the command has exited by itself. */
   readonly lingerMs: number
@@ -124,6 +126,11 @@ export class SupervisedCommand {
   /** Whether the command is being stopped because the lock is being lost. */
   get isLosingLock(): boolean {
     return this.#finalDeadline !== null || this.#isKilled
+  }
+
+  /** Whether the command was still running at its deadline, or at the end of its grace period. */
+  get isKilled(): boolean {
+    return this.#isKilled
   }
 
   /** Resolves when all of the command's processes have exited, or the lock has ended and some cannot be killed. */
@@ -353,13 +360,15 @@ function namesOf(members: readonly Member[]): string {
 }
 
 /**
- * Returns the command's deadline. A revoked lock is still held, so the command gets its grace period if time remains.
+ * Returns the command's deadline. A lock that is revoked or being given up is still held, so the command gets its grace
+ * period if time remains.
  */
 function deadlineOf({ lock, graceMs }: CommandOptions): Deadline {
   // Read the clock before the remaining time, so that a delay between the two reads can only make the deadline earlier.
   const at = systemClock.now()
   if (!lock.signal.aborted) return { at, remainingMs: lock.remainingMs() }
-  return { at, remainingMs: isRevocation(lock.signal.reason) ? Math.min(graceMs, lock.remainingMs()) : 0 }
+  const isStillHeld = isRevocation(lock.signal.reason) || categoryOf(lock.signal.reason) === 'canceled'
+  return { at, remainingMs: isStillHeld ? Math.min(graceMs, lock.remainingMs()) : 0 }
 }
 
 /** Builds the command's environment. HOLDFAST_DEADLINE_MS uses the clock of /proc/uptime where that exists. */
@@ -371,6 +380,7 @@ function environmentFor(options: CommandOptions): NodeJS.ProcessEnv {
   return {
     ...environmentWithoutKey(),
     ...enclosingEnvironment(lock.locks ?? [lock], clusterOfLock(lock.locks?.[0] ?? lock)),
+    ...options.variables,
     HOLDFAST_LOCK: lock.name,
     HOLDFAST_TOKEN: String(lock.token),
     // An undefined value also removes the variable if it was inherited from an enclosing `holdfast run`.

@@ -1,4 +1,5 @@
-// Runs a command under a lock, from the grant to the release. Both `run` and `elect` use it.
+// Runs a command under a lock, from the grant to the release. `run` and `elect` use all of it, and
+// command-runner.ts uses its parts.
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -66,31 +67,36 @@ export function commandAfterDashes(
 export async function prepare(options: {
   readonly command: readonly string[]
   readonly ttlMs: number
+  readonly maxHoldMs?: number | undefined
   readonly graceMs: number | undefined
   readonly lingerMs: number
   readonly forwardsReload: boolean
   readonly output: Output
 }): Promise<PreparedCommand> {
-  const { command, output, ttlMs, lingerMs, forwardsReload, graceMs = defaultGraceMs(ttlMs) } = options
+  const { command, output, lingerMs, forwardsReload, maxHoldMs = Infinity } = options
+  if ((options.graceMs ?? 0) > maxHoldMs / 2)
+    throw new Failure('usage', '--grace must be at most half of --max-hold. Nothing was started')
+  const ttlMs = Math.min(options.ttlMs, maxHoldMs)
+  const { graceMs = defaultGraceMs(ttlMs) } = options
   if (graceMs > graceMaxMs(ttlMs))
     throw new Failure(
       'usage',
       `--grace must be at most half of --ttl (${durationText(graceMaxMs(ttlMs))}). Nothing was started`,
     )
   requireExecutable(command[0] ?? '')
-  const mark = randomBytes(16).toString('hex')
   try {
-    return {
-      command,
-      graceMs,
-      lingerMs,
-      forwardsReload,
-      mark,
-      watchdog: await WatchdogLink.start(mark, (message) => output.remark(message)),
-    }
+    return { command, graceMs, lingerMs, forwardsReload, ...(await startWatchdog((message) => output.remark(message))) }
   } catch (error) {
     throw new Failure('cannot_run', `cannot start the watchdog process: ${String(error)}. The lock was not acquired`)
   }
+}
+
+/** Starts the watchdog for one execution of a command, whose processes will carry the mark. */
+export async function startWatchdog(
+  warn: (message: string) => void,
+): Promise<Pick<PreparedCommand, 'mark' | 'watchdog'>> {
+  const mark = randomBytes(16).toString('hex')
+  return { mark, watchdog: await WatchdogLink.start(mark, warn) }
 }
 
 /**
@@ -163,7 +169,7 @@ export async function runUnderLock({
  * Waits for one renewal if the grant arrived with only the grace period left, because the command would get SIGTERM at
  * once. The wait also ends if the lock is lost or `stop` aborts.
  */
-async function waitForRenewal(lock: HeldLock, graceMs: number, stop: AbortSignal): Promise<void> {
+export async function waitForRenewal(lock: HeldLock, graceMs: number, stop: AbortSignal): Promise<void> {
   let remainingMs = lock.remainingMs()
   while (remainingMs <= graceMs && !stop.aborted && !isLost(lock)) {
     const beforeMs = remainingMs
@@ -224,14 +230,17 @@ function startFailure(name: string, error: unknown): Failure {
 
 /**
  * Marks the run as done, trying for all of `--timeout`, even past the lock's deadline: otherwise the job runs again.
+ * Returns whether the cluster has confirmed it.
  */
-async function releaseAsDone(lock: HeldLock, output: Output): Promise<void> {
+export async function releaseAsDone(lock: HeldLock, output: Output): Promise<boolean> {
   try {
     await lock.release({ outcome: 'done' })
+    return true
   } catch (error) {
     output.remark(
       `the command succeeded, but its completion was not confirmed, so it may run again: ${failureOf(error).message}`,
     )
+    return false
   }
 }
 

@@ -118,6 +118,11 @@ export class RunningSchedule implements Schedule {
     return this.stop()
   }
 
+  /** For the CLI: resolves when the schedule has been stopped, or no runs remain. */
+  static async whenEnded(schedule: Schedule): Promise<void> {
+    if (#loopEnded in schedule) await schedule.#loopEnded
+  }
+
   /** Stops the client's own schedules of the job first, because they would announce its next run again. */
   static async retire(context: ClientContext, name: string, { signal, timeoutMs }: CallOptions): Promise<void> {
     const own = [...(schedulesOf.get(context) ?? [])].filter((schedule) => schedule.name === name)

@@ -73,6 +73,11 @@ export class RunningWorker implements PartitionWorker {
     return this.stop()
   }
 
+  /** For the CLI: resolves when the worker has been stopped, or has met an error that no retry can fix. */
+  static async whenEnded(worker: Pick<PartitionWorker, 'stop'>): Promise<void> {
+    if (#ended in worker) await worker.#ended
+  }
+
   /** For the testing kit: whether the group consists of exactly these workers, and each runs its share. */
   static areBalanced(workers: readonly RunningWorker[]): boolean {
     const sessions = new Set<unknown>(workers.map((worker) => worker.#membership?.session.id))

@@ -1,0 +1,86 @@
+// Tests `holdfast schedule` and `holdfast work` with real commands. test/released/workers.deadline.release.test.ts has the faults
+// and the mixed groups.
+import t from 'tap'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { TestCluster } from '../../src/testing/index.ts'
+import { deathOf, environmentFor, holdfast, start } from '../support/processes/command-line.ts'
+import { until } from '../support/processes/process-cluster.ts'
+
+const cluster = await TestCluster.start({ nodes: 1 })
+const directory = mkdtempSync(join(tmpdir(), 'holdfast-workers-'))
+t.teardown(() => cluster.stop().then(() => rmSync(directory, { recursive: true })))
+const here = environmentFor(...cluster.endpoints)
+
+t.test(
+  'a partition moves only after its command has cleaned up, and no process survives a killed worker',
+  async (t) => {
+    const [log, gate] = [join(directory, 'log'), join(directory, 'gate')]
+    const script = `trap 'echo stopping; until [ -e ${gate} ]; do sleep 0.05; done; echo "end $HOLDFAST_PARTITION" >>${log}; exit' TERM
+    trap 'echo reloaded' USR1
+    sleep 600 & echo "begin $HOLDFAST_PARTITION" >>${log}; echo "child $!"; while :; do wait; done`
+    const args = ['work', 'orders', '--names', 'eu, us', '--ttl', '5m', '--grace', '2m', '--', 'sh', '-c', script]
+    const first = start(t, args, here)
+    await first.waitForOutput(/child.*child/s)
+    const second = start(t, args, here)
+    await first.waitForOutput('stopping')
+    writeFileSync(gate, '')
+    await second.waitForOutput('child')
+    t.match(readFileSync(log, 'utf8'), /^begin \w+\nbegin \w+\nend (\w+)\nbegin \1\n$/)
+    t.match(first.err, /partition (\w+): stopped, because orders\/partitions\/\1 moves to another worker/)
+
+    second.signal('SIGINT')
+    t.match(await second.ended, { signal: 'SIGINT', out: /stopping/, err: /because holdfast is shutting down/ })
+    await first.waitForOutput(/(child.*){3}/s)
+    first.signal('SIGUSR1')
+    await first.waitForOutput(/reloaded.*reloaded/s)
+    first.signal('SIGKILL')
+    await deathOf([...first.out.matchAll(/child (\d+)/g)].map(([, pid]) => Number(pid)))
+  },
+)
+
+t.test(
+  'a scheduled run is retried after a failure, passes on at a shutdown, and ends a schedule without further runs',
+  async (t) => {
+    const run = new Date(Date.now() - 60_000).toISOString().replace(/\.\d+/, '')
+    const args = (script: string) => [
+      'schedule',
+      'report',
+      run,
+      '--catch-up',
+      '1h',
+      '--retry-delay',
+      '0',
+      '--',
+      'sh',
+      '-c',
+      script,
+    ]
+    const first = start(
+      t,
+      args('[ $HOLDFAST_ATTEMPT = 2 ] || exit 7; trap "exit 0" TERM; echo begun; sleep 600 & wait'),
+      here,
+    )
+    await first.waitForOutput('begun')
+    const second = start(t, args('echo "$HOLDFAST_ONCE $HOLDFAST_ATTEMPT"'), here)
+    await until('the second has started', async () => second.err.includes('scheduled report'))
+    first.signal('SIGTERM')
+    t.match(await first.ended, { signal: 'SIGTERM', err: /attempt 1: exit code 7\n/ })
+    t.match(await second.ended, { code: 0, out: `${run} 2\n`, err: /attempt 2: done\n$/ })
+  },
+)
+
+t.test('bad input fails at once, with a message that names it', async (t) => {
+  const cases = [
+    [['schedule', 'x', '0', '2', '*', '*', '*', '--', 'true'], 112, /cron expression in quotes/],
+    [
+      ['schedule', 'x', '@daily', '--time-zone', 'Berlin', '--', 'true'],
+      112,
+      /--time-zone: must be the name of a time/,
+    ],
+    [['work', 'x', '--', 'true'], 112, /-n COUNT or --names/],
+    [['work', 'x', '-n', '2', '--', 'no-such-program'], 127, /command not found/],
+  ] as const
+  for (const [args, code, err] of cases) t.match(await holdfast(t, args, here), { code, err })
+})
