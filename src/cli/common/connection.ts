@@ -10,6 +10,7 @@ import {
   showsLackOf,
 } from '../../client/internal.ts'
 import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
+import { parseHeaderLines } from '../../client/shared/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure } from './failures.ts'
 import { withConnection } from './flags.ts'
@@ -62,7 +63,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Sends requests to single nodes, without retries. */
   get environment(): Environment {
-    return (this.#environment ??= processEnvironment({ endpoints: this.flags.endpoints }))
+    return (this.#environment ??= processEnvironment(this.#connectionOptions()))
   }
 
   /** The calls of the API, with retries and failover. They renew no lock. */
@@ -118,7 +119,12 @@ export class Cluster implements AsyncDisposable {
       if (trouble.kind === 'paused') this.output.remark(printable(trouble.message))
       options.onTrouble?.(trouble)
     }
-    return { endpoints: this.flags.endpoints, timeoutMs: this.flags.timeout, ...options, onTrouble }
+    return { ...this.#connectionOptions(), timeoutMs: this.flags.timeout, ...options, onTrouble }
+  }
+
+  #connectionOptions(): Pick<ClientOptions, 'endpoints' | 'headers'> {
+    const { endpoints, header } = this.flags
+    return { endpoints, headers: header && parseHeaderLines('--header', header) }
   }
 }
 

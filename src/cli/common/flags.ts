@@ -11,9 +11,11 @@ export interface ConnectionFlags {
   /** In milliseconds. */
   readonly timeout: number
   readonly json: boolean
+  /** The lines are parsed when a connection opens, because commander would print an invalid one with its secret. */
+  readonly header?: readonly string[]
 }
 
-/** Adds `--endpoints`, `--timeout` and `--json`, which every command that contacts the cluster has. */
+/** Adds `--endpoints`, `--header`, `--timeout` and `--json`, which every command that contacts the cluster has. */
 export function withConnection(command: Command): Command {
   const endpoints = new Option('--endpoints <list>', 'comma-separated node URLs; list every node to allow failover')
   // Treat an empty variable as unset, because docker compose passes unset variables as empty strings.
@@ -33,6 +35,11 @@ export function withConnection(command: Command): Command {
       )
         .default(10_000, '10s')
         .argParser(duration({ minMs: 1 })),
+    )
+    .option(
+      '--header <line>',
+      "extra HTTP header for a gateway, as 'Name: value'; repeatable. Put secrets in HOLDFAST_HEADERS instead",
+      (line: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), line],
     )
     .option('--json', 'print results and errors as JSON', false)
 }

@@ -203,6 +203,7 @@ export class Transport {
       upgrade: 'holdfast-calls',
       'holdfast-api': clientApiVersion,
       ...(this.#key !== null && { authorization: `Bearer ${this.#key}` }),
+      ...this.#address.credentials.extraHeaders(),
     }
     const request = send({ hostname, port, agent, path: '/v1/calls', headers })
     request.end()

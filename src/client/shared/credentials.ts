@@ -6,11 +6,13 @@ import type { ConnectionOptions } from 'node:tls'
 import { monotonicMs } from '../../base/real-timers.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
+import { resolveHeaders } from './extra-headers.ts'
+import type { ExtraHeaders } from './extra-headers.ts'
 import type { ClientOptions } from './types.ts'
 
 const rereadMs = 1000
 
-export type CredentialOptions = Pick<ClientOptions, 'endpoints' | 'key' | 'keyFile' | 'caFile'>
+export type CredentialOptions = Pick<ClientOptions, 'endpoints' | 'key' | 'keyFile' | 'caFile' | 'headers'>
 
 /** The initial value, and the file from which it can be reloaded. */
 interface Source {
@@ -24,6 +26,8 @@ export interface CredentialSources {
   readonly endpoints: readonly string[]
   readonly key: Source | null
   readonly authorities: Source | null
+  /** Absent if there are none. */
+  readonly headers?: ExtraHeaders
 }
 
 export const noCredentials: CredentialSources = { endpoints: [], key: null, authorities: null }
@@ -39,10 +43,14 @@ export function resolveCredentials(options: CredentialOptions, variables = proce
       : [given('key', options.key), given('keyFile', options.keyFile)]
   if (key !== null && keyFile !== null) throw invalid(key.name, `cannot be given together with ${keyFile.name}`)
   const caFile = given('caFile', options.caFile) ?? variable('HOLDFAST_CA_FILE')
+  const headers = resolveHeaders(options.headers, variables['HOLDFAST_HEADERS'])
+  if ('authorization' in headers && (key ?? keyFile) !== null)
+    throw invalid('headers', 'the client sets Authorization itself, because it has a key')
   return {
     endpoints: options.endpoints.map(parseEndpoint),
     key: key === null ? keyFile && sourceIn(keyFile, keys) : sourceOfKey(key),
     authorities: caFile && sourceIn(caFile, certificates),
+    ...(Object.keys(headers).length > 0 && { headers }),
   }
 }
 
@@ -54,10 +62,12 @@ export class Credentials {
   readonly #endpoints: readonly string[]
   readonly #key: ReloadingText | null
   readonly #caCertificates: ReloadingText | null
+  readonly #headers: ExtraHeaders | undefined
   /** Whether the key comes from a file and may therefore change. */
   readonly hasKeyFile: boolean
 
-  constructor({ endpoints, key, authorities }: CredentialSources = noCredentials) {
+  constructor({ endpoints, key, authorities, headers }: CredentialSources = noCredentials) {
+    this.#headers = headers
     this.#endpoints = endpoints
     this.#key = key && new ReloadingText(key, keys)
     this.#caCertificates = authorities && new ReloadingText(authorities, certificates)
@@ -69,16 +79,24 @@ export class Credentials {
     return this.#key?.read(ageMaxMs) ?? null
   }
 
-  /**
-   * The key goes only to configured endpoints and TLS addresses, because any response can name an address as the
-   * leader.
-   */
-  maySendTo(endpoint: string): boolean {
-    return this.#key === null || endpoint.startsWith('https:') || this.#endpoints.includes(endpoint)
+  extraHeaders(): ExtraHeaders | undefined {
+    return this.#headers
+  }
+
+  get #hasSecret(): boolean {
+    return this.#key !== null || this.#headers !== undefined
   }
 
   /**
-   * The TLS options for a new connection. With a key, certificates are verified even if the process has disabled that.
+   * The key and the extra headers go only to configured endpoints and TLS addresses, because any response can name an
+   * address as the leader.
+   */
+  maySendTo(endpoint: string): boolean {
+    return !this.#hasSecret || endpoint.startsWith('https:') || this.#endpoints.includes(endpoint)
+  }
+
+  /**
+   * The TLS options for a new connection. With a secret, certificates are verified even if the process has disabled that.
    */
   tlsOptions(): Pick<ConnectionOptions, 'ca' | 'allowPartialTrustChain' | 'rejectUnauthorized'> {
     // OpenSSL reads only certificates that start a line, which they do not after `cat` of a file without a final newline.
@@ -86,7 +104,7 @@ export class Credentials {
     return {
       // An intermediate CA in the file is trusted without its root, as it is by the nodes.
       ...(ca !== undefined && { ca, allowPartialTrustChain: true }),
-      ...(this.#key && { rejectUnauthorized: true }),
+      ...(this.#hasSecret && { rejectUnauthorized: true }),
     }
   }
 }

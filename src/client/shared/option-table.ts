@@ -130,6 +130,7 @@ const checkedCalls = {
     key: checkedWhereUsed,
     keyFile: checkedWhereUsed,
     caFile: checkedWhereUsed,
+    headers: checkedWhereUsed,
     followLeader: checkedWhereUsed,
   } satisfies Checks<ClientOptions>,
   acquire,

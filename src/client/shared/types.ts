@@ -45,6 +45,8 @@ export interface ClientOptions extends HoldingOptions {
    * HOLDFAST_CA_FILE, or else Node's CAs.
    */
   readonly caFile?: string | undefined
+  /** Extra HTTP headers for a gateway. Their values are protected like the key. Default: HOLDFAST_HEADERS. */
+  readonly headers?: Readonly<Record<string, string>> | undefined
   /** A label that other clients see as the `owner` of this client's locks. Default: the host name and process ID. */
   readonly owner?: string | undefined
   /** How long a lock or session survives after its last renewal: 1000 to 86,400,000 ms. Default: 30,000. */

@@ -20,10 +20,11 @@ const note = (what: string) => () => void trace.push(what)
 
 const samples: Record<OptionName, unknown> = {
   endpoints: ['http://b:7100'],
-  // A real client rejects these three, which shows that it reads them. credentials.test.ts uses valid ones.
+  // A real client rejects these four, which shows that it reads them. credentials.test.ts uses valid ones.
   key: 'malformed',
   keyFile: '/missing',
   caFile: '/missing',
+  headers: { Host: 'a' },
   followLeader: false,
   onTrouble: note('onTrouble'),
   signal: AbortSignal.abort(),

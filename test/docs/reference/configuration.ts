@@ -7,6 +7,11 @@ const clientVariables = [
   ['HOLDFAST_KEY', 'key', 'An access key or a JWT.'],
   ['HOLDFAST_KEY_FILE', 'keyFile', 'A file with the access key or JWT. Set either this or `HOLDFAST_KEY`.'],
   ['HOLDFAST_CA_FILE', 'caFile', 'A PEM file with the CA certificates to trust for `https://` endpoints.'],
+  [
+    'HOLDFAST_HEADERS',
+    'headers',
+    '[Extra headers](../operations/proxies.md#extra-headers) for a gateway, one `Name: value` in each line.',
+  ],
 ] as const
 
 export function configurationPage(): string {

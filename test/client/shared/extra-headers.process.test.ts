@@ -1,0 +1,76 @@
+// Tests the extra headers of the client and the CLI, through a gateway in front of a real node.
+import t from 'tap'
+import { inspect } from 'node:util'
+import { LockClient } from '../../../src/client/lock-client.ts'
+import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
+import { holdfast } from '../../support/processes/command-line.ts'
+import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
+import { startHeaderGateway } from '../../support/proxies/header-gateway.ts'
+
+t.setTimeout(120_000)
+
+const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+
+t.test('upgrades, calls and the renewals of the thread have the headers', async (t) => {
+  const gateway = await startHeaderGateway(t, url)
+  const client = new LockClient({ endpoints: [gateway.url], headers: { 'X-Gateway-Key': 'secret' }, ttlMs: 9000 })
+  t.teardown(() => client.close())
+  const lock = await client.acquire('client')
+  await until('the lock is renewed', async () => [...gateway.seen].some((call) => call.startsWith('renew')))
+  t.notMatch(inspect([client, lock], { depth: Infinity, showHidden: true }), /secret/)
+  await lock.release()
+  t.same([...gateway.seen].toSorted(), ['acquire secret', 'calls secret', 'release secret', 'renew secret'])
+})
+
+t.test('the CLI sends the headers of its flag or its variable, and keeps them from its command', async (t) => {
+  const gateway = await startHeaderGateway(t, url)
+  const env = { HOLDFAST_ENDPOINTS: gateway.url, HOLDFAST_HEADERS: 'X-Other: 1\r\nX-Gateway-Key: a: variable\n' }
+  const ran = await holdfast(t, ['run', 'cli', '--', 'sh', '-c', 'echo "${HOLDFAST_HEADERS-unset}"'], env)
+  t.match(ran, { code: 0, out: /^unset\n$/ })
+  t.same(new Set([...gateway.seen].map((call) => call.replace(/^\S+ /, ''))), new Set(['a: variable']))
+  gateway.seen.clear()
+  await holdfast(t, ['status', '--header', 'X-Gateway-Key: flag', '--header', 'X-Other: 1'], env)
+  t.ok(gateway.seen.has('cluster flag'))
+  const rejected = await holdfast(t, ['status', '--header', 'Bearer secret'], env)
+  t.match(rejected, { code: 112, err: /--header: must give each header as 'Name: value'/ })
+  t.notMatch(rejected.err, /secret/)
+})
+
+t.test('invalid headers are rejected, and no error contains a value', async (t) => {
+  const cases: [headers: unknown, message: RegExp][] = [
+    [{ 'X secret': '1' }, /must be an HTTP token/],
+    [{ 'X\n': '1' }, /must be an HTTP token/],
+    ...[
+      'Host',
+      'content-length',
+      'Content-Type',
+      'Connection',
+      'UPGRADE',
+      'Transfer-Encoding',
+      'Holdfast-Api',
+      'Authorization',
+    ].map((name): [unknown, RegExp] => [{ [name]: 'secret' }, new RegExp(`sets ${name} itself`)]),
+    [{ X: 'secret\r\nY: 1' }, /value of X .* control characters/],
+    [{ X: 'secret\n' }, /value of X .* control characters/],
+    [{ X: undefined }, /value of X must be an ASCII string/],
+    [{ X: 'secret', x: 'secret' }, /given twice/],
+    [new Headers({ X: 'secret' }), /plain object/],
+    ['X: secret', /plain object/],
+  ]
+  for (const [headers, message] of cases) {
+    const options = { endpoints: [url], key: 'hf_a', headers: headers as Record<string, string> }
+    t.throws(() => new LockClient(options), {
+      code: 'invalid_option',
+      message: new RegExp(`^(?!.*secret).*${message.source}`, 's'),
+    })
+  }
+})
+
+t.test('the headers go only to configured endpoints and TLS addresses', async (t) => {
+  const credentials = new Credentials(resolveCredentials({ endpoints: [url], headers: { Authorization: 'a' } }, {}))
+  const addresses = [url, 'https://other.invalid', 'http://other.invalid']
+  t.same(
+    addresses.map((address) => credentials.maySendTo(address)),
+    [true, true, false],
+  )
+})
