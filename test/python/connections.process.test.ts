@@ -172,3 +172,44 @@ t.test('after one silent learned member, the client returns to the node that it 
     [1, 1, 0],
   )
 })
+
+t.test('without a key file, a campaign outlasts a denial only with retry_denied', async (t) => {
+  const node = await serve(t, (response) => reject(response, 403, 'forbidden'))
+  const lines = await node.run(`
+client = holdfast.Client(timeout=600)
+with report(): client.lead("a", print)
+codes = []
+def on_error(error):
+    codes.append(error.code)
+    if codes[1:]: client.close()
+print(client.lead("a", print, on_error=on_error, retry_denied=True), *codes)`)
+  t.same(lines, ['AccessDenied forbidden', 'None forbidden forbidden'])
+})
+
+t.test('Retry-After is read as seconds or as a date, within limits', async (t) => {
+  const source = `
+from email.utils import formatdate
+time.time = lambda: 1000
+print(*map(holdfast._transport._pause, ["3", formatdate(1007, usegmt=True), "86400", "0", "", "soon", "-1", "²"]))`
+  t.same(await startPython(t, source, {}).rest(), ['3 7.0 30.0 0.25 0.25 0.25 0.25 0.25'])
+})
+
+t.test('a lane admits 32 calls at once, 96 more after half of their time, and then none', async (t) => {
+  const source = `
+from holdfast._connections import Cancellation
+from holdfast._lanes import Lane
+clock.stop()
+lane, cancellation = Lane(), Cancellation()
+cancellation.check = lambda: clock.advance(400)
+holdfast._lanes.check_interval = lambda threads: 0
+with contextlib.ExitStack() as calls:
+    waits = []
+    with report():
+        while len(waits) < 1000:
+            began = holdfast.now()
+            calls.enter_context(lane.entered(began + 700, cancellation))
+            waits.append(round(holdfast.now() - began))
+print(waits == [0] * 32 + [400] * 96)
+with report(), lane.entered(0, cancellation): pass`
+  t.same(await startPython(t, source, {}).rest(), ['Unavailable unreachable', 'True', 'ok'])
+})

@@ -8,7 +8,7 @@ import inspect
 import math
 import sys
 import threading
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from datetime import date
 from typing import TYPE_CHECKING, overload
@@ -17,7 +17,7 @@ from ._blocks import AsyncBlock, AsyncLockBlock
 from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
-from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
+from ._election import ErrorHandler, Leader, leader_in, leaders
 from ._errors import HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
@@ -26,6 +26,7 @@ from ._options import (
     RunOptions,
     election_fields,
     lock_fields,
+    lock_names,
     reject_generator,
     run_fields,
     wait_seconds,
@@ -104,13 +105,20 @@ class AsyncClient(BaseClient):
 
     async def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> AsyncLock:
         """Acquires the lock until you release it. No task is canceled if it is lost, so watch its `lost` event."""
-        request = self._request(name, lock_fields(options), wait_seconds(wait))
-        try:
-            self._start(request, holder=None)
-            return await self._take(request)
-        except BaseException as error:
-            await _finish(request, error)
-            raise
+        return await self._acquire(self._request(name, lock_fields(options), wait_seconds(wait)))
+
+    def lock_all(
+        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+    ) -> AsyncLockBlock[AsyncLock]:
+        """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
+        listed = lock_names(names)
+        return AsyncLockBlock(lambda: self._hold(self._multi_request(listed, options, wait)), waits=True)
+
+    async def acquire_all(
+        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+    ) -> AsyncLock:
+        """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
+        return await self._acquire(self._multi_request(names, options, wait))
 
     @overload
     async def once(
@@ -159,11 +167,12 @@ class AsyncClient(BaseClient):
         *,
         value: object = None,
         on_error: ErrorHandler | None = None,
+        retry_denied: bool | None = None,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
         reject_generator(work)
-        fields, campaign = election_fields(value, options), Campaign(on_error)
+        fields, campaign = election_fields(value, options), self._campaign(on_error, retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
             try:
@@ -201,6 +210,14 @@ class AsyncClient(BaseClient):
     async def _read(self, name: str) -> Json:
         call, cancellation = read_call(name), self._cancellation()
         return await _in_thread(lambda: self._call(call, cancellation), cancellation)
+
+    async def _acquire(self, request: Request) -> AsyncLock:
+        try:
+            self._start(request, holder=None)
+            return await self._take(request)
+        except BaseException as error:
+            await _finish(request, error)
+            raise
 
     async def _take(self, request: Request) -> AsyncLock:
         await _wait_for(request, request.is_decided)

@@ -5,14 +5,14 @@ from __future__ import annotations
 import contextlib
 import math
 import threading
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
 from typing import TYPE_CHECKING
 
 from ._blocks import Block, LockBlock, completed
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
-from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
+from ._election import ErrorHandler, Leader, leader_in, leaders
 from ._errors import HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
@@ -21,6 +21,7 @@ from ._options import (
     RunOptions,
     election_fields,
     lock_fields,
+    lock_names,
     reject_generator,
     run_fields,
     wait_seconds,
@@ -94,13 +95,18 @@ class Client(BaseClient):
 
     def acquire(self, name: str, *, wait: Duration | None = 60, **options: Unpack[LockOptions]) -> Lock:
         """Acquires the lock, and renews it until you call its `release` or close the client."""
-        request = self._request(name, lock_fields(options), wait_seconds(wait))
-        try:
-            self._start(request, holder=None)
-            return self._take(request)
-        except BaseException as error:
-            _finish(request, error)
-            raise
+        return self._acquire(self._request(name, lock_fields(options), wait_seconds(wait)))
+
+    def lock_all(
+        self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]
+    ) -> LockBlock[Lock]:
+        """Like `lock`, for up to 64 exclusive locks that are acquired atomically. The loss of one stops the work."""
+        listed = lock_names(names)
+        return LockBlock(lambda: self._hold(self._multi_request(listed, options, wait)), waits=True)
+
+    def acquire_all(self, names: Iterable[str], *, wait: Duration | None = 60, **options: Unpack[HoldOptions]) -> Lock:
+        """Like `acquire`, for up to 64 exclusive locks that are acquired atomically, and released together."""
+        return self._acquire(self._multi_request(names, options, wait))
 
     def once(
         self,
@@ -131,15 +137,17 @@ class Client(BaseClient):
         *,
         value: object = None,
         on_error: ErrorHandler | None = None,
+        retry_denied: bool | None = None,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and calls `work` whenever this client becomes the leader.
 
         After a lost leadership it campaigns again. So it does if the work raises, after passing the exception to
         `on_error` or logging it. It returns when the work returns while leading, or when the client is closed.
+        It raises AccessDenied unless `retry_denied` is true, which is the default with a key file.
         """
         reject_generator(work)
-        fields, campaign = election_fields(value, options), Campaign(on_error)
+        fields, campaign = election_fields(value, options), self._campaign(on_error, retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
             try:
@@ -168,6 +176,14 @@ class Client(BaseClient):
         for request in requests:
             request.wait_for(request.is_done, until - now())
         self._end_close(requests)
+
+    def _acquire(self, request: Request) -> Lock:
+        try:
+            self._start(request, holder=None)
+            return self._take(request)
+        except BaseException as error:
+            _finish(request, error)
+            raise
 
     def _take(self, request: Request) -> Lock:
         request.wait_for(request.is_decided)

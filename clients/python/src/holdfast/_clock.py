@@ -22,6 +22,11 @@ def now() -> float:
         return time.monotonic()
 
 
+def check_interval(*, threads: int) -> float:
+    """Returns the sleep for one of many background threads, so that their wakeups do not fill the GIL."""
+    return CLOCK_CHECK_INTERVAL * max(1, threads / 200)
+
+
 def seconds(option: str, duration: Duration, minimum: float = 0, maximum: float = 86_400) -> float:
     """Converts the value of an option to seconds, and checks its range."""
     value = duration.total_seconds() if isinstance(duration, timedelta) else duration

@@ -1,7 +1,10 @@
 """HTTP connections to one endpoint.
 
 An endpoint may be a load balancer, or a DNS name with several addresses, so its connections can lead to different
-nodes. A connection that fails therefore says little about a new one.
+nodes. A connection that fails therefore says little about a new one, or about one that works.
+
+Renewals and releases have reserved connections. The client's waiters can otherwise occupy every connection that a
+gateway allows, or every one that is left while DNS is down.
 """
 
 import contextlib
@@ -20,6 +23,7 @@ from ._errors import ClientClosed
 from ._settings import Credentials, Endpoint
 
 _IDLE_CONNECTIONS_MAX = 8
+_RESERVED_CONNECTIONS_MAX = 64
 
 
 class Cancellation:
@@ -136,16 +140,24 @@ class Pool:
     def __init__(self, endpoint: Endpoint, credentials: Credentials) -> None:
         self.endpoint = endpoint
         self.failed_at = -math.inf
+        # The endpoint has asked the client to send less, so only urgent calls use it before this time.
+        self.resume_at = -math.inf
         self._credentials = credentials
         self._mutex = threading.RLock()
         self._idle: list[Connection] = []
-        self._close_idle = weakref.finalize(self, _close_all, self._idle)
+        self._reserved: list[Connection] = []
+        self._close_idle = weakref.finalize(self, _close_all, self._idle, self._reserved)
         # When each address of the host last failed.
         self._address_failures: dict[object, float] = {}
 
-    def take_idle(self) -> Connection | None:
+    @property
+    def has_reserve(self) -> bool:
+        return bool(self._reserved)
+
+    def take_idle(self, *, reserved: bool) -> Connection | None:
         with self._mutex:
-            return self._idle.pop() if self._idle else None
+            idle = self._reserved if reserved and self._reserved else self._idle
+            return idle.pop() if idle else None
 
     def connect(self, timeout: float) -> Connection:
         """Opens a connection, and prefers the address that has gone longest without a failure."""
@@ -164,19 +176,20 @@ class Pool:
                     break
         raise failure
 
-    def put_back(self, connection: Connection) -> None:
+    def put_back(self, connection: Connection, *, reserved: bool) -> None:
+        idle, limit = (self._reserved, _RESERVED_CONNECTIONS_MAX) if reserved else (self._idle, _IDLE_CONNECTIONS_MAX)
         with self._mutex:
-            if self._close_idle.alive and len(self._idle) < _IDLE_CONNECTIONS_MAX:
+            if self._close_idle.alive and len(idle) < limit:
                 connection.was_idle = True
-                self._idle.append(connection)
+                idle.append(connection)
             else:
                 connection.close()
 
-    def avoid(self, connection: Connection) -> None:
+    def avoid(self, connection: Connection, *, reserved: bool) -> None:
         """Steers later calls away from the node behind a connection. Any idle connection may lead there too."""
         with self._mutex:
             self._address_failures[connection.address] = now()
-            _close_all(self._idle)
+            _close_all(self._idle, self._reserved if reserved else [])
 
     def close(self) -> None:
         """Closes the idle connections. Later calls still work, but do not keep theirs."""
@@ -195,6 +208,7 @@ class Pool:
             return opened
 
 
-def _close_all(connections: list[Connection]) -> None:
-    while connections:
-        connections.pop().close()
+def _close_all(*lists: list[Connection]) -> None:
+    for connections in lists:
+        while connections:
+            connections.pop().close()

@@ -5,17 +5,18 @@ import os
 import socket
 import threading
 import weakref
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Generic, Literal, TypeVar
 
 from ._blocks import decorated_locks
 from ._clock import Duration, now, seconds
 from ._connections import Cancellation
+from ._election import Campaign, ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
-from ._options import with_value
-from ._request import Request
+from ._options import HoldOptions, hold_fields, lock_names, wait_seconds, with_value
+from ._request import MultiRequest, Request
 from ._routing import Router
 from ._settings import Credentials, FilePath, parse_endpoints
 from ._threads import trace_context
@@ -63,6 +64,7 @@ class BaseClient:
         key: str | None = None,
         key_file: FilePath | None = None,
         ca_file: FilePath | None = None,
+        headers: Mapping[str, str] | None = None,
         owner: str | None = None,
         ttl: Duration = 30,
         timeout: Duration = 15,
@@ -76,6 +78,7 @@ class BaseClient:
             key: An access key or JWT. Default: HOLDFAST_KEY.
             key_file: A file with the key, which may be replaced at any time. Default: HOLDFAST_KEY_FILE.
             ca_file: A PEM file with the only CAs to trust. Default: HOLDFAST_CA_FILE, or else the system's CAs.
+            headers: Extra HTTP headers for a gateway. Their values are never logged. Default: HOLDFAST_HEADERS.
             owner: The name under which operators see this client. Default: the host name and process ID.
             ttl: How long a lock outlives a crashed holder, unless the call gives its own `ttl`.
             timeout: How long a call is retried during an outage, in addition to its `wait`.
@@ -83,7 +86,7 @@ class BaseClient:
             delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
         """
         self._endpoints = parse_endpoints(endpoints)
-        self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file)
+        self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file, headers=headers)
         self._follow_members = follow_members
         self._delegates_work = delegates_work
         self._owner = owner
@@ -103,8 +106,17 @@ class BaseClient:
         return self._processes[pid]
 
     def _request(self, name: str, fields: Json, wait: float) -> Request:
-        defaults = {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
-        return Request(self._process.transport, name, defaults | fields, wait=wait, timeout=self._timeout)
+        return Request(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
+
+    def _multi_request(self, names: Iterable[str], options: HoldOptions, wait: Duration | None) -> Request:
+        transport, fields = self._process.transport, self._defaults() | hold_fields(options)
+        return MultiRequest(transport, lock_names(names), fields, wait=wait_seconds(wait), timeout=self._timeout)
+
+    def _defaults(self) -> Json:
+        return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
+
+    def _campaign(self, on_error: ErrorHandler | None, retry_denied: bool | None) -> Campaign:
+        return Campaign(on_error, retry_denied=self._credentials.has_key_file if retry_denied is None else retry_denied)
 
     def _start(self, request: Request, *, holder: object, delay: float = 0) -> None:
         process = self._process
@@ -166,9 +178,11 @@ class BaseLock:
         self._revisions = itertools.count(1)
         grant = request.grant
         self.name: str = request.name
-        self.token: int = grant["token"]
+        self.tokens: Mapping[str, int] = request.tokens()
+        """The fencing token of each lock, by name. For a multi-lock, `name` and `token` are those of its first lock."""
+        self.token: int = self.tokens[self.name]
         """The fencing token. Send it with every write to the protected resource."""
-        self.mode: Literal["exclusive", "shared", "permits"] = grant["mode"]
+        self.mode: Literal["exclusive", "shared", "permits"] = grant.get("mode", "exclusive")
         self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
         """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""
         self.run: str | None = grant.get("run")

@@ -9,7 +9,7 @@ from typing import Any
 
 from ._clock import backoff, now
 from ._connections import Cancellation
-from ._errors import ClientClosed, HoldfastError, LockLost, logger
+from ._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
 from ._inspection import read_call
 from ._request import Request
 from ._transport import Json, Transport
@@ -32,7 +32,8 @@ class Leader:
 class Campaign:
     """Decides how `lead` continues after a term, or the wait for one, has ended with an exception."""
 
-    def __init__(self, on_error: ErrorHandler | None) -> None:
+    def __init__(self, on_error: ErrorHandler | None, *, retry_denied: bool) -> None:
+        self._retry_denied = retry_denied
         self._on_error = on_error
         self._failures = 0
         self._began = now()
@@ -49,8 +50,11 @@ class Campaign:
         if isinstance(error, ClientClosed) and request.is_closing:
             return False
         was_lost = isinstance(error, LockLost) and error.details.get("lock") == request.name
-        if not request.is_taken:
-            if not isinstance(error, HoldfastError) or error.code not in ("lock_lost", "quota_exceeded"):
+        is_denied = self._retry_denied and isinstance(error, AccessDenied) and not request.is_taken
+        if is_denied and self._on_error is not None:
+            self.handler_result = self._on_error(error)
+        elif not request.is_taken:
+            if not (is_denied or (isinstance(error, HoldfastError) and error.code in ("lock_lost", "quota_exceeded"))):
                 raise error
             logger.warning("the campaign for %r failed, and is retried: %s", request.name, error)
         elif not was_lost and self._on_error is not None:
@@ -59,7 +63,7 @@ class Campaign:
             logger.error("the leader of %r failed, and has stepped down", request.name, exc_info=error)
         self._failures = 0 if was_lost else 1 if now() - self._began > _STABLE_AFTER else self._failures + 1
         self._began = now()
-        self.delay = backoff(self._failures, first=1, longest=32) if self._failures else 0
+        self.delay = backoff(self._failures, first=1, longest=8 if is_denied else 32) if self._failures else 0
         return True
 
 

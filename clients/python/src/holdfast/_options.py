@@ -3,12 +3,12 @@
 import inspect
 import json
 import math
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from datetime import date, datetime
 from typing import Any, TypedDict
 
 from ._clock import Duration, seconds
-from ._transport import Json
+from ._transport import Json, lock_path
 
 
 class HoldOptions(TypedDict, total=False):
@@ -64,6 +64,19 @@ def lock_fields(options: LockOptions) -> Json:
         raise ValueError("shared and limit cannot be combined: a lock is either a read-write lock or a semaphore")
     mode = "shared" if options.get("shared") else None
     return _fields(options, LockOptions, mode=mode, limit=options.get("limit"), permits=options.get("permits"))
+
+
+def hold_fields(options: HoldOptions) -> Json:
+    return _fields(options, HoldOptions)
+
+
+def lock_names(names: Iterable[str]) -> list[str]:
+    if isinstance(names, str):
+        raise TypeError(f"a multi-lock needs a list of names, not the string {names!r}")
+    listed = list(names)
+    if not 0 < len(set(map(lock_path, listed))) == len(listed) <= 64:
+        raise ValueError("a multi-lock needs 1 to 64 different names")
+    return listed
 
 
 def run_fields(run: str | date, options: RunOptions) -> Json:

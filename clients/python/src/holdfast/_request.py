@@ -15,17 +15,18 @@ import contextlib
 import copy
 import math
 import os
+import queue
 import re
 import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator
 
-from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
+from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from ._connections import Forked, ProcessCancellation
 from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
 from ._threads import BlockThreads
-from ._transport import Call, Json, Response, Transport, lock_path
+from ._transport import Call, Json, LaneName, Response, Transport, lock_path
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
 _POLL = 3.0
@@ -33,6 +34,11 @@ _POLL = 3.0
 _WAIT_MAX = 240.0
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
 _WITHDRAWAL_GRACE = 3.0
+# Leases do not run during an outage, so a lost lock can still be held afterwards. These limit how long the client waits
+# for its work to return, how long closing waits for its release, and how long that release is retried.
+_LOST_WORK_WAIT = 300.0
+_LOST_RELEASE_GRACE = 1.0
+_LOST_RELEASE_RETRY = 3600.0
 _LEFTOVER_CHECK_INTERVAL = 0.05
 _LEFTOVER_WARN_AFTER = 1.0
 # A successful exit cannot complete a run, because a SIGTERM handler exits in the same way.
@@ -52,6 +58,7 @@ def open_requests() -> list["Request"]:
 class Request:
     def __init__(self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float) -> None:
         self.name = name
+        self.names = [name]
         self.path = lock_path(name)
         self.fields = fields
         self.ttl: float = min(fields["ttlMs"], fields.get("maxHoldMs", math.inf)) / 1000
@@ -93,6 +100,9 @@ class Request:
         self._report: Json | None = None
         self._is_running = False
         self._is_retrying_release = False
+        # The release of a lost lock continues in the background, and has a moment before the client closes.
+        self._is_in_background = False
+        self._delays_closing = False
 
     # The caller's side.
 
@@ -109,9 +119,15 @@ class Request:
 
     def waits_for_own(self, other: "Request") -> bool:
         """Whether the caller is inside the block of a conflicting request. Locks are not reentrant."""
-        if self.holder is None or other.holder is not self.holder or other.name != self.name or other.is_finished():
+        if self.holder is None or other.holder is not self.holder or other.is_finished():
+            return False
+        if set(self.names).isdisjoint(other.names):
             return False
         return self._wait > 0 and any(each.fields.keys().isdisjoint({"mode", "limit"}) for each in (self, other))
+
+    def tokens(self) -> dict[str, int]:
+        """Returns the token of each granted lock."""
+        return _tokens_in(self.grant) if self.grant else {}
 
     def is_decided(self) -> bool:
         return bool(self.grant) or self._failure is not None or self.is_closing or self.is_inherited()
@@ -174,11 +190,12 @@ class Request:
         return os.getpid() != self._pid
 
     def is_done(self) -> bool:
-        return not self._is_running or self.is_inherited()
+        is_needed = not self._is_in_background or (self._delays_closing and self.is_finished() and not self.leftover)
+        return not (self._is_running and is_needed) or self.is_inherited()
 
     def is_settled(self) -> bool:
         """Whether the caller can be told the result. A failed release is then still retried."""
-        return self.is_done() or (self.is_taken and self._failure is not None)
+        return self.is_done() or self._is_in_background or (self.is_taken and self._failure is not None)
 
     def conclude(self, *, must_confirm: bool) -> None:
         """Raises if work that returned normally was not protected to its end, or did not complete its run."""
@@ -199,7 +216,7 @@ class Request:
     def lose(self, loss: LockLost) -> None:
         with self._changed:
             if self._loss is None:
-                self._loss = LockLost(f"lock {self.name!r} is lost: {loss.detail}", loss.details | {"lock": self.name})
+                self._loss = LockLost(f"lock {self.name!r} is lost: {loss.detail}", {"lock": self.name} | loss.details)
                 self._notify()
 
     def wait_for(self, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
@@ -284,6 +301,9 @@ class Request:
                     raise
             self._withdraw()
 
+    def _acquire_path(self) -> str:
+        return f"{self.path}/acquire"
+
     def _poll(self, wait_until: float, until: float) -> Response:
         """Repeats the acquire until it is granted. The request ID keeps its queue position, at any node."""
 
@@ -293,7 +313,7 @@ class Request:
             return self.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
 
         # The poll outlasts a short wait, so that the node ends it with a rejection.
-        call = Call("POST", f"{self.path}/acquire", body, {"requestId": self._id}, poll=min(_POLL, self._wait + 0.25))
+        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=min(_POLL, self._wait + 0.25))
         try:
             while (response := self._call(call, until)).status == 202:
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
@@ -315,14 +335,17 @@ class Request:
         self._hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
         self._extend(response)
         if grant.get("mustConfirm"):
-            self._call(self._token_call("confirm", grant["token"]), until)
+            self._call(self._token_call("confirm", grant), until)
         if now() >= self._renew_at:
-            self._extend(self._call(self._token_call("renew", grant["token"]), until))
+            self._extend(self._renew(grant, until))
         if now() >= self._deadline - self._margin:
             raise LockLost(f"the grant of lock {self.name!r} arrived so late that it may have expired")
-        logger.debug("acquired lock %r with token %d", self.name, grant["token"])
+        logger.debug("acquired lock %r with token %d", self.name, _tokens_in(grant)[self.name])
         self.grant = grant
         self._notify()
+
+    def _renew(self, grant: Json, until: float) -> Response:
+        return self._call(self._token_call("renew", grant), until)
 
     def _extend(self, response: Response) -> None:
         with self._changed:
@@ -339,10 +362,11 @@ class Request:
         failures = 0
         while not self.is_finished() and self._current_loss() is None:
             if now() < self._renew_at and not self._transport.router.claim_refresh():
-                self._finishing.sleep(min(self._renew_at - now(), self.next_check()))
+                interval = min(check_interval(threads=len(_running)), self.remaining() or math.inf)
+                self._finishing.sleep(min(self._renew_at - now(), interval))
                 continue
             try:
-                self._extend(self._call(self._token_call("renew", self.grant["token"]), self._deadline - self._margin))
+                self._extend(self._renew(self.grant, self._deadline - self._margin))
                 failures = 0
             except LockLost as loss:
                 self.lose(loss)
@@ -359,30 +383,68 @@ class Request:
     def _release(self) -> None:
         if self._loss is not None:
             logger.warning("%s", self._loss.detail)
+            if self._loss.ended_by not in (None, "revoked") and len(self.names) == 1:
+                return
             # A revoked lock stays held until its deadline, and passes on earlier if the work stops before that.
-            if self._loss.ended_by != "revoked" or not self.wait_for(self.is_finished, self._deadline - now()):
+            if self._loss.ended_by is None or not self.wait_for(self.is_finished, self._deadline - now()):
+                self._release_lost()
                 return
-        warn_at = now() + _LEFTOVER_WARN_AFTER
-        while self.leftover is not None and self.leftover.is_running():
-            if now() >= warn_at:
-                warn_at = math.inf
-                logger.warning("the release of lock %r waits for %s", self.name, self.leftover.describe())
-            if now() >= self._deadline:
-                logger.warning("lock %r was left to expire, because a thread may still work under it", self.name)
-                return
-            time.sleep(_LEFTOVER_CHECK_INTERVAL)
-        call = self._token_call("release", self.grant["token"], self._report)
+        if not self._outlast_leftover(self._deadline):
+            return
+        call = self._release_call()
         try:
             response = self._send_release(call)
+            self._check_release(response.body)
         except LockLost as loss:
             # A lease that ran out while its release was on the way has protected all the work.
             has_run_out = now() >= self._deadline and loss.ended_by in ("expired", "max_hold", None)
             if "once" in self.fields or not has_run_out:
                 self.lose(loss)
             return
-        if response.body.get("repeated") and call.sent == 1:
+        releases = response.body["released"] if "locks" in self.grant else [response.body]
+        if any(each.get("repeated") for each in releases) and call.sent == 1:
             self.lose(LockLost("another client released it", {"endedBy": "released"}))
         logger.debug("released lock %r", self.name)
+
+    def _release_call(self) -> Call:
+        return self._token_call("release", self.grant, self._report)
+
+    def _check_release(self, body: Json) -> None:
+        for stale in body.get("stale", ()):
+            raise LockLost(f"lock {stale['lock']!r} had already ended", stale)
+
+    def _outlast_leftover(self, until: float) -> bool:
+        """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
+        warn_at = now() + _LEFTOVER_WARN_AFTER
+        while self.leftover is not None and self.leftover.is_running():
+            if now() >= warn_at:
+                warn_at = math.inf
+                logger.warning("the release of lock %r waits for %s", self.name, self.leftover.describe())
+            if now() >= until:
+                logger.warning("lock %r was left to expire, because a thread may still work under it", self.name)
+                return False
+            time.sleep(_LEFTOVER_CHECK_INTERVAL)
+        return True
+
+    def _release_lost(self) -> None:
+        """Releases a grant that may still exist, once its work has returned. The caller does not wait for this."""
+        self._delays_closing = self._is_in_background = True
+        self._notify()
+        until = now() + _LOST_WORK_WAIT
+        while not self.is_finished() and not self.retrying.is_canceled and now() < until:
+            self._finishing.sleep(check_interval(threads=len(_running)))
+        if not self.is_finished() or not self._outlast_leftover(until):
+            return
+        for duration in _LOST_RELEASE_GRACE, _LOST_RELEASE_RETRY:
+            try:
+                self._transport.call(self._release_call(), until=now() + duration, cancellation=self.retrying)
+                return
+            except HoldfastError as error:
+                logger.debug("the lost lock %r was not released: %s", self.name, error)
+                if not isinstance(error, Unavailable):
+                    return
+            self._delays_closing = False
+            self._notify()
 
     def _send_release(self, call: Call) -> Response:
         try:
@@ -416,12 +478,51 @@ class Request:
         except HoldfastError as error:
             logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self.name, error)
 
-    def _token_call(self, action: str, token: int, fields: Json | None = None) -> Call:
-        body = {"token": token, **(fields or {})}
-        return Call("POST", f"{self.path}/{action}", body, {"token": token}, cluster=self.cluster)
+    def _token_call(self, action: str, grant: Json, fields: Json | None = None) -> Call:
+        path, token = f"{lock_path(grant['lock'])}/{action}", {"token": grant["token"]}
+        lane: LaneName = "release" if action == "release" else "renew"
+        return Call("POST", path, token | (fields or {}), token, cluster=self.cluster, lane=lane)
 
     def _call(self, call: Call, until: float) -> Response:
         return self._transport.call(call, until=until, cancellation=self._finishing)
+
+
+class MultiRequest(Request):
+    """A request for a multi-lock. Its locks are renewed together, and the loss of one stops the work under all."""
+
+    def __init__(self, transport: Transport, names: list[str], fields: Json, *, wait: float, timeout: float) -> None:
+        super().__init__(transport, names[0], fields | {"locks": names}, wait=wait, timeout=timeout)
+        self.names = names
+
+    def _acquire_path(self) -> str:
+        return "/v1/locks/acquire"
+
+    def _renew(self, grant: Json, until: float) -> Response:
+        """Renews the locks concurrently, and returns the response with the earliest deadline."""
+        results: queue.SimpleQueue[Response | BaseException] = queue.SimpleQueue()
+
+        def renew(one: Json) -> None:
+            try:
+                results.put(self._call(self._token_call("renew", one), until))
+            except BaseException as error:
+                results.put(error)
+
+        for one in grant["locks"]:
+            threading.Thread(target=renew, args=(one,), name=f"holdfast {one['lock']}", daemon=True).start()
+        responses = []
+        for _ in grant["locks"]:
+            if isinstance(result := results.get(), BaseException):
+                raise result
+            responses.append(result)
+        return min(responses, key=lambda each: each.sent_at + each.body["validForMs"] / 1000)
+
+    def _release_call(self) -> Call:
+        locks = [{"lock": name, "token": token} for name, token in self.tokens().items()]
+        return Call("POST", "/v1/locks/release", {"locks": locks}, cluster=self.cluster, lane="release")
+
+
+def _tokens_in(grant: Json) -> dict[str, int]:
+    return {each["lock"]: each["token"] for each in grant.get("locks", [grant])}
 
 
 def _run_report(reason: BaseException | None) -> Json:

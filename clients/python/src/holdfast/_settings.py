@@ -1,6 +1,6 @@
 """The addresses and credentials of a client, from its options or else from the HOLDFAST_* variables.
 
-No error message contains a key.
+No error message contains a key or the value of a header.
 """
 
 import codecs
@@ -8,7 +8,7 @@ import functools
 import os
 import re
 import ssl
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,6 +19,8 @@ FilePath = str | os.PathLike[str]
 _ENDPOINT = re.compile(r"(?:(https?)://)?(?:([\w-]+(?:\.[\w-]+)*\.?)|\[([\da-f:.]+)\])(?::(\d{1,5}))?/?", re.I | re.A)
 _KEY = re.compile(r"\A(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)\Z", re.ASCII)
 _KEY_DESCRIPTION = "one access key (hf_...) or one JWT"
+_HEADER_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
+_OWN_HEADER = re.compile(r"host|content-(length|type)|connection|upgrade|(transfer|accept)-encoding|holdfast-.*", re.I)
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----", re.ASCII)
 
 
@@ -61,9 +63,11 @@ def _parse_endpoint(entry: str, default_scheme: str) -> Endpoint:
 
 
 class Credentials:
-    """The access key and the trusted CAs. Their files are read again for each use, because they may be rotated."""
+    """The access key, extra headers and trusted CAs. Files are read for each use, because they may be rotated."""
 
-    def __init__(self, *, key: str | None, key_file: FilePath | None, ca_file: FilePath | None) -> None:
+    def __init__(
+        self, *, key: str | None, key_file: FilePath | None, ca_file: FilePath | None, headers: Mapping[str, str] | None
+    ) -> None:
         if key is None and key_file is None:
             key, key_file = _variable("HOLDFAST_KEY"), _variable("HOLDFAST_KEY_FILE")
         if key and key_file:
@@ -76,13 +80,41 @@ class Credentials:
         self._ca_file = (
             _File("ca_file (HOLDFAST_CA_FILE)", ca_file, _CERTIFICATE, "PEM certificates") if ca_file else None
         )
+        self._headers = _extra_headers(headers, has_key=bool(key or key_file))
+        self.has_key_file = self._key_file is not None
 
     def headers(self) -> dict[str, str]:
         key = self._key_file.read() if self._key_file else self._key
-        return {"Authorization": f"Bearer {key}"} if key else {}
+        return self._headers | ({"Authorization": f"Bearer {key}"} if key else {})
 
     def tls_context(self) -> ssl.SSLContext:
         return _tls_context(self._ca_file.read() if self._ca_file else None, ssl.SSLContext)
+
+
+def _extra_headers(given: Mapping[str, str] | None, *, has_key: bool) -> dict[str, str]:
+    """Validates the headers. An invalid name is not quoted either, because it may be a misplaced value."""
+    option = "headers (HOLDFAST_HEADERS)"
+    if given is None:
+        lines = [line.strip() for line in (_variable("HOLDFAST_HEADERS") or "").split("\n") if line.strip()]
+        if not all(":" in line for line in lines):
+            raise ValueError("HOLDFAST_HEADERS must have one header in each line, as 'Name: value'")
+        pairs = [(name, value) for name, _, value in (line.partition(":") for line in lines)]
+    elif isinstance(given, Mapping) and all(isinstance(each, str) for pair in given.items() for each in pair):
+        pairs = list(given.items())
+    else:
+        raise TypeError("headers must be a mapping from names to strings")
+    headers: dict[str, str] = {}
+    for name, value in pairs:
+        if not _HEADER_NAME.fullmatch(name):
+            raise ValueError(f"{option}: a name must be an HTTP token, such as X-Gateway-Key")
+        if _OWN_HEADER.fullmatch(name) or (has_key and name.lower() == "authorization"):
+            raise ValueError(f"{option}: the client sets {name} itself")
+        if not (value.isascii() and value.isprintable()):
+            raise ValueError(f"{option}: the value of {name} must be ASCII without control characters")
+        if name.title() in headers:
+            raise ValueError(f"{option}: {name} is given twice")
+        headers[name.title()] = value.strip()
+    return headers
 
 
 @functools.lru_cache(maxsize=8)

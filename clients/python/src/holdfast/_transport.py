@@ -2,25 +2,33 @@
 
 Every call that the client makes is idempotent, so an attempt without a response can always be retried. Every
 write names its cluster, so a node of another cluster does not execute it.
+
+Renewals and releases are urgent. When an endpoint asks the client to slow down, all other calls pause, so that the
+client's own waiters cannot use up a gateway's rate limit.
 """
 
 import contextlib
 import http.client
 import json
 import math
+import random
 import ssl
+import time
 import urllib.parse
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from email.utils import parsedate_to_datetime
+from typing import Any, Literal
 
 from ._clock import backoff, now
 from ._connections import Cancellation, Connection, Pool
 from ._errors import LockLost, Unavailable, logger, rejection
+from ._lanes import Lane
 from ._routing import Router
 from ._settings import Credentials, Endpoint
 
 Json = dict[str, Any]
+LaneName = Literal["renew", "release"]
 
 _RESPONSE_TIMEOUT = 2.0
 _RESPONSE_BYTES_MAX = 16 << 20
@@ -33,6 +41,10 @@ _RECONNECT_AFTER = 1.0
 # A leader election takes about a second, and is not worth a warning.
 _WARN_AFTER = 3.0
 _WARN_INTERVAL = 60.0
+# The pause after a 429 or 503 without `Retry-After`, and the longest one with it.
+_PAUSE_DEFAULT = 0.25
+_PAUSE_MAX = 30.0
+_ENCODED_SLASH = "a proxy or gateway may have {} the %2F in the lock's name; make it pass paths on unchanged"
 _NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
 
 
@@ -56,6 +68,8 @@ class Call:
     poll: float = 0
     # For a call with a token: the cluster that issued it. Other calls follow the client to a new cluster.
     cluster: str | None = None
+    # Set for an urgent call. Calls in different lanes never wait for each other.
+    lane: LaneName | None = None
     # The number of attempts that were sent, and may therefore have taken effect.
     sent: int = 0
 
@@ -85,13 +99,18 @@ class Transport:
         self.router = router
         self._credentials = credentials
         self._warned_at: float | None = None
+        self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
     def call(self, call: Call, *, until: float, cancellation: Cancellation) -> Response:
         """Returns a 200 or 202 response, raises a rejection, or raises Unavailable once the time `until` has passed."""
         began, failures = now(), 0
-        with contextlib.closing(_Exchange(self, call, cancellation)) as exchange:
+        with (
+            self._lanes[call.lane].entered(until, cancellation) if call.lane else contextlib.nullcontext(),
+            contextlib.closing(_Exchange(self, call, cancellation)) as exchange,
+        ):
             while True:
-                pool, rounds = self.router.current, failures // len(self.router.pools)
+                pool = self._urgent_pool(failures) if call.lane else self._unpaused_pool(until, cancellation)
+                rounds = failures // len(self.router.pools)
                 # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
                 patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
                 self._check_issuer(call)
@@ -100,13 +119,13 @@ class Transport:
                 if response:
                     if not _is_denial(response.body):
                         call.sent -= bool(exchange.denials)
-                        return self._accept(response)
+                        return self._accept(call, response)
                     # All denied attempts count as one rejection, or as none if another node overrules them.
                     call.sent -= bool(exchange.denials)
                     exchange.denials[response.endpoint] = response
                 self.router.fail_over(pool)
                 if denial := exchange.final_denial(is_late=now() >= until):
-                    return self._accept(denial)
+                    return self._accept(call, denial)
                 causes = "; ".join(f"{where}: {why}" for where, why in exchange.causes.items())
                 if now() >= until:
                     raise Unavailable(exchange.code, f"no node completed {call.method} {call.path} in time ({causes})")
@@ -116,7 +135,9 @@ class Transport:
                 # The delay stays short, because the cluster keeps the queue position of a disconnected waiter for 2 s.
                 failures += 1
                 if failures >= len(self.router.pools):
-                    cancellation.sleep(min(until - now(), backoff(rounds + 1, first=0.025, longest=0.4)))
+                    delay = backoff(rounds + 1, first=0.025, longest=0.4)
+                    pause = min(self.router.current.resume_at - now(), (until - now()) / 4) if call.lane else 0
+                    cancellation.sleep(min(until - now(), max(delay, pause)))
 
     def event_types(self, path: str, cancellation: Cancellation) -> Iterator[str]:
         """Yields the type of each server-sent event. When the stream ends, the client moves to another node."""
@@ -130,7 +151,7 @@ class Transport:
                 # An idle stream has a heartbeat every three seconds.
                 stream = connection.receive(wait=10, read_timeout=10)
                 if stream is None:
-                    pool.avoid(connection)
+                    pool.avoid(connection, reserved=False)
                     raise TimeoutError("timed out")
                 with stream:
                     if stream.status != 200:
@@ -145,15 +166,33 @@ class Transport:
     def headers(self) -> dict[str, str]:
         return {"Holdfast-Api": "5", "User-Agent": "holdfast-python", **self._credentials.headers()}
 
+    def _urgent_pool(self, failures: int) -> Pool:
+        """Starts where a reserved connection is open, because the failures of other calls do not concern it."""
+        pools = [self.router.current, *([] if failures else self.router.pools.values())]
+        return next((pool for pool in pools if pool.has_reserve), pools[0])
+
+    def _unpaused_pool(self, until: float, cancellation: Cancellation) -> Pool:
+        while (pool := self.router.current).resume_at > (moment := now()) and moment < until:
+            pool = min(self.router.pools.values(), key=lambda each: (max(each.resume_at, moment), each.failed_at))
+            if pool.resume_at <= moment:
+                break
+            # The jitter lets urgent calls go first, and lets the next rejection stop the calls that wake up later.
+            cancellation.sleep(min(until, pool.resume_at + random.uniform(0.05, 0.5)) - moment)
+            cancellation.check()
+        return pool
+
     def _check_issuer(self, call: Call) -> None:
         """Ends a call about a grant of a replaced cluster. In the new one, its token may belong to another holder."""
         if self.router.has_left(call.cluster):
             raise LockLost("the endpoints now belong to a different cluster")
 
-    def _accept(self, response: Response) -> Response:
+    def _accept(self, call: Call, response: Response) -> Response:
         if self._warned_at is not None:
             self._warned_at = None
             logger.info("the cluster is available again")
+        if response.body.get("code") == "not_found" and "%2F" in call.path:
+            detail = f"the node does not know the path {call.path}: {_ENCODED_SLASH.format('decoded')}"
+            raise rejection(response.body | {"detail": detail})
         if response.status >= 400:
             raise rejection(response.body)
         return response
@@ -170,6 +209,7 @@ class _Exchange:
         self._transport = transport
         self._call = call
         self._cancellation = cancellation
+        self._is_urgent = call.lane is not None
         self._open: list[_Attempt] = []
         # Why each endpoint has failed, and the error code for the whole call.
         self.causes: dict[Endpoint, str] = {}
@@ -186,7 +226,7 @@ class _Exchange:
         # A hedge asks for a prompt response, or a second silent node would go unnoticed for another long poll.
         poll = min(self._call.poll, _HEDGE_POLL) if is_hedge else self._call.poll
         try:
-            if not is_hedge and (idle := pool.take_idle()):
+            if not is_hedge and (idle := pool.take_idle(reserved=self._is_urgent)):
                 # A node or a proxy may have closed an idle connection, which says nothing about its health.
                 with contextlib.suppress(ConnectionError, ssl.SSLEOFError):
                     return self._wait(self._send(pool, idle, poll), poll, patience)
@@ -248,7 +288,8 @@ class _Exchange:
             if is_hedge and (response := self._late_response(patience)):
                 return response
             if now() >= due:
-                attempt.pool.avoid(attempt.connection)
+                # A new connection may only be waiting for a free slot at a gateway.
+                attempt.pool.avoid(attempt.connection, reserved=self._is_urgent or attempt.connection.was_idle)
                 raise TimeoutError("timed out")
 
     def _late_response(self, patience: float) -> Response | None:
@@ -259,7 +300,7 @@ class _Exchange:
 
     def _receive(self, attempt: _Attempt, wait: float, patience: float) -> Response | None:
         """Returns None if the attempt is still open after `wait`. Raises a network error if it must be retried."""
-        pool, connection = attempt.pool, attempt.connection
+        pool, connection, is_reusable = attempt.pool, attempt.connection, False
         try:
             with self._cancellation.using(connection.socket):
                 reply = connection.receive(wait=wait, read_timeout=patience)
@@ -267,6 +308,11 @@ class _Exchange:
                     return None
                 with reply:
                     body = _parse(reply.status, reply.read(_RESPONSE_BYTES_MAX), self._call.expect)
+            if reply.status in (429, 503) and (body is None or body["code"] == "overloaded"):
+                pool.resume_at = max(pool.resume_at, now() + _pause(reply.getheader("Retry-After", "")))
+            if body is None:
+                is_reusable = reply.status == 429 and not reply.will_close
+                raise ValueError(_describe_foreign(reply.status, self._call.path))
             cluster, members = reply.getheader("Holdfast-Cluster"), reply.getheader("Holdfast-Members")
             if is_misdirected := body.get("code") == "wrong_cluster":
                 self._call.sent -= 1
@@ -278,18 +324,22 @@ class _Exchange:
                 raise ValueError(f"it belongs to cluster {cluster}, not to {attempt.cluster}")
         except _NETWORK_ERRORS as error:
             self._open.remove(attempt)
+            if is_reusable:
+                pool.put_back(connection, reserved=self._is_urgent)
+                raise
             connection.close()
             if not self._cancellation.is_canceled and not (connection.was_idle and isinstance(error, ConnectionError)):
-                pool.avoid(connection)
+                pool.avoid(connection, reserved=self._is_urgent)
             raise
         self._open.remove(attempt)
         if reply.will_close:
             connection.close()
         else:
-            pool.put_back(connection)
+            # The connection of a grant is kept for its renewals.
+            pool.put_back(connection, reserved=self._is_urgent or ("validForMs" in body and not pool.has_reserve))
         is_suspect = reply.status >= 500 or _is_denial(body)
         if is_suspect and (now() - connection.opened_at > _RECONNECT_AFTER or reply.will_close):
-            pool.avoid(connection)
+            pool.avoid(connection, reserved=self._is_urgent)
         if reply.status >= 500:
             self.code = str(body["code"])
             raise ValueError(f"{self.code}: {body.get('detail')}")
@@ -298,7 +348,8 @@ class _Exchange:
         return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster or attempt.cluster)
 
 
-def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json:
+def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json | None:
+    """Returns None if the response is not from a Holdfast node."""
     with contextlib.suppress(ValueError, RecursionError):
         body = json.loads(content)
         if isinstance(body, dict):
@@ -306,7 +357,22 @@ def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json:
                 return body
             if status in (200, 202) and expect.items() <= body.items():
                 return body
-    raise ValueError(f"the response with status {status} is not from a Holdfast node")
+    return None
+
+
+def _describe_foreign(status: int, path: str) -> str:
+    hint = f": {_ENCODED_SLASH.format('rejected')}" if status in (400, 404) and "%2F" in path else ""
+    return f"the response with status {status} is not from a Holdfast node{hint}"
+
+
+def _pause(retry_after: str) -> float:
+    """Converts the value of `Retry-After`, a number of seconds or a date, to the length of a pause."""
+    with contextlib.suppress(ValueError, OverflowError):
+        asked = (
+            int(retry_after) if retry_after.isdigit() else parsedate_to_datetime(retry_after).timestamp() - time.time()
+        )
+        return min(max(asked, _PAUSE_DEFAULT), _PAUSE_MAX)
+    return _PAUSE_DEFAULT
 
 
 def _is_denial(body: Json) -> bool:

@@ -13,7 +13,7 @@ from ._blocking import Client
 from ._clock import now
 from ._errors import LockLost
 from ._request import open_requests
-from ._transport import Call
+from ._transport import Call, lock_path
 
 __all__ = ["holdfast_client", "holdfast_url", "lose_lock"]
 
@@ -57,12 +57,12 @@ def lose_lock(holdfast_client: Client) -> Callable[[str], None]:
 
     def lose(name: str) -> None:
         tokens = {holder.token for holder in holdfast_client.inspect(name).holders}
-        requests = [each for each in open_requests() if each.name == name and each.grant.get("token") in tokens]
+        requests = [each for each in open_requests() if each.tokens().get(name) in tokens]
         if not requests:
             pytest.fail(f"this process does not hold lock {name!r} on the node at holdfast_url")
         for request in requests:
             request.lose(LockLost("the test broke it", {"endedBy": "broken"}))
-            call = Call("POST", f"{request.path}/break", {"token": request.grant["token"]}, cluster=request.cluster)
+            call = Call("POST", f"{lock_path(name)}/break", {"token": request.tokens()[name]}, cluster=request.cluster)
             holdfast_client._call(call, holdfast_client._cancellation())
 
     return lose
