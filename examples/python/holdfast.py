@@ -1,7 +1,8 @@
 """A small Holdfast client for exclusive locks. It needs only the standard library of Python 3.9 or later.
 
-It follows the rules in docs/guides/writing-a-client.md, and passes the conformance suite. The package in clients/python
-is a superset of this file, so prefer that. If you cannot install a package, copy this file into your project:
+It follows the rules in docs/guides/writing-a-client.md, except those for a gateway with limits: it opens a connection
+for each attempt. The package in clients/python is a superset of this file, so prefer that. If you cannot install a
+package, copy this file into your project:
 
     with Client(["http://127.0.0.1:7101"]).lock("report") as lock:
         for row in rows:
@@ -19,6 +20,7 @@ import json
 import math
 import os
 import pathlib
+import queue
 import random
 import secrets
 import socket
@@ -32,6 +34,8 @@ import urllib.parse
 POLL = 3.0
 # How long a node may take to respond, in addition to the poll time, before the client tries the next one.
 RESPONSE_TIMEOUT = 2.0
+# How long a late attempt stays open beside the next ones, because all nodes may be slow.
+LATE_RESPONSE_TIMEOUT = 10.0
 # The longest sleep between two readings of the clock. Timers do not count the time that the machine is suspended.
 CLOCK_CHECK_INTERVAL = 0.5
 
@@ -160,15 +164,23 @@ class Client:
         which the call may take effect.
         """
         failures = denials = 0
-        for attempts in itertools.count(1):
-            index, sent_at = self._current, now()
+        results = queue.SimpleQueue()
+
+        def attempt(index):
             try:
-                status, response, responder = self._send(index, method, path, body, cluster, poll + timeout)
-            except (OSError, http.client.HTTPException, ValueError) as error:
-                status, response = None, {"detail": f"{self._endpoints[index].geturl()}: {error}"}
-                # All nodes may be slow, so the next attempt waits longer.
-                if isinstance(error, socket.timeout):
-                    timeout = min(3 * timeout, 10.0)
+                results.put((now(), *self._send(index, method, path, body, cluster, poll + LATE_RESPONSE_TIMEOUT)))
+            except Exception as error:
+                results.put(error)
+
+        for attempts in itertools.count(1):
+            index = self._current
+            threading.Thread(target=attempt, args=(index,), daemon=True).start()
+            try:
+                if isinstance(result := results.get(timeout=poll + timeout), Exception):
+                    raise result
+                sent_at, status, response, responder = result
+            except (OSError, http.client.HTTPException, ValueError, queue.Empty) as error:
+                status, response = None, {"detail": f"{self._endpoints[index].geturl()}: {str(error) or 'timed out'}"}
             if status == 200:
                 return Response(response, responder, sent_at, attempts)
             code, detail = response.get("code", "unreachable"), response.get("detail", f"status {status}")

@@ -15,6 +15,7 @@ export const ttlMs = 20_000
 export interface Testbed {
   readonly url: string
   readonly cluster: string
+  readonly directory: string
   /** The first key may hold and operate on every lock, and the second on none that a cell uses. */
   readonly keys: { readonly allowed: string; readonly denied: string }
 }
@@ -88,8 +89,8 @@ export class Cell {
   }
 
   /** Returns a cell for another caller of the same lock. In the same adapter, it also has the same client. */
-  contender(adapter = this.adapter): Cell {
-    return new Cell({ ...this.#parts, adapter, name: `${this.#lock} (contender)` })
+  contender(adapter = this.adapter, number = 1): Cell {
+    return new Cell({ ...this.#parts, adapter, name: `${this.#lock} (contender ${number})` })
   }
 
   start(options: Partial<Start> = {}): void {

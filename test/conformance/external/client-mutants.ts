@@ -97,13 +97,30 @@ export const clientMutants: readonly ClientMutant[] = [
     'retries on pooled connections',
     'hung node behind a balancer, while holding',
     [transport, 'if not is_hedge and (idle', 'if (idle'],
-    [transport, 'attempt.pool.avoid(attempt.connection)', 'pass'],
+    [transport, 'attempt.pool.avoid(attempt.connection,', 'dict('],
   ),
   mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
     request,
     '_POLL = 3.0',
     '_POLL = 50.0',
   ]),
+  mutant('lets waiters take the connection for renewals', 'new connections fail while old ones work', [
+    transport,
+    'take_idle(reserved=self._is_urgent)',
+    'take_idle(reserved=True)',
+  ]),
+  mutant('closes working connections when a new one fails', 'own waiters behind a connection limit', [
+    '_connections.py',
+    'self._reserved if reserved else []',
+    'self._reserved',
+  ]),
+  mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
+  mutant('ends a campaign after a denial', 'key that arrives late', [
+    '_election.py',
+    'self._retry_denied = retry_denied',
+    'self._retry_denied = False',
+  ]),
+  mutant('leaves a lost lock to expire', 'release of a lost lock', [request, 'self._release_lost()', 'pass']),
   mutant('has no cluster check', 'one of two nodes belongs to another cluster', [
     routing,
     'self._check_cluster(endpoint, cluster)',
@@ -148,7 +165,11 @@ export const clientMutants: readonly ClientMutant[] = [
     ['if now() >= lock._renew_at:', 'if False:'],
     ['            lock.check()\n            return lock', '            return lock'],
   ),
-  ofExample('gives every attempt the same short timeout', 'slow cluster', ['min(3 * timeout, 10.0)', 'timeout']),
+  ofExample('closes a late attempt', 'slow cluster', ['poll + LATE_RESPONSE_TIMEOUT', 'poll + timeout']),
+  ofExample('triples its timeout', 'several silent attempts in a row', [
+    'get(timeout=poll + timeout)',
+    'get(timeout=poll + timeout * 3 ** (attempts - 1))',
+  ]),
   ofExample('never retries a 5xx', '503 responses', [isRejection, 'elif status is not None and status >= 400:']),
   ofExample("takes a gateway's 4xx for a rejection", "a gateway's own errors", [
     'if not (is_problem or (isinstance(response, dict) and status in (200, 202))):',

@@ -15,6 +15,10 @@ t.test('the clients behave alike', async (t) => {
       t.has(await runMatrix(t, testbed, { name, command }), { recipes, features }, 'no cell is left out')
     })
   void t.test('examples/python', async (t) => {
-    await runMatrix(t, testbed, { name: 'example', command: pythonAdapter('example'), lacks: ['modes', 'close'] })
+    await runMatrix(t, testbed, {
+      name: 'example',
+      command: pythonAdapter('example'),
+      lacks: ['modes', 'close', 'limits'],
+    })
   })
 })

@@ -18,7 +18,10 @@ t.setTimeout(600_000)
 const isFault = ({ event }: Plan) => event in faults
 const eachFault = (plans: readonly Plan[]) =>
   plans.filter((plan) => isFault(plan) && plan === plans.find(({ event }) => event === plan.event))
-const eachOutage = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => event in outages)
+// Hundreds of waiters that keep reconnecting would take the CPU from the other cells.
+const isCostly = (event: string) => event === 'own waiters behind a connection limit'
+const eachOutage = (plans: readonly Plan[]) =>
+  eachFault(plans).filter(({ event }) => event in outages && !isCostly(event))
 const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
   plans.filter((plan) => !isFault(plan) && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')

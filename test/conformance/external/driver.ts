@@ -18,7 +18,7 @@ import { hasFeature, recipes } from './protocol.ts'
 import type { Feature, Hello } from './protocol.ts'
 
 /** Cells mostly wait for leases. The limit keeps a client that starts a thread per instance from starving itself. */
-const concurrency = 20
+const concurrency = 24
 
 const rows: readonly Row[] = [
   ...recipes.map((recipe) => ({ recipe, mode: 'exclusive' as const })),
@@ -47,7 +47,12 @@ export async function startTestbed(t: Test): Promise<Testbed> {
     method: 'GET',
     headers: { authorization: `Bearer ${allowed}` },
   })
-  return { url: node.url, cluster: String(headers['holdfast-cluster']), keys: { allowed, denied } }
+  return {
+    url: node.url,
+    cluster: String(headers['holdfast-cluster']),
+    directory: cluster.directory,
+    keys: { allowed, denied },
+  }
 }
 
 /** A cell before it runs. */

@@ -2,6 +2,8 @@
 // protocol that all recipes share, so most of them run with only one recipe. client-mutants.ts has the defects that each
 // of them finds.
 import assert from 'node:assert/strict'
+import { mkdtempSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { tokenIn } from '../../support/processes/http-client.ts'
 import type { Adapter } from './adapter-process.ts'
 import { ttlMs } from './cell.ts'
@@ -25,6 +27,7 @@ export interface Fault {
 const [lease, grant] = ['"validForMs"', '"token"']
 /** Too short for a client that needs ten seconds to give up a connection. */
 const shortTtlMs = 14_000
+const waiters = 200
 const hourMs = 3_600_000
 /** A quarter of the safety margin of one second. The rest allows for a late timer. */
 const leastMarginMs = 250
@@ -231,6 +234,98 @@ const network = {
   },
 } satisfies Record<string, Fault>
 
+/** A client gives up a lock only if it could not have renewed it. Its own other calls never stand in the way. */
+const persistence = {
+  'several silent attempts in a row': {
+    async play(cell) {
+      await cell.hold()
+      let silenced = 0
+      const silence = (): void => {
+        cell.link.hangConnections()
+        if (++silenced < 3) cell.link.before('request', '/renew', silence)
+      }
+      cell.link.before('request', '/renew', silence)
+      await cell.keepFor(ttlMs + 1000)
+      assert.equal(silenced, 3)
+    },
+  },
+
+  'new connections fail while old ones work': {
+    needs: ['limits'],
+    isolated: true,
+    play: (cell) => holdBesideWaiters(cell, 10, () => cell.link.stopListening()),
+  },
+
+  'own waiters behind a connection limit': {
+    needs: ['limits'],
+    isolated: true,
+    play: (cell) => holdBesideWaiters(cell, waiters, () => (cell.link.connectionsMax = 30)),
+  },
+
+  'own waiters behind a rate limit': {
+    needs: ['limits'],
+    isolated: true,
+    async play(cell) {
+      const { gateway } = cell.link
+      const perSecond = 20
+      let [allowance, refilledAt, rejected] = [perSecond, performance.now(), 0]
+      const limit: Gateway['intercept'] = ({ receivedAt, isMultiplexed }) => {
+        allowance = Math.min(perSecond, allowance + ((receivedAt - refilledAt) / 1000) * perSecond)
+        refilledAt = receivedAt
+        if (isMultiplexed) return undefined
+        if (allowance >= 1) return void allowance--
+        rejected++
+        return { status: 429, body: '<h1>Too Many Requests</h1>', headers: { 'retry-after': '1' } }
+      }
+      let limitedAt = 0
+      await holdBesideWaiters(cell, waiters, () => {
+        gateway.intercept = limit
+        limitedAt = performance.now()
+      })
+      // Callers that each obey Retry-After by themselves still get nearly one rejection a second.
+      const rate = Math.round(rejected / ((performance.now() - limitedAt) / 1000))
+      assert(rate <= waiters / 2, `${rate} requests a second were rejected, so the whole client must back off`)
+    },
+  },
+
+  'key that arrives late': {
+    recipes: ['lead'],
+    needs: ['keyFile'],
+    async play(cell) {
+      const { directory, keys } = cell.testbed
+      const keyFile = join(mkdtempSync(join(directory, 'key-')), 'key')
+      writeFileSync(keyFile, keys.denied)
+      cell.start({ keyFile })
+      await cell.expect({ report: 'error', code: 'forbidden' })
+      writeFileSync(`${keyFile}.new`, keys.allowed)
+      renameSync(`${keyFile}.new`, keyFile)
+      let report = await cell.channel.next()
+      while (report.report === 'error') report = await cell.channel.next()
+      assert.equal(report.report, 'started', 'the candidate leads once its key file has a valid key')
+      await cell.succeed()
+    },
+  },
+
+  'release of a lost lock': {
+    recipes: ['acquire', 'withLock', 'once', 'lead'],
+    async play(cell) {
+      const { gateway } = cell.link
+      // Leases do not run during an outage. A single node cannot have one, so the client is told of a shorter lease.
+      const shortened: Readonly<Record<string, number>> = { validForMs: 8000, renewInMs: 2500 }
+      gateway.editResponse = (key, value) => shortened[key] ?? value
+      await cell.hold({ ttlMs: 60_000 })
+      gateway.intercept = () => problem(503, 'no_leader')
+      await cell.expectLoss()
+      await cell.heldForAnother(500)
+      assert.deepEqual(gateway.callsTo('release'), [], 'the lock stays held until the work has returned')
+      cell.channel.send({ command: 'return' })
+      await cell.heldForAnother(2000)
+      gateway.intercept = () => undefined
+      await cell.assertFate('released')
+    },
+  },
+} satisfies Record<string, Fault>
+
 const responses = {
   '503 responses': {
     async play(cell) {
@@ -382,7 +477,7 @@ const requests = {
 } satisfies Record<string, Fault>
 
 /** The faults that mostly wait for a lease to run out. They come first, so that they start first. */
-export const outages = { ...deadlines, ...network, ...clusters }
+export const outages = { ...deadlines, ...persistence, ...network, ...clusters }
 export const faults = { ...outages, ...responses, ...requests }
 
 /** Queues the client, and then the rival, behind a holder. Returns a function that releases that holder's lock. */
@@ -410,6 +505,21 @@ async function failOver(cell: Cell, fail: (link: Link) => void): Promise<void> {
       hasFailed = true
     })
   await cell.keepFor(ttlMs + 1000)
+}
+
+/** After the first renewal, restricts the link and lets callers of the same client wait for another lock. */
+async function holdBesideWaiters(cell: Cell, count: number, restrict: () => unknown): Promise<void> {
+  const busy = cell.neighbor('busy')
+  await busy.operate('acquire', { ttlMs: 600_000 })
+  await cell.hold({ ttlMs: shortTtlMs })
+  await cell.heldFor(shortTtlMs / 4)
+  await cell.until('the lock is renewed', () => cell.link.gateway.callsTo('renew').some((call) => 'response' in call))
+  restrict()
+  for (let number = 1; number <= count; number++) busy.contender(cell.adapter, number).start()
+  await cell.heldForAnother(shortTtlMs + 1000)
+  await cell.assertHeld('the client has renewed the lock')
+  cell.channel.send({ command: 'check' })
+  await cell.expect({ report: 'checked', held: true })
 }
 
 /** Makes overlapping calls, after which a client with a pool has many idle connections. */

@@ -24,6 +24,8 @@ export interface Call {
   readonly verb: string
   readonly body: Json
   readonly receivedAt: number
+  /** A gateway that limits the rate of HTTP requests does not see such a call. */
+  readonly isMultiplexed: boolean
   /** The node's own response, once it has been passed on. */
   response?: Json
 }
@@ -34,6 +36,8 @@ export interface Reply {
   readonly body: Json | string
   /** Whether the node executes the call all the same. */
   readonly isExecuted?: boolean
+  /** Further headers of a page. */
+  readonly headers?: OutgoingHttpHeaders
 }
 
 /** Returns a reply that looks like a node's own error. */
@@ -98,7 +102,7 @@ export class Gateway {
   async #serve(incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     const { method, url: path = '' } = incoming
     const body = this.#toNode(await text(incoming))
-    const call = this.#record(path, body === '' ? {} : JSON.parse(body))
+    const call = this.#record(path, body === '' ? {} : JSON.parse(body), false)
     const reply = this.intercept(call)
     if (reply !== undefined && reply.isExecuted !== true) return this.#reply(outgoing, reply)
     const forwarded = request(this.#node.url + path, { method, headers: this.#requestHeaders(incoming) })
@@ -115,8 +119,9 @@ export class Gateway {
     respond(outgoing, { status: statusCode, headers: this.#responseHeaders(response), body: this.#toClient(received) })
   }
 
-  #reply(outgoing: ServerResponse, { status, body }: Reply): void {
-    if (typeof body === 'string') return respond(outgoing, { status, headers: { 'content-type': 'text/html' }, body })
+  #reply(outgoing: ServerResponse, { status, body, headers: further }: Reply): void {
+    if (typeof body === 'string')
+      return respond(outgoing, { status, headers: { 'content-type': 'text/html', ...further }, body })
     const ofNode = {
       'content-type': 'application/problem+json',
       'holdfast-cluster': this.#node.cluster,
@@ -149,7 +154,7 @@ export class Gateway {
       const line = this.#toNode(received)
       const { id, path, body = {} } = JSON.parse(line)
       if (path !== undefined) {
-        const call = this.#record(path, body)
+        const call = this.#record(path, body, true)
         const reply = this.intercept(call)
         if (reply !== undefined && reply.isExecuted !== true) return void sendReply(id, reply)
         pending.set(id, { call, reply })
@@ -165,8 +170,8 @@ export class Gateway {
     })
   }
 
-  #record(path: string, body: Json): Call {
-    const call = { verb: path.slice(path.lastIndexOf('/') + 1), body, receivedAt: performance.now() }
+  #record(path: string, body: Json, isMultiplexed: boolean): Call {
+    const call = { verb: path.slice(path.lastIndexOf('/') + 1), body, receivedAt: performance.now(), isMultiplexed }
     this.calls.push(call)
     return call
   }

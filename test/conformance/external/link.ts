@@ -17,6 +17,10 @@ export class Link {
   responseDelayMs = 0
   /** How many connections the client has opened. */
   connections = 0
+  /** After this many connections, the link closes new ones at once, as if other clients took every slot that frees up. */
+  connectionsMax = Infinity
+  /** Refuses new connections for good. The open ones keep working. */
+  stopListening = (): void => {}
   readonly gateway: Gateway
   readonly #sockets = new Set<Socket>()
   readonly #hung = new WeakSet<Socket>()
@@ -30,12 +34,14 @@ export class Link {
   static async open(t: Test, node: Upstream): Promise<Link> {
     const link = new Link(await Gateway.open(t, node))
     const server = createServer({ noDelay: true }, (near) => {
+      if (link.connections >= link.connectionsMax) return void near.destroy()
       const far = connect({ host: '127.0.0.1', port: link.gateway.port, noDelay: true })
       link.connections++
       link.#forward('request', { from: near, to: far })
       link.#forward('response', { from: far, to: near })
     })
     await once(server.listen(0, '127.0.0.1'), 'listening')
+    link.stopListening = () => void server.close()
     t.teardown(() => {
       server.close()
       link.closeConnections()

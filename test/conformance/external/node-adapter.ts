@@ -11,8 +11,9 @@ const codeOf = (error: unknown): string =>
 
 const clients = new Map<string, LockClient>()
 
-function clientFor({ endpoint, endpoints, key }: Start): LockClient {
-  const client = clients.get(endpoint) ?? new LockClient({ endpoints, key })
+function clientFor({ endpoint, endpoints, key, keyFile }: Start): LockClient {
+  const client =
+    clients.get(endpoint) ?? new LockClient({ endpoints, ...(keyFile === undefined ? { key } : { keyFile }) })
   clients.set(endpoint, client)
   return client
 }

@@ -4,9 +4,9 @@ export const recipes = ['acquire', 'withLock', 'once', 'lead'] as const
 export type Recipe = (typeof recipes)[number]
 
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
-export const features = ['endpoints', 'shiftClock'] as const
+export const features = ['endpoints', 'shiftClock', 'keyFile'] as const
 /** The parts that an adapter has unless it lists them in `without`. */
-const defaultFeatures = ['modes', 'close'] as const
+const defaultFeatures = ['modes', 'close', 'limits'] as const
 export type Feature = (typeof features | typeof defaultFeatures)[number]
 
 /** The driver skips the cells that need a feature that the adapter lacks. */
@@ -21,6 +21,8 @@ export interface Start {
   /** All endpoints of the client, starting with `endpoint`. */
   readonly endpoints: readonly string[]
   readonly key: string
+  /** A file that the client uses instead of `key`. */
+  readonly keyFile?: string
   readonly lock: string
   readonly ttlMs: number
   readonly mode: 'exclusive' | 'shared' | 'permits'

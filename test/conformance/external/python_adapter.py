@@ -27,6 +27,10 @@ def in_thread(function, *args):
     threading.Thread(target=function, args=args, daemon=True).start()
 
 
+def credentials(start):
+    return {"key_file": start["keyFile"]} if "keyFile" in start else {"key": start["key"]}
+
+
 def shift_clock(seconds):
     read = time.time
     time.time = lambda: read() + seconds
@@ -41,7 +45,7 @@ class Cell:
 
     def __init__(self, start):
         self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
-        self.client = self.clients.setdefault(start["endpoint"], self.connect(start))
+        self.client = self.clients[start["endpoint"]] = self.clients.get(start["endpoint"]) or self.connect(start)
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
@@ -50,7 +54,8 @@ class Cell:
 
     def obey(self, command):
         if command == "check":
-            self.report("checked", held=self.lock.remaining() > 0)
+            # The release of a canceled asyncio block waits for the end of every thread that has asked.
+            in_thread(lambda: self.report("checked", held=self.lock.remaining() > 0))
         elif command == "close":
             self.spawn(self.close)
         else:
@@ -85,7 +90,7 @@ class BlockingCell(Cell):
     spawn = staticmethod(in_thread)
 
     def connect(self, start):
-        return holdfast.Client(start["endpoints"], key=start["key"])
+        return holdfast.Client(start["endpoints"], **credentials(start))
 
     def run(self):
         with self.settling():
@@ -121,14 +126,14 @@ class BlockingCell(Cell):
 
 class ExampleCell(BlockingCell):
     recipes = ("withLock",)
-    without = ("modes", "close")
+    without = ("modes", "close", "limits")
 
 
 class AsyncCell(Cell):
     loop = asyncio.new_event_loop()
 
     def connect(self, start):
-        return holdfast.AsyncClient(start["endpoints"], key=start["key"])
+        return holdfast.AsyncClient(start["endpoints"], **credentials(start))
 
     def spawn(self, function):
         # The event loop keeps only weak references to its tasks.
@@ -177,7 +182,7 @@ class AsyncCell(Cell):
 kind = {"blocking": BlockingCell, "asyncio": AsyncCell, "example": ExampleCell}[sys.argv[1]]
 in_thread(AsyncCell.loop.run_forever)
 cells = {}
-write(recipes=kind.recipes, features=["endpoints", "shiftClock"], without=kind.without)
+write(recipes=kind.recipes, features=["endpoints", "shiftClock", "keyFile"], without=kind.without)
 for line in map(json.loads, sys.stdin):
     if line["command"] == "start":
         cells[line["cell"]] = kind(line)
