@@ -166,10 +166,12 @@ export const clientMutants: readonly ClientMutant[] = [
     ['            lock.check()\n            return lock', '            return lock'],
   ),
   ofExample('closes a late attempt', 'slow cluster', ['poll + LATE_RESPONSE_TIMEOUT', 'poll + timeout']),
-  ofExample('triples its timeout', 'several silent attempts in a row', [
-    'get(timeout=poll + timeout)',
-    'get(timeout=poll + timeout * 3 ** (attempts - 1))',
-  ]),
+  ofExample(
+    'triples its timeout',
+    'several silent attempts in a row',
+    ['get(timeout=poll + timeout)', 'get(timeout=poll + timeout * 3 ** (attempts - 1))'],
+    ['poll + LATE_RESPONSE_TIMEOUT', '3600'],
+  ),
   ofExample('never retries a 5xx', '503 responses', [isRejection, 'elif status is not None and status >= 400:']),
   ofExample("takes a gateway's 4xx for a rejection", "a gateway's own errors", [
     'if not (is_problem or (isinstance(response, dict) and status in (200, 202))):',
