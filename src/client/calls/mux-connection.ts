@@ -17,6 +17,8 @@ import type { Checked } from './shapes.ts'
 /** The limit for one response line. Responses to write requests are far smaller. */
 const lineBytesMax = 1024 * 1024
 
+export const notOpened = 'no response on a new connection'
+
 const isRenewalHint = shapeOf({ tokens: listOf(isCount), sessions: listOf(isString) })
 /** A node's notice that these grants or sessions just lost a lock. Their holder renews them at once to learn more. */
 export type RenewalHint = Checked<typeof isRenewalHint>
@@ -49,8 +51,8 @@ interface PendingCall extends QueuedExchange {
 }
 
 export interface ConnectionEvents {
-  /** The connection did not open in time for this call, which was not sent. */
-  late(call: QueuedExchange): void
+  /** The connection did not open in time for a call. Returns true if the call should keep waiting, and false if it fails. */
+  late(): boolean
   /** The first line has arrived, which proves that any proxy in between forwards the protocol. */
   opened(): void
   /** The node has served a call. */
@@ -197,12 +199,11 @@ export class MuxConnection {
   #onHalfTime(id: number): void {
     const call = this.#pending.get(id)
     if (call === undefined) return
-    if (this.#isOpen) {
+    if (this.#isOpen || this.#events.late()) {
       call.timer = this.#startTimeout(id, { leftMs: this.#leftMs(call), timeoutMs: call.request.timeoutMs })
       return
     }
-    const unsent = this.#takeUnsent(id)
-    if (unsent !== null) this.#events.late(unsent)
+    this.#take(id)?.callbacks.fail(new ExchangeError('refused', notOpened, { mayBeDone: false, isTimeout: true }))
   }
 
   #takeUnsent(id: number): QueuedExchange | null {

@@ -2,12 +2,15 @@
 // and reopened after it breaks. If it cannot be opened, because the node is older or a proxy blocks the upgrade, each
 // call uses plain HTTP and the upgrade is retried periodically.
 //
+// An upgrade without a response proves no proxy, because the node or this process may only be slow, and plain HTTP would
+// then open a connection for every call (L5). The proof is that a later plain request gets a response first.
+//
 // One endpoint may stand for several nodes, behind a load balancer or a DNS name. A connection that stalls is therefore
 // replaced. It stays open for its pending calls, and is used again if it responds before its replacement has opened.
 import { elapsedMs, systemClock, systemTimers } from '../shared/clock.ts'
 import type { Instant, Time } from '../shared/clock.ts'
 import { Addresses, avoidNodeOf, wasEstablished } from './connections.ts'
-import type { ExchangeCallbacks, QueuedExchange, RenewalHint } from './mux-connection.ts'
+import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
 import { Credentials } from '../shared/credentials.ts'
@@ -16,7 +19,7 @@ import type { ClientRequest, IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Address } from './connections.ts'
-import { MuxConnection } from './mux-connection.ts'
+import { MuxConnection, notOpened } from './mux-connection.ts'
 
 /**
  * How long calls wait for the first line of a multiplexed connection. Some proxies never respond to an upgrade request,
@@ -26,11 +29,12 @@ const openMs = 1500
 /** How long plain HTTP is used before the upgrade is tried again. */
 const fallbackMs = 10_000
 /**
- * For this long after an open connection has stalled, an unanswered upgrade is attributed to the node and not to a proxy.
- * It is then retried, because plain HTTP would open a connection for every call to a node that is already struggling.
+ * For this long after an open connection has stalled, an unanswered upgrade is attributed to the node without a probe.
+ * Behind a load balancer, the probe could reach another node.
  */
 const stallMs = 10_000
-const notOpened = 'no response on a new connection'
+/** A probe that takes longer may have met a slow node or a busy client, so the upgrade then gets this much more time. */
+const promptProbeMs = 50
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
 export class Transport {
@@ -77,7 +81,7 @@ export class Transport {
       this.#connection?.retire()
       this.#fellBackAt = this.#time.clock.now()
     }
-    if (isDue) this.#connection ??= this.#open()
+    if (isDue) this.#connection ??= this.#open(request.endpoint)
     if (isDeclined || this.#connection === null) this.#sendPlain(request, callbacks)
     else this.#connection.send(request, callbacks)
   }
@@ -98,26 +102,42 @@ export class Transport {
     )
   }
 
-  /** Whether the calls of a connection that has not opened may use plain HTTP. */
-  #mayFallBack(connection: MuxConnection): boolean {
+  /** Sends later calls over a new connection. */
+  #onStalled(connection: MuxConnection, { upgrade, probe }: { upgrade: ClientRequest; probe: () => void }): void {
+    if (connection !== this.#connection) return
+    avoidNodeOf(upgrade.socket, this.#address.agent)
+    const now = this.#time.clock.now()
+    if (connection.isOpen) this.#stalledAt = now
     const from = this.#stalledAt
-    return (
-      connection === this.#connection && (from === null || elapsedMs({ from, to: this.#time.clock.now() }) >= stallMs)
+    if (from !== null && elapsedMs({ from, to: now }) < stallMs) return this.#switchTo(null)
+    if (this.#fellBackAt !== null) return
+    // The connection is not drained yet, because its upgrade must stay pending during the probe.
+    this.#connection = null
+    probe()
+  }
+
+  /** Reports whether the endpoint responds to plain HTTP. */
+  #probe(endpoint: string, report: (hasResponded: boolean) => void): void {
+    const { clock } = this.#time
+    const from = clock.now()
+    const responded = (): void => {
+      if (elapsedMs({ from, to: clock.now() }) < promptProbeMs) report(true)
+      else this.#time.setTimer(promptProbeMs, () => report(true))
+    }
+    exchangeOverHttp({ endpoint, method: 'GET', path: '/healthz', timeoutMs: openMs }, this.#address, this.#time).then(
+      responded,
+      // A proxy may serve its own page at this path.
+      ({ kind }: ExchangeError) => (kind === 'bad_answer' ? responded() : report(false)),
     )
   }
 
-  #onLate(connection: MuxConnection, { request, callbacks }: QueuedExchange): void {
-    if (this.#mayFallBack(connection)) this.#sendPlain(request, callbacks)
-    else callbacks.fail(new ExchangeError('refused', notOpened, { mayBeDone: false, isTimeout: true }))
-  }
-
-  /** Sends later calls another way. */
-  #onStalled(connection: MuxConnection, socket: Duplex | null): void {
-    if (connection !== this.#connection) return
-    avoidNodeOf(socket, this.#address.agent)
-    if (connection.isOpen) this.#stalledAt = this.#time.clock.now()
-    if (this.#mayFallBack(connection)) this.#fellBackAt ??= this.#time.clock.now()
-    else this.#switchTo(null)
+  /** Moves the calls of a connection that has not opened, although a later request got a response. */
+  #onOvertaken(connection: MuxConnection, key: string | null): void {
+    // If a replacement has opened, a load balancer had picked a slow node. Otherwise a proxy blocks the upgrade.
+    if (this.#connection?.isOpen !== true) this.#fellBackAt = this.#time.clock.now()
+    // The upgrade stays pending, so that calls return to it if it opens after all.
+    if (key === this.#key) this.#connection ??= connection
+    for (const { request, callbacks } of connection.takeUnsentCalls()) this.#send(request, callbacks)
   }
 
   /** Returns to a replaced connection, unless its replacement is open or the key has changed. */
@@ -132,16 +152,22 @@ export class Transport {
     replaced?.drain()
   }
 
-  #open(): MuxConnection {
+  #open(endpoint: string): MuxConnection {
     const key = this.#key
     const upgrade = this.#requestUpgrade()
-    let isOpening = true
-    const stalled = (): void => this.#onStalled(connection, upgrade.socket)
+    let [isOpening, isProbing] = [true, false]
+    const probe = (): void => {
+      isProbing = true
+      this.#probe(endpoint, (hasResponded) => {
+        isProbing = false
+        if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
+        else if (isOpening) connection.failLongPolls(notOpened)
+        if (connection !== this.#connection) connection.drain()
+      })
+    }
+    const stalled = (): void => this.#onStalled(connection, { upgrade, probe })
     const connection: MuxConnection = new MuxConnection(this.#time, {
-      late: (call) => {
-        stalled()
-        this.#onLate(connection, call)
-      },
+      late: () => (stalled(), isProbing),
       hint: this.#onHint,
       stalled,
       served: () => this.#onResponsive(connection, key),
@@ -156,22 +182,17 @@ export class Transport {
         if (this.#connection === connection) this.#connection = null
       },
     })
-    const fallBack = (): void => {
-      if (this.#connection === connection) this.#fellBackAt = this.#time.clock.now()
-      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
-    }
     const decline = (): void => {
       if (!isOpening) return
       isOpening = false
       upgrade.destroy()
-      fallBack()
+      if (this.#connection === connection) this.#fellBackAt = this.#time.clock.now()
+      for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
       connection.retire()
     }
-    // The upgrade stays pending, because the node may only be busy, and plain HTTP would add to its load.
     const openTimer = this.#time.setTimer(openMs, () => {
       stalled()
-      if (this.#mayFallBack(connection)) fallBack()
-      else connection.failLongPolls(notOpened)
+      if (!isProbing) connection.failLongPolls(notOpened)
       if (upgrade.socket instanceof Socket) upgrade.socket.unref()
     })
     upgrade.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>

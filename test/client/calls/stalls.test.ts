@@ -88,7 +88,17 @@ async function start(t: Test) {
     await backend.open()
     return backend
   }
-  return { time, client, endpoint, plain, results, send, open, dials: () => dials }
+  return {
+    time,
+    client,
+    endpoint,
+    plain,
+    results,
+    send,
+    open,
+    upgrade: (index: number) => itemOf(backends, index),
+    dials: () => dials,
+  }
 }
 
 t.test('a hedge gets a new connection, and the overdue call can still succeed', async (t) => {
@@ -221,11 +231,67 @@ t.test('a long poll outlasts an election, but leaves a node that stays unready',
 })
 
 t.test('over plain HTTP, a long poll is shortened', async (t) => {
-  const { time, results, send } = await start(t)
+  const { time, plain, results, send, upgrade } = await start(t)
   void send(longPoll)
-  await time.pass(1500 + 8000)
+  await upgrade(0)
+  await time.pass(1500)
+  ;(await itemOf(plain, 0)).end('{}')
+  await itemOf(plain, 1)
+  await time.pass(8000)
   t.same(results, ['no response within 8000 ms'])
 })
+
+for (const [kind, call] of Object.entries({ 'long polls': longPoll, 'short calls': {}, renewals: renewal })) {
+  t.test(`L5 ${kind} wait for the upgrade of a slow node, which gets only one probe`, async (t) => {
+    const { time, results, send, upgrade, open, dials } = await start(t)
+    const calls = Array.from({ length: 100 }, () => send(call))
+    await upgrade(0)
+    await time.pass(2400)
+    const backend = await open(0)
+    for (const index of calls.keys()) await backend.respond(index)
+    await Promise.all(calls)
+    t.same([dials(), new Set(results)], [2, new Set([200])])
+  })
+}
+
+t.test('L5 the upgrade gets more time if a slow node responds to the probe first', async (t) => {
+  const { time, plain, send, upgrade, open } = await start(t)
+  void send(longPoll)
+  await upgrade(0)
+  await time.pass(1500)
+  const probe = await itemOf(plain, 0)
+  await time.pass(1000)
+  probe.end('{}')
+  // This response follows that of the probe.
+  const later = send(read)
+  ;(await itemOf(plain, 1)).end('{}')
+  await later
+  t.equal((await itemOf((await open(0)).calls, 0)).path, '/v1/sessions')
+})
+
+t.test('L5 long polls leave a new connection if its probe gets no response either', async (t) => {
+  const { time, results, send, upgrade, dials } = await start(t)
+  void Promise.all([send(longPoll), send(longPoll)])
+  const backend = await upgrade(0)
+  await time.pass(3000)
+  t.same([dials(), results], [2, ['no response on a new connection', 'no response on a new connection']])
+  await until('the upgrade is given up', async () => backend.isClosed, 1)
+})
+
+t.test(
+  'calls move from a new connection that is silent to its replacement, if the probe gets a response',
+  async (t) => {
+    const { time, plain, send, upgrade, open } = await start(t)
+    void send(longPoll)
+    await upgrade(0)
+    await time.pass(1500)
+    void send({})
+    const replacement = await open(1)
+    ;(await itemOf(plain, 0)).end('{}')
+    await itemOf(replacement.calls, 1)
+    t.equal(plain.length, 1)
+  },
+)
 
 for (const failure of ['is overdue', 'times out', 'gets no_leader']) {
   t.test(`after a plain request ${failure}, no idle connection to its address is used`, async (t) => {
