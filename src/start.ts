@@ -49,6 +49,7 @@ import { readRestorable, resumeRestore, summaryOf, withPermissions } from './ser
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
+import { processLoop } from './service/core/time-slice.ts'
 import type { Service } from './service/service.ts'
 import { BackupError } from './storage/backup-format.ts'
 import { FormatVersionError, LockedError } from './storage/damage.ts'
@@ -173,15 +174,9 @@ async function assemble(): Promise<Process> {
   ]
   const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
   const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
-  const service: Service = new Service(node, {
-    log,
-    access: accessFile?.access,
-    replicatesIdentities: config.replicatesIdentities,
-    failsClosed: config.failsClosed,
-    audit,
-    clientsMax,
-    requiresKeyTtl: config.requiresKeyTtl,
-  })
+  const { replicatesIdentities, failsClosed, requiresKeyTtl } = config
+  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, clientsMax }
+  const service: Service = new Service(node, { ...settings, log, access: accessFile?.access, audit, loop: processLoop })
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)
   service.limits.startLogging()

@@ -11,6 +11,7 @@ import { HttpServer } from './connections/http-server.ts'
 import { ConnectionLimit } from './connections/limit.ts'
 import { respondInOrder } from './connections/pipelining.ts'
 import { terminateTls } from './connections/tls.ts'
+import { startInSlices } from './connections/slices.ts'
 import { addConsoleRoutes } from './console.ts'
 import { addErrorHandlers, rejectConnection, rejectOtherMethods, sendError } from './errors.ts'
 import { acceptUpgrades } from './mux/upgrade.ts'
@@ -42,6 +43,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   const app = addResponseConventions(createApp(service, server), service)
   readJsonBodies(app)
   respondInOrder(app)
+  startInSlices(app, service)
   app.addHook('onClose', async () => service.close())
   connections.rejectSpareRequests(app)
   rejectForeignPages(app, origins)
@@ -59,6 +61,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   const serve = (socket: Socket): void => server.serve(socket)
   const accept = tls === undefined ? serve : terminateTls(app, { log, connections, port: tls, serve })
   server.accept = (socket) => {
+    service.slice.accepted()
     connections.add(socket)
     accept(socket)
   }
@@ -87,6 +90,7 @@ function addRoute(app: App, service: Service, connections: ConnectionLimit, rout
     method,
     url: path,
     schema: { response: responseSchemas(route) },
+    config: { isUrgent: operation.isUrgent === true },
     bodyLimit: bodyBytesMax,
     exposeHeadRoute: !noHead,
     // Fastify creates its compiler for the first route that brings none, which is the small one without a tag.

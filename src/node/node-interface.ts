@@ -26,6 +26,7 @@ export type ServedReplica = Pick<
   | 'identities'
   | 'core'
   | 'calls'
+  | 'commandWaits'
   | 'events'
   | 'health'
   | 'leaderDuties'

@@ -8,6 +8,7 @@
 // connection before it closes it.
 import type { Duplex } from 'node:stream'
 import type { Timer } from '../node/host/host.ts'
+import type { TimeSlice } from '../service/core/time-slice.ts'
 import type { CommandWindow } from '../service/key-transaction.ts'
 import { InputQueue } from './input-queue.ts'
 import type { ReceivedCommand } from './input-queue.ts'
@@ -16,7 +17,6 @@ import { redisLimits } from './protocol/limits.ts'
 import { encode, ErrorReply } from './protocol/reply.ts'
 import type { ProtocolVersion, Reply } from './protocol/reply.ts'
 import type { Words } from './protocol/request-reader.ts'
-import type { TimeSlice } from './time-slice.ts'
 import type { Arrival, WriteWindow } from './write-window.ts'
 
 /** Interprets the commands of one connection. */
@@ -107,6 +107,7 @@ export class Connection {
   #outputBytes = 0
   #isAdvanceDue = false
   #awaitsPoll = false
+  #awaitsSlice = false
   /** Every complete command that was received is done. */
   #isIdle = true
   #repliedAt: number
@@ -157,7 +158,7 @@ export class Connection {
     if (graceMs > 0 && !isQuiet) return void clock.setTimer(quietMs, () => this.drain(graceMs - quietMs))
     this.#phase = 'draining'
     clock.setTimer(drainMs, () => this.#changePhase('draining', 'ending'))
-    this.#advanceSoon(queueMicrotask)
+    this.#advanceSoon()
   }
 
   /** Closes the socket, and cancels the remaining commands. */
@@ -174,7 +175,7 @@ export class Connection {
   #changePhase(from: Phase, to: Phase): void {
     if (this.#phase !== from) return
     this.#phase = to
-    this.#advanceSoon(queueMicrotask)
+    this.#advanceSoon()
   }
 
   #receive(chunk: Buffer): void {
@@ -211,22 +212,27 @@ export class Connection {
   #startCommands(): boolean {
     const { slice } = this.#deps
     while (this.#mayStart && (this.#next !== null || !this.#input.isEmpty)) {
-      if (!slice.hasTime) {
-        this.#advanceSoon((advance) => slice.later(advance))
+      // Only running a script shows whether it is a renewal. The write window decides what an overdue command may do.
+      if (!slice.mayStart(false)) {
+        this.#awaitsSlice = true
+        slice.wait(false, () => {
+          this.#awaitsSlice = false
+          this.#advance()
+        })
         break
       }
-      const step = slice.measure(this.#startNext)
+      const step = this.#startNext()
       if (step !== 'started') return step === 'starved'
     }
     return this.#input.isEmpty && this.#next === null
   }
 
   get #mayStart(): boolean {
-    if (this.#phase === 'ending' || this.#phase === 'closing') return false
+    if (this.#phase === 'ending' || this.#phase === 'closing' || this.#awaitsSlice) return false
     return !this.#awaitsPoll && !this.#isRunningAlone && this.#slots.length < redisLimits.pipelined
   }
 
-  readonly #startNext = (): 'started' | 'blocked' | 'starved' => {
+  #startNext(): 'started' | 'blocked' | 'starved' {
     const next = (this.#next ??= this.#readNext())
     if (next === null) return 'starved'
     const { keys } = next.plan
@@ -279,13 +285,13 @@ export class Connection {
     else if (ending !== undefined) this.drain()
     if (ending === 'drop' && resends === true) this.#changePhase('draining', 'ending')
     // One log entry completes many commands, and their replies are sent with one write.
-    this.#advanceSoon(queueMicrotask)
+    this.#advanceSoon()
   }
 
-  #advanceSoon(schedule: (advance: () => void) => void): void {
+  #advanceSoon(): void {
     if (this.#isAdvanceDue) return
     this.#isAdvanceDue = true
-    schedule(() => {
+    queueMicrotask(() => {
       this.#isAdvanceDue = false
       this.#advance()
     })
@@ -303,7 +309,7 @@ export class Connection {
   }
 
   #send(count: number): void {
-    if (this.#slots.length >= redisLimits.pipelined) this.#advanceSoon(queueMicrotask)
+    if (this.#slots.length >= redisLimits.pipelined) this.#advanceSoon()
     let text = ''
     for (const { output } of this.#slots.splice(0, count)) text += output
     this.#outputBytes -= text.length

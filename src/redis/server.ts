@@ -25,7 +25,6 @@ import { Sentinel } from './sentinel.ts'
 import { RedisSession } from './session.ts'
 import type { SessionDeps } from './session.ts'
 import type { Subscribers } from './subscriptions.ts'
-import { TimeSlice } from './time-slice.ts'
 import { WriteWindow } from './write-window.ts'
 
 /** After this much silence the kernel begins to probe a connection, because a machine that is gone never closes it. */
@@ -44,7 +43,6 @@ export class RedisServer {
   readonly #service: Service
   readonly #tls: TlsPort | null
   readonly #clock: Clock
-  readonly #slice: TimeSlice
   readonly #watch: PortWatch
   readonly #subscribers: Subscribers = new Set()
   readonly #listeners: { readonly server: Server; readonly port: Port; readonly closed: Promise<void> }[] = []
@@ -63,7 +61,6 @@ export class RedisServer {
     this.#service = service
     this.#tls = tls
     this.#clock = clock
-    this.#slice = new TimeSlice(clock)
     this.#watch = new PortWatch(clock, service.node, () => this.#drainOutdated())
     service.metrics.counter(
       'redis_dropped_commands_total',
@@ -154,7 +151,7 @@ export class RedisServer {
   }
 
   async #listen(address: Address, port: Port): Promise<number> {
-    const { log, connections } = this.#service
+    const { log, connections, slice } = this.#service
     // A window opens with the TCP connection, because the first byte or the handshake may be delayed.
     const windows = new WeakMap<Socket, WriteWindow>()
     const serve = (socket: Socket, tcp = socket): void => {
@@ -170,6 +167,7 @@ export class RedisServer {
       }) ?? serve
     const options = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveProbeMs }
     const server = createServer(options, (socket) => {
+      slice.accepted()
       windows.set(
         socket,
         new WriteWindow(this.#watch, port.servesLocks ? this.#watch.accept() : this.#watch.period.polled),
@@ -216,7 +214,7 @@ export class RedisServer {
     }
     const connection = new Connection(socket, {
       watch: this.#watch,
-      slice: this.#slice,
+      slice: this.#service.slice,
       window,
       createHandler,
       finished,

@@ -28,6 +28,8 @@ import { Reads } from './core/reads.ts'
 import { InvalidRequest, NotReady, ProblemError, shorten } from './core/rejections.ts'
 import { RawBody } from './core/responder.ts'
 import type { Input, Responder } from './core/responder.ts'
+import { timelessLoop, TimeSlice } from './core/time-slice.ts'
+import type { EventLoop } from './core/time-slice.ts'
 import { validate } from './core/validation.ts'
 import { KeyQueues } from './key-queues.ts'
 import { KeyTransaction } from './key-transaction.ts'
@@ -71,6 +73,8 @@ export interface ServiceOptions {
   readonly clientsMax?: number | null
   /** Default: the timers of the process. */
   readonly after?: After
+  /** Default: calls take no time, so all of them start at once. */
+  readonly loop?: EventLoop | undefined
   /** Default: the clock of the machine. */
   readonly wallClock?: () => number
   /** The source of new access keys. Default: the secure generator of the operating system. */
@@ -90,6 +94,8 @@ export class Service implements Backend {
   readonly connections: Connections
   readonly limits: LimitMonitor
   readonly reads: Reads
+  /** A transport asks it before it starts a call. */
+  readonly slice: TimeSlice
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
   readonly #keys: KeyContext
@@ -112,6 +118,8 @@ export class Service implements Backend {
     this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
+    this.slice = new TimeSlice(options.loop ?? timelessLoop)
+    this.metrics.addOverloadWaits(node, this.slice.waits)
     this.limits = new LimitMonitor(() => this.#limitSources(), log)
     this.limits.addMetrics(this.metrics)
     this.metrics.gauge('reads_open', 'Linearizable reads in progress.', () => this.reads.pools.reads.total)

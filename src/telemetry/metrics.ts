@@ -89,6 +89,15 @@ export class Metrics {
     })
   }
 
+  /** `eventLoop` has the waits for a time slice. */
+  addOverloadWaits(node: ServedNode, eventLoop: LatencyBuckets): void {
+    const help = 'Time that calls waited at this node because of load, for the event loop (`cpu`) or for the `log`.'
+    void new LatencyHistogram(this.#options('overload_wait_seconds', help, ['queue']), () => [
+      [{ queue: 'cpu' }, eventLoop],
+      [{ queue: 'log' }, node.replica?.commandWaits ?? new LatencyBuckets()],
+    ])
+  }
+
   /** Adds the metrics of the process and its event loop. Only one node per process can have them. */
   addProcess(): void {
     addProcessMetrics(this.#registry)

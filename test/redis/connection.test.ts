@@ -11,13 +11,13 @@ import { Connection } from '../../src/redis/connection.ts'
 import type { Done, Handler } from '../../src/redis/connection.ts'
 import { PortWatch } from '../../src/redis/port-watch.ts'
 import { redisLimits } from '../../src/redis/protocol/limits.ts'
-import { TimeSlice } from '../../src/redis/time-slice.ts'
 import { WriteWindow } from '../../src/redis/write-window.ts'
+import { processLoop, timelessLoop, TimeSlice } from '../../src/service/core/time-slice.ts'
 import { openRaw } from './in-process.ts'
 import { frame } from './resp.ts'
 
 /** A command is its label, followed by its keys. `onStart` may complete it at once. */
-async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice = new TimeSlice(processClock)) {
+async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice = new TimeSlice(timelessLoop)) {
   const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
   await once(server, 'listening')
   const accepted = once(server, 'connection')
@@ -40,13 +40,13 @@ async function connect(t: Test, onStart: (done: Done) => void = () => {}, slice 
   const finish = async (label: string, then?: 'close') => {
     running.get(label)?.(then === undefined ? [label] : [], then)
     running.delete(label)
-    await until(() => slice.hasTime)
+    await setImmediate()
   }
   /** Sends the commands in one packet, and waits until the connection has read them. */
   const send = async (input: string) => {
     const total = socket.bytesRead + input.length
     client.write(input)
-    await until(() => socket.bytesRead === total && slice.hasTime)
+    await until(() => socket.bytesRead === total)
   }
   return { client, socket, send, finish, running: () => [...running.keys()] }
 }
@@ -56,11 +56,8 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition())
 }
 
-/** A slice that never runs out, so that commands start in the iteration in which they can. */
-const endless = () => Object.defineProperty(new TimeSlice(processClock), 'hasTime', { value: true })
-
 t.test('D9: commands on different keys run together, and replies keep the order of the commands', async (t) => {
-  const { client, send, finish, running } = await connect(t, undefined, endless())
+  const { client, send, finish, running } = await connect(t)
   await send('one a\r\ntwo b\r\nthree c a\r\nalone\r\nlast d\r\n')
   t.same(running(), ['one', 'two'])
   await finish('two')
@@ -76,7 +73,7 @@ t.test('D9: commands on different keys run together, and replies keep the order 
 })
 
 t.test('D8: after an unknown outcome, earlier replies are sent, and nothing else starts or is sent', async (t) => {
-  const { client, send, finish, running } = await connect(t, undefined, endless())
+  const { client, send, finish, running } = await connect(t)
   await send('before a\r\nunknown b\r\nbeside c\r\nbehind b\r\n')
   await finish('unknown', 'close')
   await finish('beside')
@@ -85,7 +82,7 @@ t.test('D8: after an unknown outcome, earlier replies are sent, and nothing else
 })
 
 t.test('a client that ends its side still gets the replies to its commands', async (t) => {
-  const { client, socket, finish } = await connect(t, undefined, endless())
+  const { client, socket, finish } = await connect(t)
   client.socket.end('one a\r\n')
   await once(socket, 'end')
   await finish('one')
@@ -121,7 +118,7 @@ t.test('a client that never reads is disconnected', async (t) => {
 })
 
 t.test('a half-sent command times out, even if its bytes keep trickling in', async (t) => {
-  const { client, send } = await connect(t, undefined, endless())
+  const { client, send } = await connect(t)
   mock.timers.enable({ apis: ['setTimeout'] })
   await send('*2\r\n$9\r\na')
   mock.timers.tick(redisLimits.requestMs - 1)
@@ -132,15 +129,15 @@ t.test('a half-sent command times out, even if its bytes keep trickling in', asy
 })
 
 t.test('slow commands of all connections share one slice of each iteration of the event loop', async (t) => {
-  const slice = new TimeSlice(processClock)
+  const slice = new TimeSlice(processLoop)
   let [inIteration, most, total] = [0, 0, 0]
-  const oneMillisecond = (done: Done) => {
-    for (const end = performance.now() + 1; performance.now() < end;);
+  const halfASlice = (done: Done) => {
+    for (const end = performance.now() + 5; performance.now() < end;);
     most = Math.max(most, ++inIteration)
     total++
     done([1])
   }
-  const connections = [await connect(t, oneMillisecond, slice), await connect(t, oneMillisecond, slice)]
+  const connections = [await connect(t, halfASlice, slice), await connect(t, halfASlice, slice)]
   for (const { client } of connections) client.write('slow\r\n'.repeat(20))
   await until(() => ((inIteration = 0), total === 40))
   t.ok(most <= 4, 'two slices can touch one iteration')

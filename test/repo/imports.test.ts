@@ -30,7 +30,9 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
       'access',
       'telemetry',
       'node',
-      ...['views', 'state/version.ts', 'state/usage.ts', 'rules/commands.ts'].map((path) => `lockfsm/${path}`),
+      ...['views', 'state/version.ts', 'state/usage.ts', 'rules/commands.ts', 'collections/fifo.ts'].map(
+        (path) => `lockfsm/${path}`,
+      ),
     ],
     types: ['lockfsm', 'codec'],
   },
@@ -84,7 +86,7 @@ const layers: Record<string, string[]> = {
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
-    ...['calls', 'redis', 'liveness', 'histories', 'properties'],
+    ...['calls', 'redis', 'liveness', 'overload', 'histories', 'properties'],
   ],
 }
 

@@ -3,7 +3,8 @@
 //
 // Calls that wait in a lock's queue cost only memory, and the node limits their total number. Other calls are limited per
 // connection. At that limit, or while the client does not read its responses, the connection is not read either. This
-// backpressure keeps a single client from exhausting the node's memory or event loop.
+// backpressure keeps a single client from exhausting the node's memory or event loop. The calls of a
+// connection start in their order, when the node has time for them (service/core/time-slice.ts).
 import type { IncomingHttpHeaders } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -16,6 +17,7 @@ import type { HintedConnection } from '../../node/events/renewal-hints.ts'
 import type { Caller } from '../../service/auth/authorizer.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../../service/core/node-status.ts'
 import { InvalidRequest, ProblemError } from '../../service/core/rejections.ts'
+import { waitedTooLong } from '../../service/core/time-slice.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
 import { inputOf } from '../request.ts'
@@ -24,6 +26,7 @@ import { serialize } from '../serializers.ts'
 import { MuxResponder } from './responder.ts'
 import type { ResponseChannel } from './responder.ts'
 import { findRoute } from './router.ts'
+import type { MatchedRoute } from './router.ts'
 
 /** Limits on active calls, which are those in progress but not in a lock's queue, and on the bytes of their lines. */
 const activeMax = 1000
@@ -71,6 +74,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   /** What the client was last told of the cluster, its leader and its members. */
   #announced: Readonly<Record<'cluster' | 'leader' | 'members', string | null>> | null = null
   #isEnding = false
+  /** `waiting` for a time slice, or `overdue` during a turn that came too late. */
+  #turn: 'waiting' | 'overdue' | null = null
   #lineTimer: NodeJS.Timeout | null = null
 
   constructor(
@@ -197,7 +202,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     const lines = this.#unread
     let next = 0
     while (next < lines.length && this.#hasCapacity && this.#out.length < outMax && !this.#isEnding)
-      this.#take(lines[next++] ?? '')
+      if (this.#take(lines[next] ?? '')) next++
     this.#unread = next === lines.length ? [] : lines.slice(next)
     if (this.#hasCapacity && this.#unread.length === 0) this.#socket.resume()
     else this.#socket.pause()
@@ -205,23 +210,44 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   get #hasCapacity(): boolean {
+    if (this.#turn === 'waiting') return false
     return this.#active < activeMax && this.#activeBytes < activeBytesMax && !this.#socket.writableNeedDrain
   }
 
-  #take(text: string): void {
-    if (text === '' || text === '\r') return
+  /** Returns false if the line has to wait for a time slice. */
+  #take(text: string): boolean {
+    if (text === '' || text === '\r') return true
     const line = readLine(text)
     if (typeof line === 'number') {
-      const responder = this.#open.get(line)
-      // The cancellation may have crossed the response.
-      if (responder === undefined) return
-      this.#forget(responder)
-      responder.abandon()
-      return
+      this.#cancel(line)
+      return true
     }
+    const found = findRoute(line.method, line.path)
+    const isUrgent = found?.route.operation.isUrgent === true
+    if (this.#service.slice.mayStart(isUrgent)) {
+      this.#start(text, line, found)
+      return true
+    }
+    this.#turn = 'waiting'
+    this.#service.slice.wait(isUrgent, (isOverdue) => {
+      this.#turn = isOverdue ? 'overdue' : null
+      this.#resume()
+      if (this.#turn === 'overdue') this.#turn = null
+    })
+    return false
+  }
+
+  #cancel(id: number): void {
+    const responder = this.#open.get(id)
+    // The cancellation may have crossed the response.
+    if (responder === undefined) return
+    this.#forget(responder)
+    responder.abandon()
+  }
+
+  #start(text: string, line: Line, found: MatchedRoute | null): void {
     if (this.#open.has(line.id))
       throw new ProtocolError(`id ${line.id} was reused while its call was still in progress`)
-    const found = findRoute(line.method, line.path)
     const bytes = text.length + (line.method === 'GET' ? readBytes : 0)
     const responder = new MuxResponder(this, { id: line.id, bytes, responses: found?.route.operation.responses ?? {} })
     this.#open.set(line.id, responder)
@@ -231,6 +257,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     try {
       if (found === null) throw new ProblemError(notMultiplexed)
       const { route, params, query } = found
+      if (this.#turn === 'overdue' && route.operation.isUrgent !== true) throw new ProblemError(waitedTooLong)
       if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
       const { body = {}, path } = line
       if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')

@@ -49,8 +49,8 @@ interface Declaration<C> {
   readonly cost: number | ((command: Unstamped<C>) => number)
   /** Returns the identity that owns the target. Of several targets, it picks one that the actor does not own. */
   readonly owner: ((state: LockState, command: C, actor: string | null) => string | null) | null
-  /** Decides when the node sends the command: see `isStamped` and `renewsOrReleases`. */
-  readonly role: C extends Stamped ? 'stamped' : 'renewsOrReleases' | 'other'
+  /** Decides when the node sends the command: see `isStamped` and `priorityOf`. */
+  readonly role: C extends Stamped ? 'stamped' : 'renewal' | 'release' | 'other'
   /** Whether the command adds data to the lock table. All other commands may use the reserves (DESIGN 3). */
   readonly consumesSpace: boolean | ((command: Unstamped<C>) => boolean)
   /** The leases that the command may start or extend. The quarantine of a restored cluster waits them out. */
@@ -94,7 +94,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: renewSessions,
     cost: ({ renewals }) => renewals.length,
     owner: null,
-    role: 'renewsOrReleases',
+    role: 'renewal',
     consumesSpace: false,
     leases: ({ renewals }) => renewals.map(({ session, ttlMs }) => ({ of: `session ${session}`, ttlMs, session })),
   },
@@ -143,7 +143,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: release,
     cost: 1,
     owner: (state, command) => ownerOfGrant(state, command) ?? ownerOfRunAttempt(state, command),
-    role: 'renewsOrReleases',
+    role: 'release',
     consumesSpace: false,
     leases: null,
   },
@@ -151,7 +151,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: release,
     cost: 1,
     owner: ownerOfGrant,
-    role: 'renewsOrReleases',
+    role: 'release',
     consumesSpace: false,
     leases: null,
   },
@@ -159,7 +159,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: releaseAll,
     cost: ({ grants }) => 1 + grants.length,
     owner: ownerOfGrants,
-    role: 'renewsOrReleases',
+    role: 'release',
     consumesSpace: false,
     leases: null,
   },
@@ -167,7 +167,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: renewGrant,
     cost: 1,
     owner: ownerOfGrant,
-    role: 'renewsOrReleases',
+    role: 'renewal',
     consumesSpace: false,
     leases: ({ lock, ttlMs }) => [{ of: `lock ${lock}`, ttlMs, locks: [lock] }],
   },
@@ -376,9 +376,16 @@ export function isStamped(command: Unstamped<Command>): command is Unstamped<Ext
   return declarationOf(command).role === 'stamped'
 }
 
-/** Such a command names existing grants or sessions, so it does not depend on commands that are still unsent. */
-export function renewsOrReleases(command: Unstamped<Command>): boolean {
-  return declarationOf(command).role === 'renewsOrReleases'
+export type Priority = 'renewal' | 'release' | 'ordinary'
+
+/** Renewals and releases name existing grants or sessions, so they may overtake the commands that are still unsent. */
+export function priorityOf(command: Unstamped<Command>): Priority {
+  if (command.kind === 'changeLocks' && !consumesSpace(command)) {
+    if (command.keys.some(({ change }) => change?.kind === 'delete')) return 'release'
+    if (command.keys.some(({ change }) => change !== null)) return 'renewal'
+  }
+  const { role } = declarationOf(command)
+  return role === 'renewal' || role === 'release' ? role : 'ordinary'
 }
 
 export function consumesSpace(command: Unstamped<Command>): boolean {

@@ -8,12 +8,16 @@ import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
-import { consumesSpace, costOf, isStamped, renewsOrReleases } from '../../lockfsm/rules/commands.ts'
+import { consumesSpace, costOf, isStamped, priorityOf } from '../../lockfsm/rules/commands.ts'
+import type { Priority } from '../../lockfsm/rules/commands.ts'
+import { entryCostMax } from '../../lockfsm/rules/work-budget.ts'
+import { LatencyBuckets } from '../host/latency.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
 import { isOutOfTime } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 import type { ValidityStamp } from './validity.ts'
+import { WorkWindow } from './work-window.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
@@ -26,6 +30,11 @@ const windowBytes = 4 * 1024 * 1024
  * once, one identity then stays below the leader's limit on uncommitted bytes (raft/options.ts).
  */
 const identityShare = { renewalsAndReleases: 1 / 3, others: 1 / 4 }
+/**
+ * The work that may exceed a full work window, so that a burst delays neither releases nor other identities. Half of one
+ * reserve is for an identity that has no work in flight, and a second reserve is for releases. Renewals never wait.
+ */
+const workReserve = entryCostMax
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
@@ -52,7 +61,18 @@ export interface CommandOutboxDeps {
   readonly lastBatch: number
 }
 
+/** Pending commands that were sent over the current route. */
+interface InFlight {
+  bytes: number
+  /** Without renewals. */
+  work: number
+}
+
 export class CommandOutbox implements Submitter {
+  /** How long commands have waited for room in the windows, if they had to. */
+  readonly waits = new LatencyBuckets()
+  /** Whether the windows held a command back when commands were last sent. */
+  isFull = false
   readonly #deps: CommandOutboxDeps
   #lastNumber = 0
   #lastBatch: number
@@ -66,10 +86,11 @@ export class CommandOutbox implements Submitter {
   readonly #queued = new Map<number, OutboxCommand>()
   /** Index into `#sent`. Commands before it do not need to be sent over the current route. */
   #position = 0
-  /** Bytes of pending commands that were sent over the current route. */
-  #bytesOnRoute = 0
+  readonly #workWindow = new WorkWindow()
+  readonly #inFlight: InFlight = { bytes: 0, work: 0 }
   /** The same for each actor's identity. Anonymous callers have one share, and commands without an actor have none. */
-  readonly #bytesByIdentity = new Map<string | null, number>()
+  readonly #inFlightByIdentity = new Map<string | null, InFlight>()
+  #now = 0
 
   constructor(deps: CommandOutboxDeps) {
     this.#deps = deps
@@ -92,11 +113,14 @@ export class CommandOutbox implements Submitter {
    * Returns the next commands to send, in numbered order and up to the flow control window, or null if there are none.
    * Resent commands come before new ones.
    */
-  nextBatch(ready: boolean): OutgoingBatch | null {
+  nextBatch(ready: boolean, now: number): OutgoingBatch | null {
+    this.#now = now
+    this.#workWindow.advance(now)
+    this.isFull = false
     if (this.#position === this.#sent.length && this.#unsent.length === 0) return null
     const number = this.#lastBatch + 1
     const batch: OpenBatch = { batch: number, commands: [], infos: [], onlyBatch: [number] }
-    while (this.#position < this.#sent.length && this.#bytesOnRoute < windowBytes) {
+    while (this.#position < this.#sent.length && this.#inFlight.bytes < windowBytes) {
       const command = this.#sent[this.#position++]
       if (command !== undefined && command.onRoute === null && mayResend(command)) this.#put(command, batch)
     }
@@ -225,10 +249,13 @@ export class CommandOutbox implements Submitter {
         continue
       }
       const stamp = leftMs === undefined ? plainStamp : this.#deps.limitValidity(leftMs)
-      if (stamp === null || !this.#hasRoomFor(command) || (!ready && isStamped(command.submission.command))) {
+      const mustWait = stamp === null || (!ready && isStamped(command.submission.command))
+      if (mustWait || !this.#hasRoomFor(command)) {
+        if (!mustWait) this.#holdBack(command)
         kept.push(command)
         continue
       }
+      this.#endWait(command)
       command.number = ++this.#lastNumber
       const commandId = { node, epoch, number: command.number }
       // Stamp the command on its first send; resent copies have the same bytes (H15). A stamp taken at submission could
@@ -241,24 +268,38 @@ export class CommandOutbox implements Submitter {
     this.#canceled = 0
     this.#position = this.#sent.length
     for (const command of late) command.isCanceled = true
-    for (const { submission } of late) submission.settled({ kind: 'notDone', code: 'no_leader' })
+    for (const command of late) {
+      this.#endWait(command)
+      command.submission.settled({ kind: 'notDone', code: command.heldSince === null ? 'no_leader' : 'overloaded' })
+    }
+  }
+
+  #holdBack(command: OutboxCommand): void {
+    command.heldSince ??= this.#now
+    this.isFull = true
+  }
+
+  #endWait({ heldSince }: OutboxCommand): void {
+    if (heldSince !== null) this.waits.observe(this.#now - heldSince)
   }
 
   /** Compacts `#unsent` once more than half is canceled. Otherwise it would keep growing while there is no leader. */
-  readonly #onCancel = (): void => {
+  readonly #onCancel = (command: OutboxCommand): void => {
+    this.#endWait(command)
     if (++this.#canceled * 2 <= this.#unsent.length) return
     this.#unsent = this.#unsent.filter(({ isCanceled }) => !isCanceled)
     this.#canceled = 0
   }
 
   #put(command: OutboxCommand, { batch, commands, infos, onlyBatch }: OpenBatch): void {
-    const { number, bytes, submission } = command
+    const { number, bytes, cost, submission } = command
     assert(number !== null, 'a command that is sent has a number')
     command.batches = command.batches.length === 0 ? onlyBatch : [...command.batches, batch]
     command.onRoute = batch
+    command.sentAt = this.#workWindow.sent({ isAlone: this.#inFlight.bytes === 0 })
     this.#countOnRoute(command, 1)
     commands.push(bytes)
-    infos.push({ number, consumesSpace: consumesSpace(submission.command), cost: costOf(submission.command), bytes })
+    infos.push({ number, consumesSpace: consumesSpace(submission.command), cost, bytes })
   }
 
   #leaveRoute(command: OutboxCommand): void {
@@ -267,20 +308,27 @@ export class CommandOutbox implements Submitter {
     this.#countOnRoute(command, -1)
   }
 
-  #countOnRoute({ bytes, submission }: OutboxCommand, sign: 1 | -1): void {
+  #countOnRoute({ bytes, cost, priority, submission }: OutboxCommand, sign: 1 | -1): void {
     const { by } = submission.command
-    this.#bytesOnRoute += sign * bytes.length
+    const work = priority === 'renewal' ? 0 : cost
+    this.#inFlight.bytes += sign * bytes.length
+    this.#inFlight.work += sign * work
     if (by === undefined) return
-    const own = (this.#bytesByIdentity.get(by.identity) ?? 0) + sign * bytes.length
-    if (own === 0) this.#bytesByIdentity.delete(by.identity)
-    else this.#bytesByIdentity.set(by.identity, own)
+    const own = this.#inFlightByIdentity.get(by.identity) ?? { bytes: 0, work: 0 }
+    own.bytes += sign * bytes.length
+    own.work += sign * work
+    if (own.bytes === 0) this.#inFlightByIdentity.delete(by.identity)
+    else this.#inFlightByIdentity.set(by.identity, own)
   }
 
-  #hasRoomFor({ submission }: OutboxCommand): boolean {
+  #hasRoomFor({ priority, submission }: OutboxCommand): boolean {
     const { by } = submission.command
-    const own = by === undefined ? 0 : (this.#bytesByIdentity.get(by.identity) ?? 0)
-    const share = renewsOrReleases(submission.command) ? identityShare.renewalsAndReleases : identityShare.others
-    return own < (windowBytes - (this.#bytesOnRoute - own)) * share
+    const all = this.#inFlight
+    const own = by === undefined ? withoutActor : (this.#inFlightByIdentity.get(by.identity) ?? nothingInFlight)
+    const share = priority === 'ordinary' ? identityShare.others : identityShare.renewalsAndReleases
+    if (own.bytes >= (windowBytes - (all.bytes - own.bytes)) * share) return false
+    const reserve = Math.max(0, workReserve - own.work) + (priority === 'release' ? workReserve : 0)
+    return priority === 'renewal' || all.work < this.#workWindow.size + reserve
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */
@@ -292,6 +340,7 @@ export class CommandOutbox implements Submitter {
     if (command?.number !== number) return undefined
     this.#sent.shift()
     this.#position = Math.max(0, this.#position - 1)
+    this.#workWindow.applied(command)
     this.#leaveRoute(command)
     return command
   }
@@ -334,13 +383,21 @@ function stamped(command: UnstampedCommand, stamp: ValidityStamp): Command {
   return isStamped(command) ? Object.assign(command, stamp) : command
 }
 
+const nothingInFlight: Readonly<InFlight> = { bytes: 0, work: 0 }
+/** A command without an actor gets no identity's reserve, so a log barrier never overtakes a write that waits for room. */
+const withoutActor: Readonly<InFlight> = { bytes: 0, work: workReserve }
 const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 
 /** The state of one command in the outbox, from its submission to its result. */
 export class OutboxCommand implements CommandHandle {
   readonly submission: Submission
+  readonly cost: number
+  readonly priority: Priority
   number: number | null = null
+  /** When the windows first held it back, or null if they never did. */
+  heldSince: number | null = null
+  sentAt = 0
   /** Empty until the command is numbered, and once it is queued. */
   bytes: Uint8Array = noBytes
   /** The batches containing this command that have not been rejected. The array is replaced, never mutated. */
@@ -349,11 +406,13 @@ export class OutboxCommand implements CommandHandle {
   onRoute: number | null = null
   abandoned = false
   isCanceled = false
-  readonly #onCancel: () => void
+  readonly #onCancel: (command: OutboxCommand) => void
 
   /** `onCancel` is called at most once. */
-  constructor(submission: Submission, onCancel: () => void) {
+  constructor(submission: Submission, onCancel: (command: OutboxCommand) => void) {
     this.submission = submission
+    this.cost = costOf(submission.command)
+    this.priority = priorityOf(submission.command)
     this.#onCancel = onCancel
   }
 
@@ -361,7 +420,7 @@ export class OutboxCommand implements CommandHandle {
     if (this.number !== null) return false
     if (this.isCanceled) return true
     this.isCanceled = true
-    this.#onCancel()
+    this.#onCancel(this)
     return true
   }
 

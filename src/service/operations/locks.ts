@@ -90,6 +90,7 @@ export const acquireLocks = operation({
 
 export const renewLock = operation({
   name: 'renewLock',
+  isUrgent: true,
   requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
   metric: 'renew_grant',
   summary: 'Renew a grant that has its own TTL',

@@ -61,6 +61,8 @@ interface Common<C> {
   /** The permission that a caller needs, or null if the operation is public. */
   readonly requires: Requirement<Omit<C, 'auth' | 'backend'>> | null
   readonly responses: Readonly<Partial<Record<Status, TSchema>>>
+  /** Under load, it starts before the calls that wait (core/time-slice.ts). Only for renewals and probes. */
+  readonly isUrgent?: true
   /** Its own error codes, besides those that all operations of its kind have. */
   readonly errors?: readonly ErrorCode[]
 }

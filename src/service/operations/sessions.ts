@@ -39,6 +39,7 @@ export const openSession = operation({
 
 export const renewSession = operation({
   name: 'renewSession',
+  isUrgent: true,
   requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
   metric: 'renew_session',
   summary: 'Renew a session; its deadline never moves earlier',
@@ -62,6 +63,7 @@ export const renewSession = operation({
 
 export const renewSessions = operation({
   name: 'renewSessions',
+  isUrgent: true,
   requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
   metric: 'renew_sessions',
   summary: 'Renew many sessions at once',

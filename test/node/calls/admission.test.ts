@@ -36,11 +36,12 @@ function errors({ calls = {}, isLow = false }) {
   )
 }
 
-t.test('new requests have one limit, and releases and renewals another', async (t) => {
+t.test('new requests have one limit and releases another, beyond which renewals have a reserve', async (t) => {
   t.same(errors({ calls: { open: 9999, queued: 0 } }), [null, null, null, null])
   t.same(errors({ calls: { open: 10_000, queued: 0 } }), ['overloaded', 'overloaded', null, null])
   t.same(errors({ calls: { open: 21_998, upkeep: 11_999 } }), [null, null, null, null])
-  t.same(errors({ calls: { open: 12_000, upkeep: 12_000 } }), [null, null, 'overloaded', 'overloaded'])
+  t.same(errors({ calls: { open: 12_000, upkeep: 12_000 } }), [null, null, 'overloaded', null])
+  t.same(errors({ calls: { open: 24_000, upkeep: 24_000 } }), [null, null, 'overloaded', 'overloaded'])
 })
 
 t.test('queued calls count toward a separate limit', async (t) => {

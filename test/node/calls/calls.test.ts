@@ -55,6 +55,8 @@ class Harness {
   /** Whether the client is still connected and can receive a response. */
   isClientConnected = true
   readonly calls = new Calls({
+    renewalResponses: new Pacer(new ManualHost(), responsePace),
+    isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses: new Pacer(new ManualHost(), responsePace),
     now: () => this.time,

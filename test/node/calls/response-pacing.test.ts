@@ -38,6 +38,8 @@ function grantAtOnce(count: number) {
   const host = new ManualHost()
   const responses = new Pacer(host, responsePace)
   const calls = new Calls({
+    renewalResponses: new Pacer(new ManualHost(), responsePace),
+    isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses,
     now: () => 0,
@@ -60,6 +62,14 @@ function grantAtOnce(count: number) {
   for (const submission of submissions) submission.settled({ kind: 'outcome', index: asIndex(9), result: granted })
   return { calls, host, begun, withdrawn, answered: () => answered }
 }
+
+t.test('L5 the response to a renewal does not wait for a burst of other responses', async (t) => {
+  const { calls, answered } = grantAtOnce(2500)
+  let isRenewed = false
+  const command = { kind: 'renewGrant', lock: request.lock, token: granted.token, ttlMs } as const
+  calls.begin({ command, waitMs: 0, respond: () => (isRenewed = true) }).settled({ kind: 'unknown' })
+  t.same([answered(), isRenewed], [1000, true])
+})
 
 t.test('at most 1,000 outcomes are delivered per turn', async (t) => {
   const { calls, host, withdrawn, answered } = grantAtOnce(2500)
@@ -91,6 +101,8 @@ t.test('calls that found no leader are dequeued at once, and rejected over sever
   const submitted = { number: null, tryCancel: () => ++taken > 0, abandon: () => {} }
   const submitterOf = () => ({ submit: () => submitted })
   const calls = new Calls({
+    renewalResponses: new Pacer(new ManualHost(), responsePace),
+    isCongested: () => false,
     storedRequestId: ({ requestId }) => requestId,
     responses,
     now: () => now,

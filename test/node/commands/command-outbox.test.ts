@@ -1,6 +1,6 @@
 import { asClusterTime, asIndex, asLockName, asRequestId, asSequence, asToken } from '../../../src/base/ids.ts'
 import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
-import { acquire, close, epoch, node, OutboxHarness, release, session } from './outbox-harness.ts'
+import { acquire, close, epoch, node, OutboxHarness, release, renewal, session } from './outbox-harness.ts'
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -24,11 +24,11 @@ t.test('commands are numbered when they are first sent, in the order of their su
 t.test('H20 over a new route, pending commands are resent unchanged and in order, before new ones', async (t) => {
   const harness = new OutboxHarness()
   for (let count = 0; count < 3; count++) harness.submit()
-  const first = harness.commands.nextBatch(true)
+  const first = harness.commands.nextBatch(true, 0)
   harness.apply(1)
   harness.submit()
   harness.commands.routeChanged()
-  const again = harness.commands.nextBatch(true)
+  const again = harness.commands.nextBatch(true, 0)
   t.same(again?.commands.slice(0, 2), first?.commands.slice(1), 'byte for byte')
   t.same(
     again?.commands.map((bytes) => decodeCommand(bytes).commandId.number),
@@ -278,9 +278,9 @@ t.test('a caller whose command failed can submit it again immediately', async (t
     })
   }
   submit()
-  commands.nextBatch(true)
+  commands.nextBatch(true, 0)
   commands.rejected(1, 'no_leader', [1])
-  const again = commands.nextBatch(true)
+  const again = commands.nextBatch(true, 0)
   t.same(
     again?.commands.map((bytes) => decodeCommand(bytes).commandId),
     [{ node, epoch, number: 2 }],
@@ -292,11 +292,11 @@ t.test('20,000 commands are canceled or rejected without a noticeable delay', as
   const harness = new OutboxHarness()
   const count = 20_000
   const submit = () =>
-    Array.from({ length: count }, () => harness.commands.submit({ command: release, settled: () => {} }))
+    Array.from({ length: count }, () => harness.commands.submit({ command: renewal, settled: () => {} }))
   const [toTakeBack, since] = [submit(), process.cpuUsage()]
   t.ok(toTakeBack.every((submitted) => submitted.tryCancel()))
   submit()
-  harness.commands.nextBatch(true)
+  harness.commands.nextBatch(true, 0)
   harness.commands.rejected(
     1,
     'no_leader',
@@ -311,7 +311,7 @@ t.test('20,000 commands are canceled or rejected without a noticeable delay', as
 t.test('H15 a command is stamped when it is first sent, and every copy carries that time', async (t) => {
   const harness = new OutboxHarness()
   const submittedAt = () => {
-    const [bytes] = harness.commands.nextBatch(true)?.commands ?? []
+    const [bytes] = harness.commands.nextBatch(true, 0)?.commands ?? []
     const command = bytes === undefined ? null : decodeCommand(bytes).command
     return command?.kind === 'acquire' ? command.submittedAt : null
   }
@@ -450,14 +450,17 @@ t.test('an identity gets a quarter of the window, keeps its order, and is overta
   t.same([ofAnn[sent - 1]?.number, ofAnn.at(-1)?.number], [sent + 1, 301])
 })
 
-t.test("an identity's releases overtake its waiting acquires, but only up to a third of the window", async (t) => {
-  const harness = new OutboxHarness()
-  const by = { identity: 'ann', mayOperate: false, limit: 9 }
-  for (let count = 0; count < 300; count++) harness.submit({ ...large, by })
-  const [closing, released] = [harness.submit({ ...close, by }), harness.submit({ ...release, by })]
-  const sent = harness.send()
-  t.same([closing.number, released.number], [null, sent.length])
-  const more = Array.from({ length: 20_000 }, () => harness.submit({ ...release, by }))
-  harness.send()
-  t.same([more[1000]?.number, more.at(-1)?.number], [sent.length + 1001, null])
-})
+t.test(
+  "an identity's releases and renewals overtake its waiting acquires, but only up to a third of the window",
+  async (t) => {
+    const harness = new OutboxHarness()
+    const by = { identity: 'ann', mayOperate: false, limit: 9 }
+    for (let count = 0; count < 300; count++) harness.submit({ ...large, by })
+    const [closing, released] = [harness.submit({ ...close, by }), harness.submit({ ...release, by })]
+    const sent = harness.send()
+    t.same([closing.number, released.number], [null, sent.length])
+    const more = Array.from({ length: 20_000 }, () => harness.submit({ ...renewal, by }))
+    harness.send()
+    t.same([more[1000]?.number, more.at(-1)?.number], [sent.length + 1001, null])
+  },
+)

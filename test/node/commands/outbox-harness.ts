@@ -21,6 +21,7 @@ export const epoch = asProcessEpoch(3)
 export const session = asSessionId('s-1')
 
 export const release: Command = { kind: 'release', lock: asLockName('x'), token: asToken(1), session: null }
+export const renewal: Command = { kind: 'renewGrant', lock: asLockName('x'), token: asToken(1), ttlMs: null }
 export const close: Command = { kind: 'closeSession', session }
 export const acquire: Acquire = {
   kind: 'acquire',
@@ -39,6 +40,7 @@ export const acquire: Acquire = {
 
 /** One node's outbox, with the results reported for each command. */
 export class OutboxHarness {
+  now = 0
   time = asClusterTime(0)
   readonly commands = new CommandOutbox({
     node,
@@ -61,7 +63,9 @@ export class OutboxHarness {
 
   /** Returns the numbers of the commands in the next batch. Batches are numbered from 1. */
   send(ready = true): number[] {
-    return this.commands.nextBatch(ready)?.commands.map((bytes) => decodeCommand(bytes).commandId.number) ?? []
+    return (
+      this.commands.nextBatch(ready, this.now)?.commands.map((bytes) => decodeCommand(bytes).commandId.number) ?? []
+    )
   }
 
   apply(number: number, result: Result = { kind: 'done' }): void {

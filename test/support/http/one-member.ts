@@ -157,6 +157,7 @@ export async function serveReplica(
     backups,
     compaction,
     identities: replica.identities,
+    commandWaits: replica.commandWaits,
     events: replica.events,
     health: replica.health,
     longReads: replica.longReads,

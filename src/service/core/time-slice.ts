@@ -1,0 +1,106 @@
+// Limits the time that the calls of all transports take from one iteration of the event loop, which also runs Raft and
+// accepts connections (L5). A call that does not fit waits for a later iteration. Urgent calls, which are renewals and
+// probes, go first, and the others keep their order. A connection with many calls takes turns with the other connections.
+import { noLeaderAfterMs } from '../../base/timeouts.ts'
+import { Fifo } from '../../lockfsm/collections/fifo.ts'
+import { LatencyBuckets } from '../../node/host/latency.ts'
+import type { ProblemDetails } from '../../api/problem.ts'
+
+const sliceMs = 10
+/** libuv accepts only one connection per iteration, so iterations must be short while further ones may be waiting. */
+const acceptingSliceMs = 0.5
+const callsPerTurn = 32
+
+export const waitedTooLong: ProblemDetails = {
+  code: 'overloaded',
+  detail: `nothing was done: this node was too busy to start the call within ${noLeaderAfterMs / 1000} s`,
+}
+
+export interface EventLoop {
+  now(): number
+  /** Calls `run` once, after pending socket data has been read. */
+  defer(run: () => void): void
+  /** Calls `run` in this iteration, after the ticks and promises in which the latest call continues. */
+  afterTicks(run: () => void): void
+}
+
+export const processLoop: EventLoop = {
+  now: () => performance.now(),
+  defer: (run) => void setImmediate(run),
+  afterTicks: (run) => queueMicrotask(() => process.nextTick(run)),
+}
+
+/** Every call starts at once, as it must where computing takes no time. */
+export const timelessLoop: EventLoop = { now: () => 0, defer: () => {}, afterTicks: (run) => run() }
+
+interface Waiter {
+  readonly since: number
+  readonly start: (isOverdue: boolean) => void
+}
+
+export class TimeSlice {
+  /** How long calls have waited for their turn, if they had to. */
+  readonly waits = new LatencyBuckets()
+  readonly #loop: EventLoop
+  readonly #urgent = new Fifo<Waiter>()
+  readonly #ordinary = new Fifo<Waiter>()
+  /** When the slice of this iteration began, or null if it has not. */
+  #since: number | null = null
+  #isAccepting = false
+  #hasAccepted = false
+  /** Set while a waiter has its turn. */
+  #turn: { readonly isUrgent: boolean; calls: number } | null = null
+
+  constructor(loop: EventLoop) {
+    this.#loop = loop
+  }
+
+  /** Whether a call may start now. If it may not, its transport must call `wait`. */
+  mayStart(isUrgent: boolean): boolean {
+    const turn = this.#turn
+    if (turn !== null && (isUrgent || !turn.isUrgent) && turn.calls < callsPerTurn)
+      return turn.calls++ === 0 || this.#hasTime(isUrgent)
+    return this.#urgent.length === 0 && (isUrgent || this.#ordinary.length === 0) && this.#hasTime(isUrgent)
+  }
+
+  /** Calls `start` in a later slice, in which at least one call may start. An overdue call should be rejected. */
+  wait(isUrgent: boolean, start: Waiter['start']): void {
+    const queue = isUrgent ? this.#urgent : this.#ordinary
+    queue.push({ since: this.#loop.now(), start })
+  }
+
+  /** Call for each accepted connection. */
+  accepted(): void {
+    this.#hasAccepted = true
+  }
+
+  #hasTime(isUrgent: boolean): boolean {
+    const now = this.#loop.now()
+    if (this.#since === null) {
+      this.#since = now
+      this.#isAccepting = this.#hasAccepted
+      this.#hasAccepted = false
+      this.#loop.defer(this.#renew)
+    }
+    return now - this.#since < (this.#isAccepting && !isUrgent ? acceptingSliceMs : sliceMs)
+  }
+
+  readonly #renew = (): void => {
+    this.#since = null
+    this.#startNext()
+  }
+
+  readonly #startNext = (): void => {
+    const isUrgent = this.#urgent.length > 0
+    const queue = isUrgent ? this.#urgent : this.#ordinary
+    const waiter = queue.at(0)
+    if (waiter === undefined || !this.#hasTime(isUrgent)) return
+    queue.remove(0)
+    const waitedMs = this.#loop.now() - waiter.since
+    this.waits.observe(waitedMs)
+    this.#turn = { isUrgent, calls: 0 }
+    waiter.start(!isUrgent && waitedMs >= noLeaderAfterMs)
+    this.#turn = null
+    this.#loop.afterTicks(this.#startNext)
+  }
+}

@@ -1,0 +1,110 @@
+// Tests HTTP requests and multiplexed calls that arrive when the time slice is used up. The sockets are real, and the
+// test moves the clock of the slice and ends its iterations.
+import { once } from 'node:events'
+import t from 'tap'
+import type { Test } from 'tap'
+import { routes } from '../../src/http/routes.ts'
+import { processLoop } from '../../src/service/core/time-slice.ts'
+import { serve, startOneMember } from '../support/http/one-member.ts'
+import { connectTo, listen, open } from '../support/http/raw-connection.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { acquire, LineClient } from './mux/line-client.ts'
+
+/** Each reading of the clock uses up a slice, so an iteration starts one call. */
+async function startBusyNode(t: Test) {
+  const member = await startOneMember()
+  t.teardown(() => member[Symbol.asyncDispose]())
+  const loop = { time: 0, readings: 0, renew: (): void => {} }
+  const now = (): number => (loop.readings++, (loop.time += 10))
+  const app = await serve(member.node, undefined, undefined, {
+    loop: { ...processLoop, now, defer: (run) => (loop.renew = run) },
+  })
+  t.teardown(() => app.close())
+  const send = await connectTo(app)
+  await send('GET /healthz HTTP/1.1')
+  /** Resolves once the node has read what `write` sends. */
+  const arrive = async <Result>(write: () => Result): Promise<{ readonly sent: Result }> => {
+    const [before, sent] = [loop.readings, write()]
+    await until('the call has arrived', async () => loop.readings > before, 1)
+    return { sent }
+  }
+  const iterate = async (): Promise<void> => {
+    loop.renew()
+    await new Promise(setImmediate)
+  }
+  const holders = (): string[] => [...(member.node.replica?.table.locks.keys() ?? [])]
+  return { app, loop, send, arrive, iterate, holders }
+}
+
+const post = (path: string, body = '{}'): string =>
+  `POST ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-type: application/json\r\ncontent-length: ${body.length}\r\n\r\n${body}`
+
+t.test('L5 renewals and probes are the urgent operations', async (t) => {
+  t.same(
+    routes.filter(({ operation }) => operation.isUrgent).map(({ path }) => path),
+    routes.map(({ path }) => path).filter((path) => /\/(?:renew|healthz|readyz)$/.test(path)),
+  )
+})
+
+t.test('L5 a renewal overtakes waiting requests, and a lock that is named like one does not', async (t) => {
+  const { send, arrive, iterate, holders } = await startBusyNode(t)
+  const first = await arrive(() => send(post('/v1/locks/first/acquire')))
+  const read = await arrive(() => send('GET /v1/locks/renew HTTP/1.1'))
+  const renewal = await arrive(() => send(post('/v1/locks/x/renew', '{"token":1}')))
+  await iterate()
+  t.same([(await renewal.sent).body.code, holders()], ['token_stale', []])
+  await iterate()
+  t.match(await first.sent, { status: 200 })
+  await iterate()
+  t.match(await read.sent, { status: 200 })
+})
+
+t.test('L5 a multiplexed renewal overtakes other connections, but not the earlier calls of its own', async (t) => {
+  const { app, arrive, iterate } = await startBusyNode(t)
+  const [busy, holder] = [await LineClient.to(t, app), await LineClient.to(t, app)]
+  const renew = { id: 2, method: 'POST', path: '/v1/locks/x/renew', body: { token: 1 } }
+  await arrive(() => busy.send(acquire(1, 'x'), renew))
+  await arrive(() => holder.send(renew))
+  await iterate()
+  t.match(await holder.answer(2), { body: { code: 'token_stale' } })
+  await iterate()
+  await iterate()
+  t.match(await busy.answer(2), { status: 200 })
+})
+
+t.test('L5 a request whose connection has closed is not started', async (t) => {
+  const { app, send, arrive, iterate } = await startBusyNode(t)
+  let handled = 0
+  app.server.on('request', (request) => request.on('resume', () => handled++))
+  const socket = await open(await listen(app))
+  await arrive(() => socket.write(post('/v1/locks/x/acquire')))
+  await once(socket.end().resume(), 'close')
+  await iterate()
+  t.equal(handled, 0)
+  const next = await arrive(() => send(post('/v1/locks/x/acquire')))
+  await iterate()
+  t.match(await next.sent, { body: { token: 1 } })
+})
+
+t.test(
+  'L5 calls that have waited too long get 503 overloaded with Retry-After, and the metric counts them',
+  async (t) => {
+    const { app, loop, send, arrive, iterate, holders } = await startBusyNode(t)
+    const client = await LineClient.to(t, app)
+    const request = await arrive(() => send(post('/v1/locks/x/acquire')))
+    await arrive(() => client.send(acquire(1, 'y')))
+    loop.time += 3000
+    await iterate()
+    await iterate()
+    const rejection = { status: 503, body: { code: 'overloaded' } }
+    t.match(await request.sent, { ...rejection, headers: { 'retry-after': '1' } })
+    t.match(await client.answer(1), { ...rejection, retryAfterS: 1 })
+    t.same(holders(), [])
+    await arrive(() => client.send(acquire(2, 'y')))
+    await iterate()
+    t.match(await client.answer(2), { status: 200 })
+    const metrics = await arrive(() => send('GET /metrics HTTP/1.1'))
+    await iterate()
+    t.match((await metrics.sent).text, /^holdfast_overload_wait_seconds_count\{queue="cpu"\} 4$/m)
+  },
+)

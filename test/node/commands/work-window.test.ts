@@ -1,0 +1,113 @@
+// Tests how much work a node sends toward the log, and which commands may exceed that.
+import t from 'tap'
+import { asClusterTime, asLockName } from '../../../src/base/ids.ts'
+import { priorityOf } from '../../../src/lockfsm/rules/commands.ts'
+import type { Command, KeyChange, KeyStep } from '../../../src/lockfsm/state/command.ts'
+import { acquire, OutboxHarness, release, renewal } from './outbox-harness.ts'
+
+/** Each of these costs 50. */
+const multiLock: Command = { ...acquire, others: Array.from({ length: 49 }, (_, n) => asLockName(`${n}`)) }
+const multiRelease: Command = { kind: 'releaseAll', session: null, grants: Array(49).fill({ lock: 'x', token: 1 }) }
+const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 9 } })
+
+function flooded(command: Command = multiLock): OutboxHarness {
+  const harness = new OutboxHarness()
+  for (let count = 0; count < 2000; count++) harness.submit(command)
+  return harness
+}
+
+/** Returns the work that is sent after each round trip, in which everything that was sent is applied. */
+function sendRounds(harness: OutboxHarness, roundTripsMs: readonly number[]): number[] {
+  return roundTripsMs.map((ms) => {
+    const sent = harness.send()
+    harness.now += ms
+    for (const number of sent) harness.apply(number)
+    return 50 * sent.length
+  })
+}
+
+function keyChange(...changes: (KeyChange | null)[]): Command {
+  const keys = changes.map((change): KeyStep => ({ lock: asLockName('x'), expected: 'free', change }))
+  return { kind: 'changeLocks', keys, owner: null, submittedAt: asClusterTime(0) }
+}
+
+t.test('L5 a full window holds back ordinary commands, but neither a renewal nor a release', async (t) => {
+  const harness = flooded()
+  const handles = [acquire, renewal, release].map((command) => harness.submit(command))
+  harness.send()
+  t.same([handles.map(({ number }) => number), harness.commands.isFull], [[null, 41, 42], true])
+})
+
+t.test('L5 a burst of releases is bounded too, and no later command but a renewal overtakes it', async (t) => {
+  const harness = flooded(multiRelease)
+  const handles = [acquire, renewal].map((command) => harness.submit(command))
+  harness.send()
+  t.same(
+    handles.map(({ number }) => number),
+    [null, 61],
+  )
+})
+
+t.test('L5 renewals take no room from other commands', async (t) => {
+  const harness = flooded(renewal)
+  harness.submit(acquire)
+  t.equal(harness.send().length, 2001)
+})
+
+t.test("L5 another identity has a reserve beside one identity's burst, but a log barrier has none", async (t) => {
+  const harness = flooded({ ...multiLock, ...as('ann') })
+  const barrier = harness.submit({ kind: 'withdraw', attempts: [] })
+  for (let count = 0; count < 100; count++) harness.submit({ ...multiLock, ...as('bob') })
+  t.same([harness.send().length, barrier.number], [40 + 10, null])
+})
+
+t.test('L5 the window grows to its maximum while commands do not queue, however slow a commit is', async (t) => {
+  for (const roundTripMs of [1, 2000]) {
+    const sent = sendRounds(flooded(), Array<number>(7).fill(roundTripMs))
+    t.same([sent[0], sent[1], sent[6]], [2000, 4000, 12_000])
+  }
+})
+
+t.test('L5 the window stops growing once commands queue for longer than a round trip and 50 ms', async (t) => {
+  for (const roundTripMs of [0, 100]) {
+    const harness = new OutboxHarness()
+    harness.submit(multiLock)
+    sendRounds(harness, [roundTripMs])
+    for (let count = 0; count < 2000; count++) harness.submit(multiLock)
+    // The cluster applies ten units per millisecond.
+    const inFlight = harness.send()
+    for (harness.now += roundTripMs; harness.now < 5000; harness.now += 5) {
+      harness.apply(inFlight.shift() ?? 0)
+      inFlight.push(...harness.send())
+    }
+    t.equal(50 * inFlight.length, 2000 + 10 * (roundTripMs + 50) + 50)
+  }
+})
+
+t.test('the metric counts each command that waited for room, whether it was sent or canceled', async (t) => {
+  const harness = new OutboxHarness()
+  const handles = Array.from({ length: 42 }, () => harness.submit(multiLock))
+  sendRounds(harness, [250])
+  handles[41]?.tryCancel()
+  harness.send()
+  const { waits, isFull } = harness.commands
+  t.same([waits.counts.reduce((a, b) => a + b), waits.sumS, isFull], [2, 0.25, false])
+})
+
+t.test('a Redis write that runs out of time while it waits for room fails with overloaded', async (t) => {
+  const harness = flooded()
+  const results: unknown[] = []
+  const timeLeftMs = (): number => 100 - harness.now
+  harness.commands.submit({ command: keyChange(), timeLeftMs, settled: (result) => results.push(result) })
+  sendRounds(harness, [100, 0])
+  t.same(results, [{ kind: 'notDone', code: 'overloaded' }])
+})
+
+t.test('L5 extending a Redis key is a renewal, and deleting it a release', async (t) => {
+  const extend = { kind: 'update', value: null, ttlMs: 1000 } as const
+  const create = { kind: 'create', value: 'v', ttlMs: 1000 } as const
+  t.same(
+    [keyChange(extend, null), keyChange({ kind: 'delete' }), keyChange(extend, create), keyChange()].map(priorityOf),
+    ['renewal', 'release', 'ordinary', 'ordinary'],
+  )
+})

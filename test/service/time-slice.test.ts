@@ -1,0 +1,105 @@
+// Tests which calls start in each iteration of an event loop whose clock the test moves.
+import t from 'tap'
+import { processLoop, TimeSlice } from '../../src/service/core/time-slice.ts'
+
+function start() {
+  const loop = { time: 0, deferred: [] as (() => void)[] }
+  const slice = new TimeSlice({
+    now: () => loop.time,
+    defer: (run) => void loop.deferred.push(run),
+    afterTicks: (run) => run(),
+  })
+  const started: string[] = []
+  /** A connection whose calls take `ms` each. Those that start with `!` are urgent. */
+  const connect = (calls: string[], ms = 4, isOverdue = false): void => {
+    for (let call = calls[0]; call !== undefined; call = calls[0]) {
+      const isUrgent = call.startsWith('!')
+      if (!slice.mayStart(isUrgent)) return slice.wait(isUrgent, (overdue) => connect(calls, ms, overdue))
+      started.push(`${calls.shift()}${isOverdue ? ' (overdue)' : ''}`)
+      loop.time += ms
+    }
+  }
+  /** Returns the calls that have started, and begins the next iteration. */
+  const iterate = (): string[] => {
+    const calls = started.splice(0)
+    for (const run of loop.deferred.splice(0)) run()
+    return calls
+  }
+  return { loop, slice, connect, iterate }
+}
+
+t.test('L5 calls start at once until the slice is used up, and the others keep their order', async (t) => {
+  const { slice, connect, iterate } = start()
+  for (const call of 'abcdefg') connect([call])
+  t.same(iterate(), ['a', 'b', 'c'])
+  connect(['h'])
+  t.same([iterate(), iterate(), iterate()], [['d', 'e', 'f'], ['g', 'h'], []])
+  t.equal(
+    slice.waits.counts.reduce((a, b) => a + b),
+    5,
+  )
+})
+
+t.test('L5 an urgent call overtakes those of other connections, but takes none of its own along', async (t) => {
+  const { connect, iterate } = start()
+  for (const call of 'abcde') connect([call])
+  connect(['!1', '!2', 'f', '!3'], 1)
+  iterate()
+  t.same(
+    [iterate(), iterate()],
+    [
+      ['!1', '!2', 'd', 'e'],
+      ['f', '!3'],
+    ],
+  )
+})
+
+t.test('L5 a connection with many calls takes turns with the others', async (t) => {
+  const { connect, iterate } = start()
+  connect(['slow'], 10)
+  connect(Array<string>(100).fill('many'), 0.01)
+  connect(['one'], 0.01)
+  iterate()
+  t.equal(iterate().indexOf('one'), 32)
+})
+
+t.test('L5 after an accept, the next iteration is short unless urgent calls need it', async (t) => {
+  const { slice, connect, iterate } = start()
+  slice.accepted()
+  for (const call of ['a', 'b', '!1', 'c']) connect([call])
+  t.same(
+    [iterate(), iterate()],
+    [
+      ['a', '!1'],
+      ['b', 'c'],
+    ],
+  )
+})
+
+t.test('a call that has waited for three seconds is overdue, unless it is urgent', async (t) => {
+  const { loop, connect, iterate } = start()
+  connect(['slow'], 10)
+  for (const call of ['!1', 'a']) connect([call], 0)
+  loop.time += 1
+  connect(['b'])
+  loop.time += 2999
+  iterate()
+  t.same(iterate(), ['!1', 'a (overdue)', 'b'])
+})
+
+t.test('L5 the time that a call takes in later ticks and promises counts too', async (t) => {
+  const loop = { time: 0, iteration: 0 }
+  const slice = new TimeSlice({
+    ...processLoop,
+    now: () => loop.time,
+    defer: (run) => processLoop.defer(() => (loop.iteration++, run())),
+  })
+  slice.mayStart(false)
+  const call = async (): Promise<number> => {
+    await new Promise((resolve) => slice.wait(false, resolve))
+    for (let step = 0; step < 10; step++) await Promise.resolve()
+    loop.time += 6
+    return loop.iteration
+  }
+  t.same(await Promise.all([call(), call(), call()]), [1, 1, 2])
+})
