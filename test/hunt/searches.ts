@@ -15,6 +15,7 @@ const simulatorModes = {
   'sim-calm': ['--calm'],
   'sim-redis': ['--redis'],
   'sim-liveness': ['--liveness'],
+  'sim-overload': ['--overload'],
 }
 
 /** Chaos injects every fault in each of two rounds, so a shorter run would not end sooner. */

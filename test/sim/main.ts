@@ -12,6 +12,7 @@
 //   `--seed`, `--twice` and `--quiet`.
 // - `--redis` simulates Redis clients that time out and resend. It can be combined with `--seeds`, `--seed` and `--quiet`.
 // - `--liveness` simulates slow nodes and faults that stay. It can be combined with `--seeds`, `--seed` and `--quiet`.
+// - `--overload` simulates bursts of calls beside a holder. It can be combined with `--seeds`, `--seed` and `--quiet`.
 import { availableParallelism } from 'node:os'
 import { runSeeds } from './runner/workers.ts'
 import type { SeedOptions } from './runner/workers.ts'
@@ -38,6 +39,7 @@ const { values } = readFlags(import.meta.url, {
     calm: { type: 'boolean', default: false },
     redis: { type: 'boolean', default: false },
     liveness: { type: 'boolean', default: false },
+    overload: { type: 'boolean', default: false },
     calls: { type: 'boolean', default: false },
   },
 })
@@ -52,6 +54,7 @@ const [shrinkMs, autoShrinkMs, autoShrinksMax] = [600_000, 60_000, 3]
 
 if (values.redis) await runInThisThread((await import('./redis/run.ts')).runRedisSeeds)
 else if (values.liveness) await runInThisThread((await import('./liveness/run.ts')).runLivenessSeeds)
+else if (values.overload) await runInThisThread((await import('./overload/run.ts')).runOverloadSeeds)
 else if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
 else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs') })

@@ -8,11 +8,11 @@ export class MachineClock {
   readonly rate: number
   /** Its reading when the last suspension ended. */
   wokeAt = -Infinity
-  readonly #time: Time
+  readonly #time: Pick<Time, 'now'>
   #suspendedAt: number | null = null
   #suspendedMs = 0
 
-  constructor(time: Time, rate: number) {
+  constructor(time: Pick<Time, 'now'>, rate: number) {
     this.#time = time
     this.rate = rate
   }

@@ -1,5 +1,6 @@
 // A cluster with default settings whose nodes can be slow, and its real clients, on virtual time. The liveness
 // simulation and its scripted histories both use it.
+import type { Duplex } from 'node:stream'
 import { assert, unreachable } from '../../../src/base/assert.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../../src/base/ids.ts'
@@ -9,13 +10,13 @@ import type { ClientOptions } from '../../../src/client/index.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { ClientMachine } from '../../../src/testing/client-machine.ts'
-import { exchangeInProcess } from '../../../src/testing/in-process-http.ts'
+import { exchangeInProcess, PipeEnd } from '../../../src/testing/in-process-http.ts'
 import { Member } from '../../../src/testing/member.ts'
 import type { HttpServers } from '../../../src/testing/member.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { RandomSource } from '../../../src/testing/random.ts'
 import { VirtualTime } from '../../../src/testing/virtual-time.ts'
-import { VirtualProcess } from '../calls/simulated-process.ts'
+import type { VirtualProcess } from '../calls/simulated-process.ts'
 import { PeerNetwork } from './network.ts'
 import type { Path } from './network.ts'
 import { Processor } from './processor.ts'
@@ -48,7 +49,8 @@ interface Machine {
 export interface ClusterOptions {
   readonly nodes: number
   readonly seed: number
-  readonly servers: HttpServers
+  /** Default: each node builds its own. */
+  readonly servers?: HttpServers
   readonly maxVersion?: ClusterVersion
   /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */
   readonly backgroundShare?: number
@@ -152,7 +154,10 @@ export class SlowCluster {
       hasKeyFile: false,
       latencyMs: 0,
       transport: { exchange: (request) => this.#exchange(request), close: () => {} },
-      isCutOff: (_, endpoint) => this.#machineAt(endpoint)?.process.isRunning === false,
+      isCutOff: (_, endpoint) => {
+        const processor = this.#machineAt(endpoint)?.processor
+        return processor?.process.isRunning === false && !processor.isSpending
+      },
       ended: () => {},
     })
     const endpoints = this.ids.map((id) => this.#machine(id).member.httpUrl)
@@ -169,6 +174,17 @@ export class SlowCluster {
   http(id: NodeId, path: string, body?: object): Promise<ExchangeResponse> {
     const endpoint = this.#machine(id).member.httpUrl
     return this.#exchange({ endpoint, path, body, method: body === undefined ? 'GET' : 'POST' })
+  }
+
+  /** Opens a connection to the client port of a node. */
+  connect(id: NodeId): Duplex {
+    const [near, far] = PipeEnd.pair(() => this.time.noteActivity())
+    this.#machine(id).member.connect(far)
+    return near
+  }
+
+  processorOf(id: NodeId): Processor {
+    return this.#machine(id).processor
   }
 
   sleep(ms: number): Promise<void> {
@@ -192,12 +208,14 @@ export class SlowCluster {
 
   async #addMachine(id: NodeId, options: ClusterOptions): Promise<void> {
     const { servers, maxVersion, backgroundShare = 0 } = options
-    const process = new VirtualProcess(id, this.time)
     const resumed = (): void => this.#clients.forEach((machine) => machine.flush())
-    const processor = new Processor({ time: this.time, process, backgroundShare, resumed })
+    const processor = new Processor({ name: id, time: this.time, backgroundShare, resumed })
+    const { process } = processor
     const disk = { writeMs: 0 }
     const member = await (options.Member ?? Member).create({
-      ...{ id, servers, maxVersion, members: this.ids, raft: defaultRaftOptions },
+      // A shared server outlives the clock of its first cluster.
+      ...(servers === undefined ? { loop: processor.loop } : { servers }),
+      ...{ id, maxVersion, members: this.ids, raft: defaultRaftOptions },
       ...{ time: process, chance: this.#chance },
       network: {
         // The testing kit's hosts have no meters, and a member shows each new host only to its network.
@@ -209,7 +227,10 @@ export class SlowCluster {
     this.#machines.set(id, { member, process, processor, disk })
   }
 
-  #exchange(request: Omit<ExchangeRequest, 'timeoutMs'>): Promise<ExchangeResponse> {
+  async #exchange(request: Omit<ExchangeRequest, 'timeoutMs'>): Promise<ExchangeResponse> {
+    const machine = this.#machineAt(request.endpoint)
+    // The request is read after the callbacks that are already due.
+    if (machine?.processor.isSpending === true) await new Promise<void>((resolve) => machine.process.soon(resolve))
     const memberAt = (endpoint: string): Member | null => this.#machineAt(endpoint)?.member ?? null
     return exchangeInProcess({ memberAt, noteActivity: () => this.time.noteActivity() }, request)
   }

@@ -1,0 +1,9 @@
+// The seeds of the overload simulation that run in CI.
+import t from 'tap'
+import { runOverloadSeed } from './run.ts'
+
+t.setTimeout(600_000)
+
+t.test('L5 a holder keeps its leases beside random bursts', async (t) => {
+  for (let seed = 1; seed <= 2; seed++) t.not(Object.keys(await runOverloadSeed(seed)).length, 0)
+})
