@@ -11,7 +11,7 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, everyday, restart); repeatable
+//                        allocations, everyday, throughput, restart); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -27,8 +27,10 @@ import { measureDeployment } from './peers/deployment.ts'
 import { measureEveryday } from './peers/everyday.ts'
 import { measureFootprint } from './peers/footprint.ts'
 import { measureGoClients } from './peers/go-clients.ts'
+import { measureOverload } from './peers/overload.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
 import { measureSlowLeader } from './peers/slow-leader.ts'
+import { measureThroughput } from './peers/throughput.ts'
 import { publish } from './publish.ts'
 import { Collector, print, readReport, writeReport } from './report.ts'
 import type { Report } from './report.ts'
@@ -76,6 +78,13 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     defaults: { rounds: 1, loadSeconds: 4 },
     present: printTable('Leader', 'System'),
   },
+  overload: {
+    measure: measureOverload,
+    about:
+      'what bursts of acquires cost a bystander, beside etcd and ZooKeeper; --only multi-locks, connections or a system',
+    defaults: { rounds: 10 },
+    present: printTable('Burst', 'System'),
+  },
   footprint: {
     measure: measureFootprint,
     about: "idle CPU, memory and a follower's restart, beside etcd and ZooKeeper; --locks N",
@@ -92,6 +101,13 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     measure: measureEveryday,
     about: 'a quiet cluster, a restart, one caller and plain HTTP, beside --build; --only quiet, restart or load',
     defaults: { rounds: 15, loadSeconds: 0.8, locks: 100_000 },
+  },
+  throughput: {
+    measure: measureThroughput,
+    about:
+      "`LockClient` and plain HTTP beside --build, also with 100 ms between the nodes; --only loopback or '100 ms'",
+    defaults: { rounds: 15, loadSeconds: 0.6 },
+    present: printTable('Network', 'Callers', 'Client', 'System'),
   },
   restart: {
     measure: measureRestarts,

@@ -7,7 +7,7 @@ import type { Measurement, Report } from './report.ts'
 import { rounded, tableOf } from './table.ts'
 
 /** The benchmarks that are published, in the order in which they run. */
-export const sections = ['peers', 'deployment', 'failover', 'slow-leader', 'footprint', 'startup'] as const
+export const sections = ['peers', 'deployment', 'failover', 'slow-leader', 'overload', 'footprint', 'startup'] as const
 export type Section = (typeof sections)[number]
 
 /** Markdown, by the name of its block. */
@@ -34,6 +34,8 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { failover: block(tableOf(report, ['Leader failure', 'Callers'])) }
     case 'slow-leader':
       return { 'slow-leader': block(tableOf(report, ['Leader', 'System'])) }
+    case 'overload':
+      return { overload: block(tableOf(report, ['Burst', 'System'])) }
     case 'startup':
       return { startup: block(tableOf(only(report, ['time']), ['Measurement', 'System'])) }
     case 'footprint': {

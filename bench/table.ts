@@ -22,6 +22,7 @@ function headingOf({ figure, unit }: Measurement): string {
 function cell(measurement: Measurement | undefined): string {
   if (measurement === undefined) return '-'
   const { median, min, max } = measurement.spread
+  if (min === max && Number.isInteger(median) && measurement.unit === '') return median.toLocaleString('en-US')
   return min === max ? rounded(median) : `${rounded(median)} (${rounded(min)}-${rounded(max)})`
 }
 

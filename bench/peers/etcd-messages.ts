@@ -28,6 +28,15 @@ export function grantLease(lease: number, ttlSeconds: number): Buffer {
   return Buffer.concat([varint(1, ttlSeconds), varint(2, lease)])
 }
 
+export function keepAlive(lease: number): Buffer {
+  return varint(1, lease)
+}
+
+/** Whether a keep-alive found its lease. The response then ends with the TTL, which must be below 128 s. */
+export function isAlive(response: Buffer): boolean {
+  return response.at(-2) === 0x18
+}
+
 /** Builds a request that queues for the named lock (etcd: server/etcdserver/api/v3lock/v3lockpb/v3lock.proto). */
 export function lock(name: string, lease: number): Buffer {
   return Buffer.concat([bytes(1, name), varint(2, lease)])

@@ -129,8 +129,13 @@ export class EtcdCluster implements ReplicatedSystem {
     return this.#addresses.indexOf(await this.#leader())
   }
 
-  async leaderUrl(): Promise<string> {
-    return `http://${host}:${(await this.#leader()).port}`
+  leaderAddress(): Promise<Address> {
+    return this.#leader()
+  }
+
+  async elections(): Promise<number> {
+    const each = await Promise.all(this.#addresses.map(metricsOf))
+    return Math.max(...each.map((metrics) => metricIn(metrics, 'etcd_server_leader_changes_seen_total')))
   }
 
   async follower(): Promise<Follower> {

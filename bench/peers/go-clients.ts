@@ -63,7 +63,8 @@ async function measureGoCallers(
   { contender, clients }: Trial,
   seconds: number,
 ): Promise<Figures> {
-  const endpoint = await system.leaderUrl?.()
+  const { host, port } = await system.leaderAddress()
+  const endpoint = `http://${host}:${port}`
   const flags = { system: contender.name, endpoint, callers: clients, duration: `${seconds}s` }
   const args = Object.entries(flags).map(([flag, value]) => `-${flag}=${value}`)
   const serverSeconds = () => system.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0)

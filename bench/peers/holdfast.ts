@@ -5,9 +5,10 @@ import { pathToFileURL } from 'node:url'
 import type * as clientLibrary from '../../src/client/index.ts'
 import { compiledFile, thisBuild } from '../builds.ts'
 import type { Build } from '../builds.ts'
-import { BenchCluster, loopback } from '../cluster.ts'
+import { BenchCluster, loopback, metricIn } from '../cluster.ts'
 import type { Node } from '../cluster.ts'
 import { Connection } from '../connection.ts'
+import type { Address } from '../connection.ts'
 import { until2xx } from '../fill-table.ts'
 import { byNodeRedlock, connectNodeRedlock } from './node-redlock.ts'
 import { nodeAt, ownLock, sessionSeconds, sharedLock } from './system.ts'
@@ -85,9 +86,13 @@ class HoldfastCluster implements ReplicatedSystem {
     return this.#cluster.nodes.indexOf(await this.#cluster.leader())
   }
 
-  async leaderUrl(): Promise<string> {
-    const { host, port } = (await this.#cluster.leader()).http
-    return `http://${host}:${port}`
+  async leaderAddress(): Promise<Address> {
+    return (await this.#cluster.leader()).http
+  }
+
+  async elections(): Promise<number> {
+    const connection = new Connection(await this.leaderAddress())
+    return metricIn((await connection.get('/metrics').finally(() => connection.close())).body, 'holdfast_term')
   }
 
   async follower(): Promise<Follower> {

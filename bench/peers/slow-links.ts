@@ -1,4 +1,4 @@
-// TCP relays between the nodes of a cluster, which can delay all links of one node. Every node dials the same relay
+// TCP relays between the nodes of a cluster, which can delay all links of one node, or of all. Every node dials the same relay
 // for a given peer, so `ss` finds out which process each connection comes from.
 import { execFile } from 'node:child_process'
 import { once } from 'node:events'
@@ -10,7 +10,7 @@ import type { Network } from '../cluster.ts'
 import { host } from './system.ts'
 
 interface SlowNode {
-  readonly index: number
+  readonly index: number | 'all'
   readonly pid: number
   readonly roundTripMs: number
 }
@@ -44,7 +44,8 @@ export class SlowLinks implements Disposable {
     outgoing.once('connect', () => void dialerOf(incoming).then((pid) => (dialer = pid)))
     const pass = (deliver: () => void): void => {
       const slow = this.#slow
-      if (slow !== null && (slow.index === index || slow.pid === dialer)) setTimeout(deliver, slow.roundTripMs / 2)
+      if (slow !== null && (slow.index === 'all' || slow.index === index || slow.pid === dialer))
+        setTimeout(deliver, slow.roundTripMs / 2)
       else deliver()
     }
     const forward = (source: Socket, target: Socket): void => {

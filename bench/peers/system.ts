@@ -1,6 +1,7 @@
 // The interface that each system in the comparison implements: a running cluster, and clients that acquire and release
 // locks.
 import type { Network } from '../cluster.ts'
+import type { Address } from '../connection.ts'
 
 export interface Contender<Cluster extends System = System> {
   readonly name: string
@@ -40,8 +41,9 @@ export interface ReplicatedSystem extends System {
   openSessions(count: number): Promise<readonly Session[]>
   /** Returns the leader's position in `pids`, and in the ports that the `Network` was given. */
   leaderIndex(): Promise<number>
-  /** Returns the leader's address for clients in another process. Only systems with a Go client have it. */
-  leaderUrl?(): Promise<string>
+  leaderAddress(): Promise<Address>
+  /** Returns a count that grows by one with each election. */
+  elections(): Promise<number>
   follower(): Promise<Follower>
 }
 

@@ -1,9 +1,18 @@
-// A minimal ZooKeeper client with only the packets that a lock needs (zookeeper.jute). It sends no pings, because a
-// benchmark is never idle for as long as the session timeout.
+// A minimal ZooKeeper client with only the packets that a lock needs (zookeeper.jute). It sends no pings by itself,
+// because a benchmark is never idle for as long as the session timeout.
 import type { Address } from '../connection.ts'
 import { FramedSocket } from './frames.ts'
 
-const operation = { create: 1, delete: 2, exists: 3, getChildren: 8, sync: 9, closeSession: -11 } as const
+const operation = {
+  create: 1,
+  delete: 2,
+  exists: 3,
+  getChildren: 8,
+  sync: 9,
+  ping: 11,
+  multi: 14,
+  closeSession: -11,
+} as const
 /** The values of ZooKeeper's `CreateMode`. */
 const modes = { persistent: 0, ephemeral: 1, numbered: 3 } as const
 const allPermissions = 31
@@ -51,6 +60,17 @@ export class ZooKeeperConnection {
 
   async delete(request: Buffer): Promise<number> {
     return errorIn(await this.#call(operation.delete, request))
+  }
+
+  /** Resolves to whether all operations succeeded. After a failure, the first result has the type -1. */
+  async multi(request: Buffer): Promise<boolean> {
+    const frame = await this.#call(operation.multi, request)
+    return errorIn(frame) === 0 && frame.readInt32BE(bodyOffset) !== -1
+  }
+
+  /** Resolves to whether the session is alive. */
+  async ping(): Promise<boolean> {
+    return errorIn(await this.#call(operation.ping, Buffer.alloc(0))) === 0
   }
 
   /** Creates a sequential ephemeral znode and resolves to its full path. */
@@ -127,6 +147,12 @@ function textAt(frame: Buffer, at: number): string {
 export function createRequest(path: string, mode: keyof typeof modes): Buffer {
   const openToAll = [int(1), int(allPermissions), buffer(Buffer.from('world')), buffer(Buffer.from('anyone'))]
   return Buffer.concat([buffer(Buffer.from(path)), buffer(Buffer.alloc(0)), ...openToAll, int(modes[mode])])
+}
+
+/** Creates all these ephemeral znodes, or none. Each part begins with its type, whether it is the last, and an error code. */
+export function multiCreateRequest(paths: readonly string[]): Buffer {
+  const parts = paths.flatMap((path) => [int(operation.create), byte(0), int(-1), createRequest(path, 'ephemeral')])
+  return Buffer.concat([...parts, int(-1), byte(1), int(-1)])
 }
 
 export function deleteRequest(path: string): Buffer {

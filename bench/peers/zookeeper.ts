@@ -119,6 +119,17 @@ class ZooKeeperCluster implements ReplicatedSystem {
     return this.#addresses.indexOf(await this.#leader())
   }
 
+  leaderAddress(): Promise<Address> {
+    return this.#leader()
+  }
+
+  /** The epoch is the upper half of the last transaction id. */
+  async elections(): Promise<number> {
+    const socket = connect(await this.#leader())
+    socket.write('srvr')
+    return Math.floor(Number(/^Zxid: (\S+)$/m.exec(await text(socket))?.[1]) / 2 ** 32)
+  }
+
   async follower(): Promise<Follower> {
     const address = nodeAt('follower', await this.#leader(), this.#addresses)
     return {
@@ -184,7 +195,7 @@ function settingsOf({
     ...['tickTime=2000', 'initLimit=10', 'syncLimit=5', `dataDir=${directory}`],
     ...[`clientPort=${port}`, `clientPortAddress=${host}`, ...members],
     // Allow more than the default of 60 connections per address, because all clients have the same address.
-    ...['maxClientCnxns=0', 'admin.enableServer=false', '4lw.commands.whitelist=mntr'],
+    ...['maxClientCnxns=0', 'admin.enableServer=false', '4lw.commands.whitelist=mntr,srvr'],
     `maxSessionTimeout=${sessionSeconds * 1000}`,
   ]
 }

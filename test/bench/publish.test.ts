@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describeFileSystem } from '../../bench/file-system.ts'
 import { idleWarmUpLoad } from '../../bench/peers/footprint.ts'
-import { blocksOf, publishedPart, withBlocks } from '../../bench/published.ts'
+import { blocksOf, publishedPart, sections, withBlocks } from '../../bench/published.ts'
 import { Collector } from '../../bench/report.ts'
 import { root } from '../support/compiled.ts'
 
@@ -61,6 +61,5 @@ t.test('other builds are not published', async (t) => {
 t.test('a block replaces only the text between its markers', async (t) => {
   t.equal(withBlocks('a\n<!-- x -->\nold\n<!-- /x -->\nb', { x: '$&' }), 'a\n<!-- x -->\n\n$&\n\n<!-- /x -->\nb')
   t.throws(() => withBlocks('a', { x: 'new' }), /lacks the markers/)
-  for (const name of ['peers', 'capacity', 'deployment', 'failover', 'slow-leader', 'footprint', 'startup'])
-    t.not(withBlocks(page, { [name]: 'new' }), page, name)
+  for (const name of [...sections, 'capacity']) t.not(withBlocks(page, { [name]: 'new' }), page, name)
 })
