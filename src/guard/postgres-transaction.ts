@@ -43,7 +43,8 @@ const idleMaxMs = 2_147_483_647
  * transaction.
  *
  * A query through the pool is not guarded. If `work` waits for one while the pool is exhausted, the server ends the
- * transaction after `idleMs`. The guard then frees its connection, and rejects with the code 25P03 when `work` has ended.
+ * transaction after `idleMs`. The guard then frees its connection, so the query runs late, and rejects with the error of
+ * `work`, or else with the code 25P03. With an `idleMs` of 0, such work waits forever.
  *
  * The connection must not be in a transaction already. Any other object with a `query` method must be a single
  * connection. The guard probes it, which can take 200 ms behind PgBouncer. The probe misses a pool with only one
@@ -77,7 +78,7 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
   }
-  return withPooledConnection(database, await checkOut(), (client) => runTransaction(client as Client, checked, work))
+  return withPooledConnection(database, await checkOut(), { options: checked, work })
 }
 
 const idleTimeoutState = '25P03'
@@ -86,35 +87,43 @@ const idleTimeoutState = '25P03'
  * Work that queries an exhausted pool waits for its own connection. It cannot be told from healthy work on a busy pool
  * until the server ends the idle transaction. Releasing the dead connection at that moment lets the work end.
  */
-async function withPooledConnection<Result>(
+async function withPooledConnection<Client extends PostgresQueries, Result>(
   pool: unknown,
   connection: PooledConnection,
-  use: (client: PostgresQueries) => Promise<Result>,
+  { options, work }: { readonly options: GuardedTransaction; readonly work: (client: Client) => Promise<Result> },
 ): Promise<Result> {
   let released: Promise<unknown> | undefined
   const release = (destroy: boolean) => (released ??= (async () => connection.release(destroy))())
-  let wasStarved = false
+  let [wasStarved, hasWorkSucceeded] = [false, false]
+  const use = async (client: Client): Promise<Result> => {
+    const result = await work(client)
+    hasWorkSucceeded = true
+    return result
+  }
   const session = new SessionWatch(connection.driverClient, (error) => {
     wasStarved = errorWithState(idleTimeoutState, error) !== null && isExhausted(pool)
     release(true).catch(() => {})
   })
   try {
-    const result = await use(connection.client).finally(() => session.stop())
+    const result = await runTransaction(connection.client as Client, options, use).finally(() => session.stop())
     await release(false)
     return result
   } catch (error) {
     // As `pool.query` does, close the connection after an error. A ROLLBACK that timed out leaves the transaction open.
     await release(true)
-    throw wasStarved ? exhaustedPoolError(error) : error
+    if (!wasStarved) throw error
+    if (hasWorkSucceeded)
+      throw Object.assign(new Error(exhaustedPoolText, { cause: error }), { code: idleTimeoutState })
+    // The work has failed with an error of its own, which its caller may depend on.
+    process.emitWarning(exhaustedPoolText, 'HoldfastWarning')
+    throw error
   }
 }
 
-function exhaustedPoolError(cause: unknown): Error {
-  const why =
-    'the server rolled back the guarded transaction after idleMs, while the pool had no free connection: if the work ' +
-    'queries the pool, which can block and is not guarded, let it use the connection that it receives instead'
-  return Object.assign(new Error(why, { cause }), { code: idleTimeoutState })
-}
+const exhaustedPoolText =
+  'the server rolled back the guarded transaction after idleMs, while the pool had no free connection. If the work ' +
+  'waited for a query through the pool, that query has since run without the guard, and may have committed: let the ' +
+  'work use only the connection that it receives'
 
 const warnedPools = new WeakSet<object>()
 

@@ -299,14 +299,24 @@ const smallPool = new pg.Pool({ connectionString: server.url, max: 1 })
 t.teardown(() => smallPool.end())
 for (const [name, given] of Object.entries<PostgresQueries>({ ...smallPools, 'a pool of pg': smallPool })) {
   t.test(`work that waits for ${name}, whose only connection it has, gets an error`, async (t) => {
-    for (const after of [async () => {}, (client: PostgresQueries) => client.query(insert(2))]) {
-      const starved = guardedTransaction(given, { ...inside, idleMs: 100 }, async (client) => {
+    const starve = (after: () => void) =>
+      guardedTransaction(given, { ...inside, idleMs: 100 }, async (client) => {
         await client.query(insert(1))
         await given.query('SELECT 1')
-        await after(client)
+        after()
       })
-      await t.rejects(starved, { code: '25P03', message: /the pool had no free connection/ })
-    }
+    const advice = /the pool had no free connection.* may have committed/
+    await t.rejects(
+      starve(() => {}),
+      { code: '25P03', message: advice },
+    )
+    const warnings = t.capture(process, 'emitWarning')
+    const own = new Error('the payment timed out')
+    const failure = await starve(() => {
+      throw own
+    }).catch((error: unknown) => error)
+    t.equal(failure, own, "the work's own error is kept")
+    t.match(warnings.args(), [[advice, 'HoldfastWarning']])
     t.same(await stored(), [])
   })
 
