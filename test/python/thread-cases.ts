@@ -116,6 +116,8 @@ export function poolCases(pool: string, call: (work: string) => string): ThreadC
   ]
 }
 
+const occupy = 'pool.submit(blocker.run)\nawait blocker.started()'
+
 export const standardCases: readonly ThreadCase[] = [
   ...poolCases('to_thread', (work) => `asyncio.to_thread(${work})`),
   ...poolCases('the default executor', (work) => `loop.run_in_executor(None, ${work})`),
@@ -136,6 +138,13 @@ export const standardCases: readonly ThreadCase[] = [
     title: 'to_thread in an unrelated task, since before the block',
     waits: false,
     before: 'spawn(asyncio.to_thread(step))\nawait started()',
+  },
+  { title: 'a job of the block behind an earlier one', waits: true, before: occupy, inside: 'pool.submit(step)' },
+  {
+    title: 'a job of an unrelated task behind an earlier one',
+    waits: 'by default',
+    before: occupy,
+    outside: 'spawn(loop.run_in_executor(pool, step))',
   },
   {
     title: 'work that the block has handed to a task of an earlier block',

@@ -1,7 +1,8 @@
 """Finds the work that a canceled asyncio block may have left running in other threads.
 
 Canceling `await asyncio.to_thread(...)` ends the await but not the function, and the block may also have handed work to
-another task. So every function that a thread pool has started during the block counts, even an unrelated one.
+another task. So every function that a thread pool has started during the block counts, even an unrelated one. A
+function that is still queued has no thread yet, so the client wraps `ThreadPoolExecutor.submit` to keep its future.
 
 With `delegates_work=False`, the functions of other tasks do not count. Python does not record which task started a
 function, so the client then wraps the two public calls that start one. A function that bypasses them still counts.
@@ -16,7 +17,7 @@ import threading
 import traceback
 import weakref
 from collections.abc import Callable, Collection
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
@@ -37,6 +38,8 @@ _UNKNOWN = (None,)
 _blocks: ContextVar[Marks] = ContextVar("holdfast_blocks")
 # For each thread that runs a wrapped function, the marks of the context that started the function.
 _origins: dict[threading.Thread, Marks] = {}
+# The unfinished functions of all executors, each with the marks of the context that submitted it.
+_submitted: dict[Future[Any], Marks] = {}
 
 
 def trace_context() -> None:
@@ -59,11 +62,14 @@ class BlockThreads:
         self._users: weakref.WeakKeyDictionary[threading.Thread, Stack] = weakref.WeakKeyDictionary()
         # The frames whose end the release waits for.
         self._awaited: dict[threading.Thread, FrameType] = {}
+        self._earlier_futures = weakref.WeakSet(_submitted.copy())
+        self._queued: list[Future[Any]] = []
         self._users_only = False
         self._delegates_work = delegates_work
         self._is_traceable = False
         self._mark = weakref.ref(self)
         _blocks.set((*(mark for mark in _blocks.get(_UNKNOWN) if mark is None or mark()), self._mark))
+        _record_submissions()
         if not delegates_work:
             _record_origins(asyncio.get_running_loop(), "run_in_executor", position=1)
             _record_origins(getattr(sys.modules.get("anyio"), "to_thread", None), "run_sync", position=0)
@@ -81,9 +87,13 @@ class BlockThreads:
     def find_leftover(self, *, users_only: bool) -> bool:
         """Looks for unfinished work that has used the lock, or that the block may have started."""
         self._users_only = users_only
+        # These are listed before the threads, so that a function that starts meanwhile is found in one of the two.
+        submitted = {} if users_only else _submitted.copy()
+        waiting = (each for each in submitted if not each.running() and each not in self._earlier_futures)
+        self._queued = [each for each in waiting if self._may_own(submitted[each])]
         threads = {thread for thread in _application_threads() if thread in self._users or not users_only}
         self._awaited = {each: own for each, stack in _stacks(threads).items() if (own := self._own_frame(each, stack))}
-        return bool(self._awaited)
+        return bool(self._awaited or self._queued)
 
     def is_running(self) -> bool:
         """Whether any of that work is left. An executor that is not yet idle may have had more of it in its queue."""
@@ -91,25 +101,45 @@ class BlockThreads:
             has_queue = not self._users_only and _EXECUTOR_LOOP in map(_name, stack)
             if self._own_frame(thread, stack) is None or not (has_queue or self._awaited[thread] in stack):
                 del self._awaited[thread]
-        return bool(self._awaited)
+        self._queued = [each for each in self._queued if not each.done()]
+        return bool(self._awaited or self._queued)
 
     def describe(self) -> str:
         """Says what the release waits for, and how to avoid a wait for unrelated work."""
         work = [f"{_function(stack)} in thread {thread.name!r}" for thread, stack in _stacks(self._awaited).items()]
+        work += ["a function that was queued in a thread pool"] * len(self._queued)
         text = ", ".join(work[:3]) + (f" and {len(work) - 3} more" if work[3:] else "")
         if self._users_only or not self._delegates_work:
             return text
         return f"{text}. If your blocks hand no work to other tasks' threads, use AsyncClient(delegates_work=False)"
 
+    def _may_own(self, marks: Marks) -> bool:
+        return not self._is_traceable or None in marks or self._mark in marks
+
     def _own_frame(self, thread: threading.Thread, stack: Stack) -> FrameType | None:
         """Returns the frame of a pool's job, or of a whole thread, unless it certainly does not work for the block."""
         if job := _job(stack):
-            marks = _origins.get(thread, _UNKNOWN) if self._is_traceable else _UNKNOWN
-            is_unrelated = job[-1] in self._earlier_jobs or (None not in marks and self._mark not in marks)
+            is_unrelated = job[-1] in self._earlier_jobs or not self._may_own(_origins.get(thread, _UNKNOWN))
             is_awaited = _name(job[-1]) not in _IDLE and (self._users.get(thread) == job or not is_unrelated)
             return job[-1] if is_awaited else None
         is_started = thread not in self._earlier_threads and not thread.daemon
         return stack[0] if stack and (thread in self._users or is_started) else None
+
+
+def _record_submissions() -> None:
+    submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
+    if hasattr(submit, "holdfast_records_submissions"):
+        return
+
+    @functools.wraps(submit)
+    def submit_recorded(*args: Any, **kwargs: Any) -> Future[Any]:
+        future = submit(*args, **kwargs)
+        _submitted[future] = _blocks.get(_UNKNOWN)
+        future.add_done_callback(_submitted.pop)
+        return future
+
+    vars(submit_recorded)["holdfast_records_submissions"] = True
+    ThreadPoolExecutor.submit = submit_recorded  # type: ignore[method-assign]
 
 
 def _record_origins(owner: object, name: str, *, position: int) -> None:
