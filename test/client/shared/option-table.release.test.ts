@@ -221,7 +221,7 @@ async function verdictOf(call: CallName, name: string, sample: unknown): Promise
 const singleLock = ['mode', 'limit', 'permits', 'once', 'maxAttempts', 'keep']
 const notForRuns = ['mode', 'limit', 'permits']
 const rejected: Partial<Record<CallName, readonly string[]>> = {
-  LockClient: ['key', 'keyFile', 'caFile'],
+  LockClient: ['key', 'keyFile', 'caFile', 'headers'],
   acquireAll: singleLock,
   withLocks: singleLock,
   'session.acquireAll': singleLock,
