@@ -5,7 +5,13 @@ import { startTestbed } from './driver.ts'
 import { testMutant } from './mutant-test.ts'
 
 t.setTimeout(600_000)
-t.jobs = clientMutants.length
 
 const testbed = await startTestbed(t)
-for (const mutant of clientMutants) testMutant(t, testbed, mutant)
+
+// Hundreds of waiters need the CPU: a starved client sends too few requests to exceed a rate.
+for (const hasWaiters of [false, true])
+  void t.test(hasWaiters ? 'cells with many waiters' : 'other cells', { timeout: 400_000 }, async (t) => {
+    const mutants = clientMutants.filter(({ fault }) => fault.startsWith('own waiters') === hasWaiters)
+    t.jobs = mutants.length
+    for (const mutant of mutants) testMutant(t, testbed, mutant)
+  })
