@@ -266,7 +266,7 @@ func (l *Lock) keepAlive(ctx context.Context) {
 			return renewAt.Sub(c.now())
 		}
 		// A starved process needs longer for a renewal, and has less time for it.
-		return renewAt.Sub(c.now()) - min(2*c.lag.current(), l.grant.lease.ttl/4)
+		return renewAt.Sub(c.now()) - min(2*c.lag.current(), l.grant.lease.ttl/8)
 	}
 	for sleep(ctx, min(untilDue(), clockCheckInterval)) && l.currentLoss() == nil {
 		if untilDue() > 0 && !c.transport.router.claimRefresh() {
