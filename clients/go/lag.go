@@ -41,7 +41,8 @@ func (m *lagMeter) probe() {
 
 func (m *lagMeter) record(lag time.Duration) {
 	now := time.Now()
-	if peak := m.peak.Load(); peak == nil || lag > peak.lag || now.After(peak.expires) {
+	// A similar lag renews the peak, which would otherwise expire while the starvation lasts.
+	if peak := m.peak.Load(); peak == nil || lag >= peak.lag*3/4 || !now.Before(peak.expires) {
 		m.peak.Store(&lagPeak{lag, now.Add(2 * (lag + clockCheckInterval))})
 	}
 	if lag >= starvedLag && m.warnings.allow() {

@@ -57,6 +57,7 @@ func TestMarginGrowsInAStarvedProcess(t *testing.T) {
 		for time.Since(began) < 7*time.Second {
 			c.lag.record(2 * time.Second)
 			time.Sleep(time.Second)
+			wantEqual(t, "lag while the starvation lasts", c.lag.current(), 2*time.Second)
 		}
 		<-child.Done()
 		wantEqual(t, "time until the stop", time.Since(began), 7500*time.Millisecond)
