@@ -1,9 +1,8 @@
 // Tests partition groups whose work fails slowly, or on many workers at once.
 import t from 'tap'
 import type { PartitionWork } from '../../src/client/index.ts'
-import { groupOf, sizesOf, untilAborted } from './group-fixture.ts'
-
-const client = { ttlMs: 60_000 }
+import { client, testOccasionalFailures, testSharedOutage } from './failing-partitions.ts'
+import { groupOf, untilAborted } from './group-fixture.ts'
 
 t.test('a partition whose work fails after a long timeout moves after three failures', async (t) => {
   const { cluster, errors, join, failsAfter, pass } = await groupOf(t)
@@ -27,47 +26,8 @@ t.test(
   },
 )
 
-for (const [lastsMs, options] of [
-  [181_000, {}],
-  [35_000, { healthyAfterMs: 30_000 }],
-] as const)
-  t.test(`work that is healthy for ${lastsMs} ms between its failures stays where it is`, async (t) => {
-    const { cluster, errors, log, join, view, failsAfter, pass } = await groupOf(t)
-    const flaky = join('flaky', 2, { client, work: failsAfter(() => lastsMs), ...options })
-    await cluster.untilBalanced([flaky, join('a', 2, { client })])
-    log.length = 0
-    await pass(3 * lastsMs + 10_000)
-    t.same([errors.length, log.filter((line) => !line.includes('flaky'))], [3, []])
-    t.match(await view(), { running: 2 })
-  })
-
-for (const [timeoutMs, outageMs] of [
-  [0, 150_000],
-  [35_000, 300_000],
-] as const)
-  t.test(`no worker gets more than two shares in a shared outage of ${outageMs} ms`, async (t) => {
-    const { cluster, join, nap, pass } = await groupOf(t)
-    let isDown = false
-    // Each host notices the outage later than the one before.
-    const workOf =
-      (host: number): PartitionWork =>
-      async ({ signal }) => {
-        while (!isDown) await nap(1000 + 2000 * host, signal)
-        if (timeoutMs > 0) await nap(timeoutMs, signal)
-        throw new Error('connection refused')
-      }
-    const workers = [0, 1, 2, 3].map((host) => join(`host-${host}`, 12, { client, work: workOf(host) }))
-    await cluster.untilBalanced(workers)
-    let most = 0
-    const measure = () => void (most = Math.max(most, ...sizesOf(workers)))
-    isDown = true
-    await pass(outageMs, measure)
-    isDown = false
-    await pass(outageMs / 2 + 30_000, measure)
-    t.equal(most, 6)
-    await pass(outageMs / 2, measure)
-    t.same(sizesOf(workers), [3, 3, 3, 3])
-  })
+testOccasionalFailures(t, 35_000, { healthyAfterMs: 30_000 })
+testSharedOutage(t, { timeoutMs: 0, outageMs: 150_000 })
 
 t.test('a healthy worker takes two shares from several bad hosts at once, and the rest after a trial', async (t) => {
   const { cluster, join, view, pass } = await groupOf(t)
