@@ -53,7 +53,7 @@ const samples: Record<OptionName, unknown> = {
   catchUpMs: 60_000,
   retryMs: 500,
   maxPartitions: 1,
-  healthyAfterMs: 60_000,
+  healthyAfterMs: 1,
   value: 'a value',
   onElected: note('onElected'),
   onError: note('onError'),
@@ -70,6 +70,7 @@ const companions: Partial<Record<string, object>> = {
   maxAttempts: { once: 'a run' },
   keep: { once: 'a run' },
   retryMs: { once: 'a run' },
+  healthyAfterMs: { retryMs: 100 },
   cause: { outcome: 'failed' },
   timeoutMs: { waitMs: 0 },
 }
@@ -87,7 +88,7 @@ async function elected(client: LockClient) {
 }
 
 /** The options are typed as `{}`, as a shared object or JavaScript would pass them. */
-const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
+const calls: Record<CallName, (client: LockClient, options: {}, environment: Environment) => unknown> = {
   LockClient: (client, options) => new LockClient({ endpoints, ...options }).close().then(() => client.tryAcquire('x')),
   acquire: (client, options) => client.acquire('x', options),
   tryAcquire: (client, options) => client.tryAcquire('x', options),
@@ -97,7 +98,14 @@ const calls: Record<CallName, (client: LockClient, options: {}) => unknown> = {
   withLocks: (client, options) => client.withLocks(['x', 'y'], work, options),
   once: (client, options) => client.once('x', 'a run', work, options),
   schedule: (client, options) => client.schedule('x', when, failing, options),
-  partitions: (client, options) => client.partitions('x', 2, () => trace.push('work') && failing(), options),
+  partitions: (client, options, environment) => {
+    const failSlowly = async (): Promise<void> => {
+      trace.push('work', environment.nowMs)
+      await new Promise<void>((resolve) => environment.setTimer(10, resolve))
+      failing()
+    }
+    return client.partitions('x', 2, failSlowly, options)
+  },
   elect: (client, options) => client.elect('x', options),
   lead: (client, options) => {
     let terms = 0
@@ -183,7 +191,11 @@ async function observe(call: CallName, options: object, isBusy: boolean): Promis
   const { leases, sent } = environment
   const make = async () => {
     const defaults = call === 'LockClient' ? options : {}
-    await calls[call](new LockClient({ endpoints, onTrouble: () => {}, ...defaults }, environment), options)
+    await calls[call](
+      new LockClient({ endpoints, onTrouble: () => {}, ...defaults }, environment),
+      options,
+      environment,
+    )
   }
   make().catch((error: unknown) => trace.push(Object(error).code))
   await environment.pass(2000)
