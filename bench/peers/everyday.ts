@@ -89,7 +89,11 @@ async function load(comparison: Comparison): Promise<void> {
     )
   const loads = wantedLoads(settings)
   const modes = new Set(loads.map(([, mode]) => mode))
-  for (const mode of modes) await measure(64, mode, 0, (samples.warmUp * settings.loadSeconds) / modes.size)
+  const warmUpSeconds = (samples.warmUp * settings.loadSeconds) / modes.size
+  for (const mode of modes) {
+    await measure(64, mode, 0, warmUpSeconds)
+    await measure(1, mode, 0, warmUpSeconds / 2)
+  }
   for (let round = 0; round < settings.rounds; round++)
     for (const [clients, mode] of loads)
       addRound(comparison, await measure(clients, mode, round), { figure: 'pairs', peer: 'ZooKeeper' })

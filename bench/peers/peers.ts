@@ -5,7 +5,8 @@
 // - All systems have their default settings, except that ZooKeeper accepts more connections and longer sessions.
 // - Callers connect to the leader, because spreading them over all servers is slower in every system.
 // - The thin drivers share 16 connections, which is faster for etcd and ZooKeeper than a connection per caller.
-// - All clusters run throughout, and are warmed up in every mode. Those that are JIT-compiled get a longer warm-up.
+// - All clusters run throughout, and are warmed up in every mode, with 64 callers and with one, which runs other code.
+//   Those that are JIT-compiled get a longer warm-up.
 //
 // `npm run bench -- redis` runs unmodified node-redlock against the leader's Redis port and against Redis in the same way.
 import type { Collector } from '../report.ts'
@@ -68,7 +69,8 @@ async function interleave(
   for (const contender of running.systems.keys()) {
     const samples = contender.isJitCompiled ? warmUpSamples.jitCompiled : warmUpSamples.native
     const seconds = Math.min(samples * loadSeconds, longestWarmUpSeconds) / contender.modes.length
-    for (const trial of onOwnLocks(64, [contender])) await sample(`warm-up, ${nameOf(trial)}`, trial, seconds)
+    for (const trial of [...onOwnLocks(64, [contender]), ...onOwnLocks(1, [contender])])
+      await sample(`warm-up, ${nameOf(trial)}`, trial, trial.clients === 1 ? seconds / 2 : seconds)
   }
   for (let round = 0; round < rounds; round++)
     for (const group of wanted) {
