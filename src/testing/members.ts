@@ -24,7 +24,7 @@ export interface MembersOptions {
   readonly keyring?: Keyring | undefined
   readonly tls?: TestCertificate | undefined
   readonly isRealTime?: boolean
-  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite' | 'restored'>
+  readonly depsOf?: (id: NodeId) => Pick<MemberDeps, 'access' | 'delayWrite' | 'restored' | 'maxVersion'>
   isCut(a: NodeId, b: NodeId): boolean
 }
 
@@ -82,8 +82,9 @@ export class Members {
     // TTL.
     if (options.isRealTime === true) await Promise.all(members.all.map((member) => member.open()))
     await members.ready()
-    const isUpgraded = ({ node }: Member): boolean => node?.replica?.table.version === newestClusterVersion
-    await time.until(() => members.all.every(isUpgraded), 'the cluster has the newest version')
+    const version = Math.min(...members.all.map(({ id }) => options.depsOf?.(id).maxVersion ?? newestClusterVersion))
+    const isUpgraded = ({ node }: Member): boolean => node?.replica?.table.version === version
+    await time.until(() => members.all.every(isUpgraded), 'the cluster has the newest version that all nodes support')
     return members
   }
 

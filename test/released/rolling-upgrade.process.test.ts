@@ -1,7 +1,8 @@
 // A rolling upgrade from the latest release, with real processes. upgrade.ts has the longer test with TLS and access keys,
 // which the release tier runs for every release.
 import t from 'tap'
-import { stableLeader } from '../support/processes/process-cluster.ts'
+import { exitCodes } from '../../src/server/exit-codes.ts'
+import { stableLeader, until } from '../support/processes/process-cluster.ts'
 import { current, latestRelease as release } from './builds.ts'
 import { underLoad } from './load.ts'
 import { frequentCheckpoints, MixedCluster } from './mixed-cluster.ts'
@@ -15,11 +16,13 @@ t.test(`a cluster of ${release.version}`, async (t) => {
   const releasedNames = await servedNames(cluster)
   const records = await storeRecords(cluster, release, 'released')
 
-  await t.test('is upgraded node by node while locks are held, and a node can be rolled back', (t) =>
+  await t.test('is upgraded node by node while locks are held, and a node can be rolled back after a crash', (t) =>
     underLoad(t, { cluster, release }, async (progress) => {
       await cluster.roll(current, progress)
       await first.checkpoint()
-      await first.switchTo(release)
+      await first.node.kill()
+      first.start(release)
+      await first.ready()
       await records.check(t, first)
       await first.switchTo(current)
       await progress()
@@ -30,4 +33,23 @@ t.test(`a cluster of ${release.version}`, async (t) => {
     t.ok(releasedNames.includes('label holdfast_peer_connected peer'))
     t.same(missingNames(releasedNames, await servedNames(cluster)), [])
   })
+  if (release.clusterVersion === current.clusterVersion) return
+  await t.test(
+    'is finalized, after which the release rejects the data of a crashed node and changes nothing',
+    async (t) => {
+      await until(
+        'the upgrade is finalized',
+        async () => (await first.post('/v1/cluster/finalize-upgrade')).status === 200,
+      )
+      await cluster.reachesVersion(current.clusterVersion)
+      await first.checkpoint()
+      await first.node.kill()
+      first.start(release)
+      t.equal(await first.node.exited(), exitCodes.newer_format.code)
+      t.match(first.node.log, /written by a later version of Holdfast.*Nothing was changed/)
+      first.start(current)
+      await first.ready()
+      await records.check(t, first)
+    },
+  )
 })

@@ -23,10 +23,12 @@
 //                     jobs: an attempt that an operator added survives an interruption; a retry defaults to the run
 //                     that began last
 //                     a partition group is remembered until it is retired
+//   8        0.7.0    appends to the log are synced to a journal; members report missing issuer keys in a field
+//                     the rules of the lock table do not change
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(7)
+export const newestClusterVersion = asClusterVersion(8)
 
 /** The first cluster version that has each feature. */
 export const since = {
