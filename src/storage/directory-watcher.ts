@@ -42,6 +42,7 @@ export class DirectoryWatcher {
   #intact: Listing
   /** The directory as it was before its last check and sync. */
   #synced: Stats
+  #pinned: { readonly path: string; readonly stats: Stats } | null = null
   #isWarned = false
   readonly #tickTimer: NodeJS.Timeout | undefined
   readonly #pollTimer: NodeJS.Timeout | undefined
@@ -67,6 +68,11 @@ export class DirectoryWatcher {
   static async watch(directory: string, database: Database, observer?: DirectoryObserver): Promise<DirectoryWatcher> {
     const listing = await list(directory, observer?.otherFiles)
     return new DirectoryWatcher({ directory, database, observer }, await open(directory, 'r'), listing)
+  }
+
+  /** Requires from now on that `path` names the open file with these stats, and that its size does not change. */
+  pin(path: string, stats: Stats): void {
+    this.#pinned = { path, stats }
   }
 
   /** Resolves when a synced write may be reported as durable. Throws DamagedError if files were deleted. */
@@ -115,7 +121,7 @@ export class DirectoryWatcher {
     const before = this.#intact
     try {
       const now = await list(this.#directory, this.#observer?.otherFiles)
-      const loss = this.#compare(before, now)
+      const loss = this.#compare(before, now) ?? this.#checkPinned()
       if (loss !== null) return loss
       this.#intact = now
       this.#isWarned = false
@@ -140,6 +146,14 @@ export class DirectoryWatcher {
     const tables = gone.some(isTable) ? liveTables(this.#database) : new Set()
     const lost = gone.find((path) => !isTable(path) || tables.has(numberOf(path)))
     return lost === undefined ? null : `${lost} was deleted`
+  }
+
+  #checkPinned(): string | null {
+    if (this.#pinned === null) return null
+    const { path, stats } = this.#pinned
+    const now = statSync(path, { throwIfNoEntry: false })
+    if (now === undefined) return `${path} was deleted`
+    return isSameFile(stats, now) && stats.size === now.size ? null : `${path} was replaced`
   }
 
   #warn(message: string): null {

@@ -1,6 +1,7 @@
 // LogStore on LevelDB: a node's `log/` database (DESIGN 6). Each write is one synced batch with the entries, the
 // deletes of a truncated tail, the hard state and the meta record, so truncate-and-append, term and vote are atomic. An
-// append reads nothing; a truncation reads the entry that becomes the last.
+// append reads nothing; a truncation reads the entry that becomes the last. From cluster version 8, appends are synced
+// to a journal first (log-files.ts).
 //
 // Data is verified when the store opens and again when it is read. After a failed write the disk's content is unknown:
 // every later call fails, and the process is expected to stop.
@@ -10,9 +11,10 @@ import { asIndex, type ClusterVersion, type Index } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
 import { assertEntryFollows, assertInstalls, assertKeepsTail, assertTrims } from './write-assertions.ts'
 import { type DirectoryObserver, DirectoryWatcher } from './directory-watcher.ts'
+import { isJournaled } from './journal-format.ts'
+import { LogFiles, replayJournal } from './log-files.ts'
 import { chainOf, encodeEntry, entryKey } from './log-record.ts'
 import {
-  type Batch,
   claimDirectory,
   clearRange,
   createDatabase,
@@ -23,8 +25,8 @@ import {
 import { LogBytes } from './log-bytes.ts'
 import type { LogBatch, LogStore, StoredLog } from './log-store.ts'
 import type { ChainHash } from '../base/ids.ts'
-import { type EntryRange, readEntries, type Tip } from './read-log.ts'
-import { nextRecords, putRecords, type SingletonRecords } from './singleton-records.ts'
+import type { EntryRange, Tip } from './read-log.ts'
+import { nextRecords, type SingletonRecords } from './singleton-records.ts'
 import { toStoredLog, type VerifiedLog, verifyLog } from './verify-log.ts'
 import { checkWriteCounter, noWrites, readWriteCounter, storeWriteCounter } from './write-counter.ts'
 
@@ -49,15 +51,19 @@ export async function openLevelLogStore(directory: string, options: Partial<Leve
     await createDatabase(path, (newDirectory) => storeWriteCounter(newDirectory, noWrites))
     const seen = await readWriteCounter(path)
     const database = await openDatabase(path, { writeBufferBytes })
+    let files: LogFiles | null = null
     try {
+      await replayJournal(path, database, seen)
       const verified = await verifyLog(path, database, firstIndex)
       const { batches, encoded } = verified.records
-      const found = { batches, record: encoded.hardState }
-      checkWriteCounter(path, found, seen)
-      if (batches > seen.batches) await storeWriteCounter(path, found)
-      return new LevelLogStore(path, await DirectoryWatcher.watch(path, database, options.observer), database, verified)
+      checkWriteCounter(path, { batches, record: encoded.hardState }, seen)
+      const watcher = await DirectoryWatcher.watch(path, database, options.observer)
+      files = new LogFiles({ directory: path, database, watcher }, verified.records, seen)
+      await files.startJournal()
+      await files.storeCounter()
+      return new LevelLogStore(path, files, database, verified)
     } catch (error) {
-      await database.close()
+      await (files ?? database).close()
       throw error
     }
   } catch (error) {
@@ -69,14 +75,12 @@ export async function openLevelLogStore(directory: string, options: Partial<Leve
 class LevelLogStore implements LogStore {
   readonly stored: StoredLog
   readonly #directory: string
-  readonly #watcher: DirectoryWatcher
+  readonly #files: LogFiles
   readonly #database: Database
   /** These three fields mirror the disk while no write is in flight. */
   #tip: Tip
   #records: SingletonRecords
   #bytes: LogBytes
-  /** The batch count in the write counter file (write-counter.ts). */
-  readonly #countedBatches: number
   /** Entries up to this index are durable, whatever happens to the write in flight. */
   #readableIndex: Index
   #writing: Promise<void> | null = null
@@ -87,15 +91,14 @@ class LevelLogStore implements LogStore {
   #failure: Error | null = null
   #closing: Promise<void> | null = null
 
-  constructor(directory: string, watcher: DirectoryWatcher, database: Database, verified: VerifiedLog) {
+  constructor(directory: string, files: LogFiles, database: Database, verified: VerifiedLog) {
     this.stored = toStoredLog(verified)
     this.#directory = directory
-    this.#watcher = watcher
+    this.#files = files
     this.#database = database
     this.#tip = verified.tip
     this.#records = verified.records
     this.#bytes = verified.bytes
-    this.#countedBatches = verified.records.batches
     this.#readableIndex = verified.tip.index
     this.#clearTrimmed()
   }
@@ -154,7 +157,7 @@ class LevelLogStore implements LogStore {
     )
     assert(to <= this.#readableIndex, () => `a read up to entry ${to} while only ${this.#readableIndex} is durable`)
     this.#track(
-      readEntries(this.#directory, this.#database, range).then(
+      this.#files.read(range).then(
         (found) =>
           process.nextTick(
             done,
@@ -201,21 +204,24 @@ class LevelLogStore implements LogStore {
   }
 
   /**
-   * Writes one batch. Entries are encoded and passed to LevelDB synchronously, unless the batch truncates or installs a
+   * Writes one batch. Entries are encoded synchronously, unless the batch truncates or installs a
    * snapshot, which first needs a read of the new last entry.
    */
   async #commit(batch: LogBatch): Promise<void> {
     const before = this.#tip
     const isPlain = batch.truncateFrom === null && batch.installed === null
     const kept = isPlain ? { start: this.#records.start, end: before } : await this.#keptBy(batch)
-    const chained = this.#database.batch()
-    const tip = this.#putEntries(chained, kept.end, batch.entries)
-    for (let index = tip.index + 1; index <= before.index; index++) chained.del(entryKey(asIndex(index)))
+    const { entries, tip } = this.#encodeEntries(kept.end, batch.entries)
     const start = batch.trimTo === null ? kept.start : await this.#trimmed(batch.trimTo, kept)
     const records = nextRecords(this.#records, batch, { start, tip })
-    putRecords(chained, this.#records.encoded, records.encoded)
     this.#tip = tip
-    await this.#watcher.confirm(chained.write({ sync: true }))
+    await this.#files.write({
+      entries,
+      records,
+      lastIndex: tip.index,
+      lastIndexBefore: before.index,
+      isJournaled: isJournaled(batch, this.#records.version),
+    })
     this.#records = records
   }
 
@@ -251,22 +257,23 @@ class LevelLogStore implements LogStore {
   /** Reads the index, term, time and chain hash of the entry at `index` from disk. */
   async #tipAt(index: Index): Promise<Tip> {
     if (index === this.#records.start.index) return this.#records.start
-    const [last] = await readEntries(this.#directory, this.#database, { from: index, to: index, bytesMax: 0 })
+    const [last] = await this.#files.read({ from: index, to: index, bytesMax: 0 })
     assert(last !== undefined, 'a read gives at least one entry')
     return last.tip
   }
 
-  /** Returns the new end of the log. */
-  #putEntries(chained: Batch, before: Tip, entries: readonly Entry[]): Tip {
+  /** Also returns the new end of the log. */
+  #encodeEntries(before: Tip, entries: readonly Entry[]): { entries: Buffer[]; tip: Tip } {
+    const values: Buffer[] = []
     let tip = before
     for (const entry of entries) {
       assertEntryFollows(tip, entry)
       const value = encodeEntry({ entry, chainBefore: tip.chain })
-      chained.put(entryKey(entry.index), value)
+      values.push(value)
       this.#bytes.add(entry.index, entry.payload.length)
       tip = { index: entry.index, term: entry.term, time: entry.time, chain: chainOf(value) }
     }
-    return tip
+    return { entries: values, tip }
   }
 
   /**
@@ -296,13 +303,9 @@ class LevelLogStore implements LogStore {
     try {
       // Update the write counter while we hold the lock, but not after a failed write, when the disk's content is
       // unknown.
-      const { batches, encoded } = this.#records
-      const isAhead = this.#failure === null && batches > this.#countedBatches
-      if (isAhead)
-        await this.#watcher.confirm(storeWriteCounter(this.#directory, { batches, record: encoded.hardState }))
+      if (this.#failure === null) await this.#files.storeCounter()
     } finally {
-      await this.#watcher.close()
-      await this.#database.close()
+      await this.#files.close()
       releaseDirectory(this.#directory)
     }
   }

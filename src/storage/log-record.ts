@@ -76,6 +76,11 @@ export function chainOf(value: Buffer): ChainHash {
   return hash('sha256', value.subarray(chainAt), 'hex').slice(0, 2 * chainBytes)
 }
 
+/** The index of an entry, from its encoded value. */
+export function indexOfValue(value: Buffer): Index {
+  return asIndex(readUint64(value, indexAt))
+}
+
 /** Throws DamagedError unless `value` is the entry at `index`. The payload aliases `value`. */
 export function decodeEntry(where: string, index: Index, value: Buffer): StoredEntry {
   const what = `entry ${index}`

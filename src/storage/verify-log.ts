@@ -94,7 +94,7 @@ function startOfNew(firstIndex: Index): Tip {
 }
 
 /** Uses iterators rather than `get`, which trusts the Bloom filters: a damaged filter silently hides records. */
-async function readSingletonRecords(directory: string, database: Database): Promise<EncodedRecords> {
+export async function readSingletonRecords(directory: string, database: Database): Promise<EncodedRecords> {
   const found: Record<keyof EncodedRecords, Buffer | null> = { hardState: null, meta: null, peers: null }
   const iterator = database.iterator({ gt: entryKey(asIndex(Number.MAX_SAFE_INTEGER)), fillCache: false })
   try {

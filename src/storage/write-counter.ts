@@ -18,14 +18,18 @@ export interface WriteCounter {
    * the last entry and checksums for the log, the checkpoint for the state.
    */
   readonly record: Buffer | null
+  /** Whether batches may be only in the log's journal. Releases without a journal then reject this file as too new. */
+  readonly needsJournal?: boolean
 }
 
 export const noWrites: WriteCounter = { batches: 0, record: null }
 
-const version = 2
+const [plainVersion, journalVersion] = [2, 3]
 const fileName = 'witness'
 
-export async function storeWriteCounter(directory: string, { batches, record }: WriteCounter): Promise<void> {
+export async function storeWriteCounter(directory: string, counter: WriteCounter): Promise<void> {
+  const { batches, record, needsJournal = false } = counter
+  const version = needsJournal ? journalVersion : plainVersion
   await writeDurably(join(directory, fileName), formatChecksummed({ version, batches, record: toHex(record) }))
 }
 
@@ -40,12 +44,13 @@ export async function readWriteCounter(directory: string): Promise<WriteCounter>
   const fields = parseChecksummed(text)
   if (fields === null) throw damaged(directory, `its file ${fileName} has a wrong checksum`)
   const found = fields['version']
-  if (found !== version) throw new FormatVersionError(directory, `its file ${fileName}`, { found, known: version })
+  if (found !== plainVersion && found !== journalVersion)
+    throw new FormatVersionError(directory, `its file ${fileName}`, { found, known: journalVersion })
   const { batches, record } = fields
   if (!isCount(batches) || typeof record !== 'string') {
     throw damaged(directory, `its file ${fileName} lacks a field or has one of a wrong type`)
   }
-  return { batches, record: record === '' ? null : Buffer.from(record, 'hex') }
+  return { batches, record: record === '' ? null : Buffer.from(record, 'hex'), needsJournal: found === journalVersion }
 }
 
 /** Throws DamagedError if the database (`found`) is behind the counter file (`seen`) or conflicts with it. */

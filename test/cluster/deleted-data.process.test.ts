@@ -3,10 +3,11 @@ import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
+import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
-import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 t.setTimeout(300_000)
 
@@ -18,6 +19,9 @@ async function startAndDelete(t: Test, flags: Record<string, string> = {}) {
   const start = (): void => node.start({ data, ...flags })
   start()
   await node.ready()
+  // The first version upgrade creates the journal, and a new file would make the deletion fail.
+  const version = async () => (await call(`${node.url}/v1/cluster`, { method: 'GET' })).body['version']
+  await until('the cluster is upgraded', async () => (await version()) === newestClusterVersion)
   // A stall of this process must not look like the end of the deletion.
   node.signal('SIGSTOP')
   rmSync(parent, { recursive: true })

@@ -56,7 +56,10 @@ async function survivor(t: Test, notes: readonly EntryNote[] = []): Promise<stri
   const log = await openLevelLogStore(join(directory, 'log'))
   const hardState = { currentTerm: asTerm(3), votedFor: null }
   const unchanged = { truncateFrom: null, trimTo: null, installed: null, peers: null }
-  await promisify(log.write.bind(log))({ meta, hardState, entries, ...unchanged })
+  const write = promisify(log.write.bind(log))
+  await write({ meta, hardState, entries: entries.slice(0, 1), ...unchanged })
+  // Only the journal has these entries.
+  await write({ meta: null, hardState: null, entries: entries.slice(1), ...unchanged })
   await log.close()
   return directory
 }

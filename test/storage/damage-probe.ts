@@ -5,6 +5,7 @@ import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import { read, readWhole, someEntry, someHardState, someMeta, write } from './builders.ts'
+import { firstBatch } from './journal-builders.ts'
 import { load, someRules } from './state-builders.ts'
 
 export interface ProbeRequest {
@@ -13,9 +14,9 @@ export interface ProbeRequest {
   readonly holds?: 'log' | 'state'
   /**
    * `open` reads everything and closes; `hold` keeps it open; `fill` writes until a write fails; `closeAt` writes up to
-   * entry `last` and closes at once, before that write has completed.
+   * entry `last` and closes at once, before that write has completed. `fillJournal` is `fill` with a journal.
    */
-  readonly kind: 'open' | 'hold' | 'fill' | 'closeAt'
+  readonly kind: 'open' | 'hold' | 'fill' | 'fillJournal' | 'closeAt'
   readonly last?: number
 }
 
@@ -34,7 +35,8 @@ async function probe({ directory, holds = 'log', kind, last = 0 }: ProbeRequest)
   try {
     if (holds === 'state') return await openState(directory)
     const store = await openLevelLogStore(directory)
-    if (kind === 'fill') return await fillUntilFailure(store)
+    if (kind === 'fill') return await fillUntilFailure(store, batchOf)
+    if (kind === 'fillJournal') return await fillUntilFailure(store, journaledBatchOf)
     if (kind === 'closeAt') return await closeWhileWriting(store, last)
     try {
       const whole = JSON.stringify(await readWhole(store))
@@ -66,12 +68,12 @@ async function openState(directory: string): Promise<ProbeResponse> {
   }
 }
 
-async function fillUntilFailure(store: LogStore): Promise<ProbeResponse> {
+async function fillUntilFailure(store: LogStore, nextBatch: typeof batchOf): Promise<ProbeResponse> {
   const errors: string[] = []
   let confirmed = 0
   for (let index = 1; index < 10_000 && errors.length < 2; index++) {
     try {
-      await write(store, batchOf(index))
+      await write(store, nextBatch(index))
       confirmed = index
     } catch (error) {
       errors.push(String(error))
@@ -92,4 +94,8 @@ async function closeWhileWriting(store: LogStore, last: number): Promise<ProbeRe
 
 function batchOf(index: number): Partial<LogBatch> {
   return { meta: someMeta, hardState: someHardState(1), entries: [someEntry({ index, payload: 'x'.repeat(2000) })] }
+}
+
+function journaledBatchOf(index: number): Partial<LogBatch> {
+  return index === 1 ? firstBatch() : { entries: batchOf(index).entries ?? [] }
 }

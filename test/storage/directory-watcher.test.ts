@@ -18,6 +18,7 @@ import { type LevelLogOptions, openLevelLogStore } from '../../src/storage/level
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { write } from './builders.ts'
 import { copyOf, fillLog, newest } from './corrupt-files.ts'
+import { append, journaledLog } from './journal-builders.ts'
 
 t.jobs = 4
 
@@ -149,3 +150,25 @@ void t.test('rotations, compactions, a symbolic link, a backup and unneeded file
   t.equal(reopened.stored.lastIndex, last)
   await reopened.close()
 })
+
+const journalLosses: Record<string, (journal: string) => void> = {
+  deleted: (journal) => rmSync(journal),
+  'replaced by a copy': (journal) => {
+    copyFileSync(journal, `${journal}.copy`)
+    renameSync(`${journal}.copy`, journal)
+  },
+  truncated: (journal) => writeFileSync(journal, ''),
+}
+
+for (const [loss, cause] of Object.entries(journalLosses)) {
+  t.test(`an append is not confirmed after the journal is ${loss} and the directory has changed`, async (t) => {
+    const { directory, store } = await journaledLog(t, 3)
+    cause(join(directory, 'journal'))
+    utimesSync(directory, 0, 0)
+    await t.rejects(append(store, { from: 4, to: 4 }), {
+      name: 'DamagedError',
+      message: /journal was (deleted|replaced)/,
+    })
+    await store.close()
+  })
+}

@@ -223,6 +223,24 @@ t.test('B120 after a failed write every call fails, and after a restart all conf
   await reopened.close()
 })
 
+t.test('B120 a disk that is too full for the journal, or for its transfer, loses no confirmed entry', async (t) => {
+  for (const [kilobytes, least] of [
+    [200, 0],
+    [1100, 500],
+  ] as const) {
+    const directory = join(temporaryDirectory(t), 'log')
+    const probe = new Probe(t, kilobytes)
+    const result = await probe.ask({ directory, kind: 'fillJournal' })
+    await probe.kill()
+    const error = /IO error|file too large/i
+    t.match(result, { kind: 'filled', errors: [error, error, error] })
+    const confirmed = result.kind === 'filled' ? result.confirmed : 0
+    const reopened = await openLevelLogStore(directory)
+    t.ok(confirmed >= least && reopened.stored.lastIndex >= confirmed, `${confirmed} entries were confirmed`)
+    await reopened.close()
+  }
+})
+
 t.test('if a write fails while the store closes, the write counter does not include it', async (t) => {
   const directory = temporaryDirectory(t)
   const limited = new Probe(t, 200)

@@ -1,10 +1,13 @@
 // A write is confirmed only once it is synced. Only a crash of the whole machine would show that a sync is missing, so
 // the test looks at the options that LevelDB is called with.
+import { constants, promises } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { Level } from 'level'
 import t from 'tap'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { openLevelStateStore } from '../../src/storage/level-state-store.ts'
+import { journaledLog } from './journal-builders.ts'
 import { history, newProcessState } from './write-history.ts'
 import { someRules } from './state-builders.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -37,4 +40,15 @@ t.test('B127 every write to log and state is synced', async (t) => {
     )
   }
   await Promise.all([log.close(), state.close()])
+})
+
+t.test('B127 the journal is opened for synchronous writes', async (t) => {
+  const opens = t.capture(promises, 'open', promises.open)
+  syncBuiltinESMExports()
+  const { directory, store } = await journaledLog(t, 2)
+  const flags = opens().flatMap(({ args: [path, flag] }) => (path === join(directory, 'journal') ? [flag] : []))
+  opens.restore()
+  syncBuiltinESMExports()
+  t.same(flags, [constants.O_WRONLY | constants.O_DSYNC])
+  await store.close()
 })

@@ -95,8 +95,10 @@ t.test('a write counter that is missing, changed, or lacks a field is damage', a
   const directory = temporaryDirectory(t)
   await t.rejects(readWriteCounter(directory), DamagedError, 'gone')
   const record = Buffer.from('abcd', 'hex')
-  await storeWriteCounter(directory, { batches: 3, record })
-  t.same(await readWriteCounter(directory), { batches: 3, record })
+  for (const needsJournal of [false, true]) {
+    await storeWriteCounter(directory, { batches: 3, record, needsJournal })
+    t.same(await readWriteCounter(directory), { batches: 3, record, needsJournal })
+  }
   const write = (text: string) => writeFileSync(join(directory, 'witness'), text)
   write('{"version":2,"batches":3,"record":""}\ncrc32 00000000\n')
   await t.rejects(readWriteCounter(directory), { name: 'DamagedError', message: /wrong checksum/ })
@@ -106,7 +108,7 @@ t.test('a write counter that is missing, changed, or lacks a field is damage', a
   }
   write(formatChecksummed({ version: 1, batches: 1, record: '' }))
   await t.rejects(readWriteCounter(directory), { code: 'older_format' })
-  write(formatChecksummed({ version: 3, batches: 1, record: '' }))
+  write(formatChecksummed({ version: 4, batches: 1, record: '' }))
   await t.rejects(readWriteCounter(directory), { code: 'newer_format' })
 })
 

@@ -1,0 +1,349 @@
+// The log store with its journal, on real files: crashes, also during recovery, damage, and failing or slow transfers.
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
+import { join } from 'node:path'
+import { Level } from 'level'
+import t from 'tap'
+import type { Test } from 'tap'
+import { asClusterVersion, asIndex } from '../../src/base/ids.ts'
+import { journalSince } from '../../src/storage/journal-format.ts'
+import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
+import { MemoryDisk } from '../../src/testing/memory-disk.ts'
+import { createRandom, type Random } from '../support/random.ts'
+import { runCount } from '../support/run-count.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { chainAt, comparable, read, readWhole, someEntry, someHardState, somePeer, write } from './builders.ts'
+import { copyOf, flip, newest, overwrite } from './corrupt-files.ts'
+import { append, changedSectors, firstBatch, journaledLog, subsetsOf, torn } from './journal-builders.ts'
+
+const journalIn = (directory: string): string => join(directory, 'journal')
+
+/** Opens and closes a log, and returns its last index or the code of its error. */
+async function lastIndexOf(directory: string): Promise<number | string> {
+  try {
+    const store = await openLevelLogStore(directory)
+    await store.close()
+    return store.stored.lastIndex
+  } catch (error) {
+    return error instanceof Error && 'code' in error ? String(error.code) : String(error)
+  }
+}
+
+function crashedWith(directory: string, journal: Buffer): string {
+  const copy = copyOf(directory, 'crashed')
+  writeFileSync(journalIn(copy), journal)
+  return copy
+}
+
+type BatchWrite = (options?: { sync?: boolean }) => Promise<void>
+
+/** Routes the writes of all LevelDB batches through `around` until the test ends. */
+async function interceptLevel(t: Test, around: (write: () => Promise<void>, isSynced: boolean) => Promise<void>) {
+  const database = new Level(join(temporaryDirectory(t), 'other'))
+  await database.open()
+  let prototype: { write: BatchWrite } = database.batch()
+  while (!Object.hasOwn(prototype, 'write')) prototype = Object.getPrototypeOf(prototype)
+  await database.close()
+  const original = prototype.write
+  t.capture(prototype, 'write', function (this: object, options) {
+    return around(() => original.call(this, options), options?.sync === true)
+  })
+}
+
+async function fileHandles(): Promise<FileHandle> {
+  await using handle = await open(import.meta.filename)
+  return Object.getPrototypeOf(handle)
+}
+
+t.test(
+  'a log gets its journal with the version upgrade, and until then has the files of earlier releases',
+  async (t) => {
+    const directory = join(temporaryDirectory(t), 'log')
+    const store = await openLevelLogStore(directory)
+    const files = (at: string) => [
+      existsSync(journalIn(at)),
+      /"version": ?(\d)/.exec(readFileSync(join(at, 'witness'), 'utf8'))?.[1],
+    ]
+    await write(store, firstBatch(asClusterVersion(journalSince - 1)))
+    await append(store, { from: 2, to: 3 })
+    const crashed = copyOf(directory, 'crashed')
+    t.equal(await lastIndexOf(crashed), 3)
+    t.same([files(directory), files(crashed)].flat(), [false, '2', false, '2'])
+
+    const handles = await fileHandles()
+    const { sync } = handles
+    const crashes: string[] = []
+    const { restore } = t.capture(handles, 'sync', function (this: FileHandle) {
+      crashes.push(copyOf(directory, `sync-${crashes.length}`))
+      return sync.call(this)
+    })
+    await write(store, {
+      entries: [{ ...someEntry({ index: 4 }), note: { kind: 'versionRaised', version: journalSince } }],
+    })
+    restore()
+    t.same(files(directory), [true, '3'])
+    await store.close()
+    t.ok(crashes.length >= 4, 'the journal, the counter file, and the directory after each')
+    for (const copy of crashes) {
+      // At the first sync, the new file is not durable yet.
+      const name = readdirSync(copy).find((file) => file.startsWith('journal')) ?? ''
+      if (copy === crashes[0]) overwrite(join(copy, name), (bytes) => bytes.fill(0, 5000))
+      t.same([await lastIndexOf(copy), ...files(copy)], [4, true, '3'], 'after a crash during the upgrade')
+    }
+  },
+)
+
+t.test('a crashed journal', async (t) => {
+  // The last write replaces a record of the first round.
+  const { directory: live, store } = await journaledLog(t, 298)
+  const twoBefore = readFileSync(journalIn(live))
+  await append(store, { from: 299, to: 299 })
+  const before = readFileSync(journalIn(live))
+  await append(store, { from: 300, to: 300, bytes: 1300 })
+  const after = readFileSync(journalIn(live))
+  const witness = readFileSync(join(live, 'witness'))
+  await store.close()
+  const directory = copyOf(live, 'open')
+  writeFileSync(join(directory, 'witness'), witness)
+  const sectors = changedSectors(before, after)
+  const [start = 0] = sectors
+  const [earlier = 0] = changedSectors(twoBefore, before)
+
+  await t.test('S3 opens with any subset of the sectors of its last write', async (t) => {
+    const subsets = subsetsOf(sectors)
+    // The first eight subsets are all those of the three sectors with data.
+    for (const subset of subsets.slice(0, runCount(subsets.length))) {
+      const isWhole = sectors.slice(0, 3).every((at) => subset.includes(at))
+      t.equal(await lastIndexOf(crashedWith(directory, torn({ before, after }, subset))), isWhole ? 300 : 299)
+    }
+  })
+
+  await t.test('S3 keeps its batches through a second power cut at any step of the recovery', async (t) => {
+    const random = createRandom('second power cut')
+    const handles = await fileHandles()
+    const { sync } = handles
+    for (const written of [sectors, sectors.slice(1)]) {
+      await t.test(`${written.length} sectors`, async (t) => {
+        const journal = torn({ before, after }, written)
+        const crashed = crashedWith(directory, journal)
+        const crashes: string[] = []
+        const crash = (): number => crashes.push(copyOf(crashed, `again-${crashes.length}`))
+        let isRecovering = true
+        await interceptLevel(t, (write, isSynced) => {
+          if (!isRecovering) return write()
+          t.ok(isSynced && readFileSync(journalIn(crashed)).equals(journal), 'LevelDB syncs before the erasure')
+          crash()
+          return write()
+        })
+        const { restore } = t.capture(handles, 'sync', function (this: FileHandle) {
+          crash()
+          return sync.call(this)
+        })
+        const last = await lastIndexOf(crashed)
+        restore()
+        isRecovering = false
+        t.equal(last, written === sectors ? 300 : 299)
+        for (const again of crashes) {
+          const erased = readFileSync(journalIn(again))
+          const some = changedSectors(journal, erased).filter(() => random.chance(0.5))
+          writeFileSync(journalIn(again), torn({ before: journal, after: erased }, some))
+          t.equal(await lastIndexOf(again), last)
+        }
+        t.ok(crashes.length >= 5)
+      })
+    }
+  })
+
+  await t.test('is damaged, at every start, after', async (t) => {
+    const edited = (change: (bytes: Buffer) => unknown): Buffer => {
+      const bytes = Buffer.from(after)
+      change(bytes)
+      return bytes
+    }
+    const flipped = (at: number): Buffer => edited((bytes) => bytes.writeUInt8(bytes.readUInt8(at) ^ 4, at))
+    const faults: Record<string, Buffer | null> = {
+      'a flipped bit in the header of the last write': flipped(start + 6),
+      'a flipped bit in its data': flipped(start + 700),
+      'a flipped bit in the header of the write before': flipped(earlier + 6),
+      'a zeroed sector': edited((bytes) => bytes.fill(0, start + 512, start + 1024)),
+      'a zeroed tail': edited((bytes) => bytes.fill(0, start)),
+      'a misplaced sector': edited((bytes) => after.copy(bytes, start, earlier, earlier + 512)),
+      'the loss of the write before the last': edited((bytes) => twoBefore.copy(bytes, earlier, earlier, start)),
+      'a truncation': after.subarray(0, start),
+      'a deletion': null,
+    }
+    for (const [fault, journal] of Object.entries(faults)) {
+      const crashed = crashedWith(directory, journal ?? after)
+      if (journal === null) rmSync(journalIn(crashed))
+      t.same([await lastIndexOf(crashed), await lastIndexOf(crashed)], ['damaged', 'damaged'], fault)
+    }
+    t.equal(await lastIndexOf(crashedWith(live, before)), 'damaged', 'the loss of the last write before a clean stop')
+    const truncated = crashedWith(directory, after)
+    writeFileSync(newest(truncated, '.log'), '')
+    t.equal(await lastIndexOf(truncated), 'damaged', 'the loss of the batches that LevelDB had')
+  })
+})
+
+t.test('S3 two torn attempts at one batch do not combine', async (t) => {
+  const { directory: live, store } = await journaledLog(t, 1)
+  await store.close()
+  let directory = live
+  for (const [letter, half] of [
+    ['a', 0],
+    ['b', 1],
+  ] as const) {
+    const reopened = await openLevelLogStore(directory)
+    const before = readFileSync(journalIn(directory))
+    await write(reopened, { entries: [someEntry({ index: 2, payload: letter.repeat(700) })] })
+    const after = readFileSync(journalIn(directory))
+    directory = crashedWith(directory, torn({ before, after }, [half * 512]))
+    await reopened.close()
+  }
+  t.equal(await lastIndexOf(directory), 1)
+})
+
+t.test('a counter file from before the journal does not hide its batches', async (t) => {
+  const directory = join(temporaryDirectory(t), 'log')
+  const store = await openLevelLogStore(directory)
+  const witness = readFileSync(join(directory, 'witness'))
+  await write(store, firstBatch())
+  await append(store, { from: 2, to: 5 })
+  await store.close()
+  writeFileSync(join(directory, 'witness'), witness)
+  const damaged = copyOf(directory, 'damaged')
+  flip(journalIn(damaged), 100, 1)
+  t.same([await lastIndexOf(directory), await lastIndexOf(damaged)], [5, 'damaged'])
+})
+
+t.test('appends do not wait for a transfer to LevelDB until the journal is full, and overwrite nothing', async (t) => {
+  const { directory, store } = await journaledLog(t, 1)
+  let resume = (): void => {}
+  const resumed = new Promise<void>((resolve) => (resume = resolve))
+  const transfers: boolean[] = []
+  await interceptLevel(t, (write, isSynced) => (transfers.push(isSynced) === 1 ? resumed.then(write) : write()))
+  await append(store, { from: 2, to: 257 })
+  const overflow = append(store, { from: 258, to: 258 })
+  t.equal((await read(store, { from: 1, to: 257 })).length, 257)
+  t.same(transfers, [true])
+  t.equal(await lastIndexOf(copyOf(directory, 'crashed')), 257)
+  resume()
+  await overflow
+  t.equal(await lastIndexOf(copyOf(directory, 'crashed')), 258)
+  await store.close()
+})
+
+t.test('a transfer frees only the space of the batches that it took', async (t) => {
+  const { directory, store } = await journaledLog(t, 1)
+  const resumes: (() => void)[] = []
+  const transfers: Promise<void>[] = []
+  await interceptLevel(t, (write) => {
+    if (transfers.length === 2) return write()
+    const transfer = new Promise<void>((resolve) => resumes.push(resolve)).then(write)
+    transfers.push(transfer)
+    return transfer
+  })
+  // The first transfer takes 128 batches. The journal has 127 more when it ends, so the second begins almost at once.
+  await append(store, { from: 2, to: 256 })
+  resumes[0]?.()
+  await transfers[0]
+  await append(store, { from: 257, to: 370 })
+  t.equal(transfers.length, 2)
+  t.equal((await read(store, { from: 1, to: 370 })).length, 370)
+  resumes[1]?.()
+  await store.close()
+  t.equal(await lastIndexOf(directory), 370)
+})
+
+t.test(
+  'B120 after a failed transfer every write fails, and after a restart all confirmed entries are there',
+  async (t) => {
+    for (const next of [{ entries: [someEntry({ index: 130 })] }, { hardState: someHardState(2) }]) {
+      await t.test(Object.keys(next).join(), async (t) => {
+        const { directory, store } = await journaledLog(t, 128)
+        let fail = (): void => {}
+        const failed = new Promise<void>((_, reject) => (fail = () => reject(new Error('IO error: no space'))))
+        let writes = 0
+        await interceptLevel(t, (write) => (++writes === 1 ? failed : write()))
+        await append(store, { from: 129, to: 129 })
+        const waiting = 'hardState' in next ? write(store, next) : null
+        fail()
+        await t.rejects(waiting ?? append(store, { from: 130, to: 250 }), /no space/)
+        await t.rejects(write(store, { hardState: someHardState(3) }), /no space/)
+        t.equal(writes, 1)
+        await store.close()
+        t.ok(Number(await lastIndexOf(directory)) >= 129)
+      })
+    }
+  },
+)
+
+t.test('B121 a write to the journal that fails or is cut short is not confirmed, and ends all writing', async (t) => {
+  const handles = await fileHandles()
+  for (const result of [
+    () => Promise.reject(new Error('IO error: EIO')),
+    () => Promise.resolve({ bytesWritten: 512, buffer: '' }),
+  ]) {
+    const { directory, store } = await journaledLog(t, 3)
+    const { restore } = t.capture(handles, 'write', result as FileHandle['write'])
+    await t.rejects(append(store, { from: 4, to: 4 }), /IO error/)
+    restore()
+    await t.rejects(append(store, { from: 5, to: 5 }), /IO error/)
+    await store.close()
+    t.equal(await lastIndexOf(directory), 3)
+  }
+})
+
+/** A batch that may follow the log in `model`. Most are appends, and a few are too large for the journal. */
+function randomBatch(model: MemoryDisk, random: Random): Partial<LogBatch> {
+  const { firstIndex, lastIndex, hardState } = model.durable()
+  const kind = lastIndex > firstIndex && random.chance(0.01) ? random.pick(['vote', 'truncate', 'trim']) : 'append'
+  const cut = asIndex(random.whole(Math.max(firstIndex, lastIndex - 20), Math.max(firstIndex, lastIndex)))
+  const term = hardState.currentTerm + Number(kind === 'vote' || kind === 'truncate')
+  const from = kind === 'truncate' ? cut : lastIndex + 1
+  const entries = Array.from({ length: random.whole(1, 3) }, (_, offset) => {
+    const bytes = random.chance(0.003) ? 70_000 : random.whole(0, random.pick([500, 500, 12_000]))
+    return someEntry({ index: from + offset, term, payload: `${random.next()}`.padEnd(bytes, 'x') })
+  })
+  return {
+    entries,
+    hardState: term > hardState.currentTerm ? someHardState(term, 'n2') : null,
+    truncateFrom: kind === 'truncate' ? cut : null,
+    trimTo: kind === 'trim' ? cut : null,
+    peers: random.chance(0.3) ? [{ ...somePeer, ackIndex: lastIndex }] : null,
+  }
+}
+
+async function answersOf(store: LogStore, range: { from: number; to: number; bytesMax: number }): Promise<string> {
+  const [entries, chain] = await Promise.all([read(store, range), chainAt(store, range.to)])
+  return JSON.stringify([entries.map(comparable), chain])
+}
+
+t.test('S3 with random batches, reads and crashes, the store has what the memory disk has', async (t) => {
+  const seed = process.env['PROPERTY_SEED'] ?? 'journal'
+  const random = createRandom(seed)
+  const model = new MemoryDisk({ schedule: (_, run) => void setImmediate(run), random: () => 0 })
+  const directory = join(temporaryDirectory(t), 'log')
+  let [store, expected] = [await openLevelLogStore(directory), model.openLog()]
+  await Promise.all([write(store, firstBatch()), write(expected, firstBatch())])
+  for (let round = 0; round < runCount(25); round++) {
+    let wrongReads = 0
+    for (let count = random.whole(1, 300); count > 0; count--) {
+      const batch = randomBatch(model, random)
+      await Promise.all([write(store, batch), write(expected, batch)])
+      const { firstIndex, lastIndex } = model.durable()
+      const from = random.whole(Math.max(firstIndex, lastIndex - random.pick([5, 200])), lastIndex)
+      const range = { from, to: random.whole(from, lastIndex), bytesMax: random.pick([0, 5000, 40_000]) }
+      if ((await answersOf(store, range)) !== (await answersOf(expected, range))) wrongReads++
+    }
+    // Closing changes only the counter file, so its earlier content makes the stop a crash.
+    const witness = readFileSync(join(directory, 'witness'))
+    await Promise.all([store.close(), expected.close()])
+    if (random.chance(0.7)) writeFileSync(join(directory, 'witness'), witness)
+    ;[store, expected] = [await openLevelLogStore(directory), model.openLog()]
+    const [found, wanted] = [await readWhole(store), await readWhole(expected)]
+    t.same([wrongReads, found.stored], [0, wanted.stored], `seed ${seed}, round ${round}`)
+    t.ok(JSON.stringify(found.entries) === JSON.stringify(wanted.entries))
+  }
+  await store.close()
+})
