@@ -103,7 +103,8 @@ export class DiskFaults {
   #corrupt(victim: Machine, kind: 'rotLog' | 'rotState'): void {
     const { dataLosses, timeline } = this.#world
     const bit = kind === 'rotLog' ? this.#bitOfLog(victim) : this.#bitOfState()
-    if (!victim.disk.flipBit(bit)) return
+    if (kind === 'rotLog' && this.#random.chance(0.2)) victim.journal.rot()
+    else if (!victim.disk.flipBit(bit)) return
     dataLosses.add(victim, kind === 'rotLog' ? 'rottenLog' : 'rottenState')
     const { disk } = victim
     timeline.after(this.#random.exponential(this.#random.pick([20, 3000])), () => {

@@ -43,6 +43,18 @@ for (const bit of bitsOfLog) {
   )
 }
 
+t.test('a flipped bit in the journal: the node exits at every start', async (t) => {
+  const { script, a, b } = fixture()
+  work(script, a, 3)
+  b.crash(true)
+  b.journal.rot()
+  for (const attempt of ['first', 'second']) {
+    b.start()
+    t.match(script.world.failures.get(b.id), { code: 'damaged', message: /journal .* wrong checksum/ }, attempt)
+    script.world.failures.delete(b.id)
+  }
+})
+
 const bitsOfState: readonly FlippedBit[] = [{ kind: 'checkpoint' }, { kind: 'record', place: 0 }]
 
 for (const bit of bitsOfState) {

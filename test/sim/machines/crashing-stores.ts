@@ -7,7 +7,7 @@ import type { SimProcess } from './process.ts'
 export function crashingLog(
   store: LogStore,
   process: SimProcess,
-  events: { writes(batch: LogBatch): void; closed(): void },
+  events: { writes(batch: LogBatch): void; written(): void; closed(): void },
 ): LogStore {
   return {
     get stored() {
@@ -22,7 +22,10 @@ export function crashingLog(
     write: (batch, done) => {
       process.crashPoint()
       events.writes(batch)
-      store.write(batch, done)
+      store.write(batch, (error) => {
+        if (error === null) events.written()
+        done(error)
+      })
     },
     read: withCrashPoint(process, (range, done) => store.read(range, done)),
     chainAt: withCrashPoint(process, (index, done) => store.chainAt(index, done)),

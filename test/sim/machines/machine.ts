@@ -12,6 +12,7 @@ import { DamagedStateError } from '../../../src/storage/state-store.ts'
 import type { StateStore } from '../../../src/storage/state-store.ts'
 import { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import { crashingLog, crashingState } from './crashing-stores.ts'
+import { SimJournal } from './journal.ts'
 import { addressOf } from './network.ts'
 import type { Attachment } from './network.ts'
 import { ProcessEnd, SimProcess } from './process.ts'
@@ -45,6 +46,9 @@ export interface MachineEvents {
   ended(machine: Machine, failure: Failure | null): void
   report(machine: Machine, report: Report): void
 }
+
+/** A journal stays with its disk, which may be removed and mounted again. */
+const journals = new WeakMap<MemoryDisk, SimJournal>()
 
 const ampleMemory = { freeBytes: 1e9, tableBytes: 1e9 }
 
@@ -91,6 +95,12 @@ export class Machine {
   /** The address at which the machine's next process listens. */
   get address(): string {
     return this.flags.addresses.get(this.id) ?? addressOf(this.id)
+  }
+
+  get journal(): SimJournal {
+    const journal = journals.get(this.disk) ?? new SimJournal(this.#random.fork(`journal ${this.starts}`))
+    journals.set(this.disk, journal)
+    return journal
   }
 
   get isUp(): boolean {
@@ -161,6 +171,8 @@ export class Machine {
   #boot(process: SimProcess, isResumed: boolean): void {
     const { timeline, network, events, peerVersions } = this.#deps
     try {
+      const { journal } = this
+      journal.recover()
       const log = this.disk.openLog()
       const { finalizeAfterMs } = peerVersions
       const setup = {
@@ -175,7 +187,11 @@ export class Machine {
         host: process,
         wire: network.wireOf(this.id, process, this.address),
         store: crashingLog(isResumed ? withPreviousEpoch(log) : log, process, {
-          writes: (batch) => events.writes(this, batch),
+          writes: (batch) => {
+            events.writes(this, batch)
+            journal.begin(batch, log.version)
+          },
+          written: () => journal.complete(),
           closed: () => this.#closed(process),
         }),
         state: opened(),
@@ -291,6 +307,7 @@ export class Machine {
     if (this.process !== process) return
     process.kill()
     this.disk.crash()
+    this.journal.crash(this.disk.durable().lastIndex)
     this.#deps.network.processEnded(this.id, isPowerLoss)
     this.#deps.events.ended(this, failure)
     this.node = null
