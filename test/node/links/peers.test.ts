@@ -225,6 +225,13 @@ t.test('H94 a later process is rejected as a copy if the earlier one still respo
   t.same(harness.takeEvents(), ['met n2 epoch 1', 'connected n2'])
 })
 
+t.test('H94 a waiting later process that turns out to have lost data redials, and so learns of it', async (t) => {
+  const { harness, later } = withSuccessor()
+  harness.rejectReason = 'lost_data'
+  harness.connect({ epoch: 2 })
+  t.equal(later.isClosed, true)
+})
+
 t.test('H94 a response that the earlier process may have sent before it died does not end the later one', async (t) => {
   const harness = new PeersHarness()
   harness.connect({ epoch: 1 }).closed('closed')
