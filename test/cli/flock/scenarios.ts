@@ -101,7 +101,7 @@ export const scenarios: readonly Scenario[] = [
     only: inBash,
   },
   {
-    title: 'an output filter finishes before the next holder starts, without a message for cron to mail',
+    title: 'an output filter finishes, without a message for cron to mail, before the next holder starts',
     script: `lock a bash -c 'seq 1000 | tee >({ cat; sleep 1.5; } | gzip >dump.gz) >/dev/null' 2>err
       cat err
       lock a gzip -dc dump.gz | wc -l`,
