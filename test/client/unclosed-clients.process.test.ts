@@ -154,17 +154,19 @@ t.test('25 open clients cause one warning, and closed or reclaimed clients cause
   t.match(warnings, [/^25 LockClients are open.* share one client/])
 })
 
-t.test('forgotten clients are reclaimed without a forced garbage collection', async (t) => {
-  const { counts } = countResources(t)
-  const use = (): Promise<void> => new LockClient(options, processEnvironment(options, 10)).withLock('f', () => {})
-  while (counts.threads === counts.openThreads && counts.threads < 50) await use()
-  t.ok(counts.openThreads < counts.threads)
-})
-
 t.test('a client that is soon closed adds no work for the garbage collector', async (t) => {
   await using shared = new LockClient(options)
   await using brief = new LockClient(options)
   const allocations = t.capture(Buffer, 'allocUnsafeSlow', Buffer.allocUnsafeSlow.bind(Buffer))
   for (const client of [shared, brief]) await client.withLock('g', () => {})
   t.notOk(allocations.args().some(([bytes]) => bytes > 1024 * 1024))
+})
+
+t.test('forgotten clients are reclaimed without a forced garbage collection', async (t) => {
+  const { counts } = countResources(t)
+  // A client survives a collection during which its timer fires, so the timer must not fire all the time.
+  const use = (): Promise<void> => new LockClient(options, processEnvironment(options, 1500)).withLock('f', () => {})
+  for (let count = 0; count < 20; count++) await use()
+  await until('a client is reclaimed', async () => counts.openThreads < counts.threads)
+  t.equal(counts.threads, 20)
 })
