@@ -54,6 +54,18 @@ t.test('L5 an urgent call overtakes those of other connections, but takes none o
   )
 })
 
+t.test('urgent calls that fill every slice leave a fifth of it to the others', async (t) => {
+  const { connect, iterate } = start()
+  connect(['slow'], 10)
+  for (const call of 'abcde') connect([call], 1)
+  for (let count = 0; count < 20; count++) connect(['!'], 2)
+  iterate()
+  t.same(
+    [iterate(), iterate(), iterate()].map((calls) => calls.join('')),
+    ['!!!!!', 'ab!!!!', 'cd!!!!'],
+  )
+})
+
 t.test('L5 a connection with many calls takes turns with the others', async (t) => {
   const { connect, iterate } = start()
   connect(['slow'], 10)

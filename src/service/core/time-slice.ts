@@ -9,6 +9,8 @@ import type { ProblemDetails } from '../../api/problem.ts'
 const sliceMs = 10
 /** libuv accepts only one connection per iteration, so iterations must be short while further ones may be waiting. */
 const acceptingSliceMs = 0.5
+/** Ordinary calls get this part of a slice while urgent calls keep coming. Any caller can send probes, without a key. */
+const ordinaryReserveMs = 2
 const callsPerTurn = 32
 
 export const waitedTooLong: ProblemDetails = {
@@ -48,6 +50,9 @@ export class TimeSlice {
   #since: number | null = null
   #isAccepting = false
   #hasAccepted = false
+  /** Whether an urgent waiter has had a turn in this slice, and whether one had in the previous slice. */
+  #hasServedUrgent = false
+  #isReserveDue = false
   /** Set while a waiter has its turn. */
   #turn: { readonly isUrgent: boolean; calls: number } | null = null
 
@@ -74,7 +79,12 @@ export class TimeSlice {
     this.#hasAccepted = true
   }
 
-  #hasTime(isUrgent: boolean): boolean {
+  #hasTime(isUrgent: boolean, spentMs = this.#spentMs()): boolean {
+    return spentMs < (this.#isAccepting && !isUrgent ? acceptingSliceMs : sliceMs)
+  }
+
+  /** Begins the slice of this iteration if it has not begun. */
+  #spentMs(): number {
     const now = this.#loop.now()
     if (this.#since === null) {
       this.#since = now
@@ -82,20 +92,26 @@ export class TimeSlice {
       this.#hasAccepted = false
       this.#loop.defer(this.#renew)
     }
-    return now - this.#since < (this.#isAccepting && !isUrgent ? acceptingSliceMs : sliceMs)
+    return now - this.#since
   }
 
   readonly #renew = (): void => {
     this.#since = null
+    this.#isReserveDue = this.#hasServedUrgent
+    this.#hasServedUrgent = false
     this.#startNext()
   }
 
   readonly #startNext = (): void => {
-    const isUrgent = this.#urgent.length > 0
+    if (this.#urgent.length + this.#ordinary.length === 0) return
+    const spentMs = this.#spentMs()
+    const isReserved = this.#isReserveDue && spentMs < ordinaryReserveMs && this.#hasTime(false, spentMs)
+    const isUrgent = this.#urgent.length > 0 && !(isReserved && this.#ordinary.length > 0)
     const queue = isUrgent ? this.#urgent : this.#ordinary
     const waiter = queue.at(0)
-    if (waiter === undefined || !this.#hasTime(isUrgent)) return
+    if (waiter === undefined || !this.#hasTime(isUrgent, spentMs)) return
     queue.remove(0)
+    this.#hasServedUrgent ||= isUrgent
     const waitedMs = this.#loop.now() - waiter.since
     this.waits.observe(waitedMs)
     this.#turn = { isUrgent, calls: 0 }
