@@ -126,8 +126,9 @@ export class Transport {
     }
     exchangeOverHttp({ endpoint, method: 'GET', path: '/healthz', timeoutMs: openMs }, this.#address, this.#time).then(
       responded,
-      // A proxy may serve its own page at this path.
-      ({ kind }: ExchangeError) => (kind === 'bad_answer' ? responded() : report(false)),
+      // A proxy may serve its own page at this path, or hang up. A slow node does neither.
+      ({ kind, wasStale }: ExchangeError) =>
+        kind === 'bad_answer' || (kind === 'lost' && !wasStale) ? responded() : report(false),
     )
   }
 

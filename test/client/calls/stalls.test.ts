@@ -269,6 +269,16 @@ t.test('L5 the upgrade gets more time if a slow node responds to the probe first
   t.equal((await itemOf((await open(0)).calls, 0)).path, '/v1/sessions')
 })
 
+t.test('calls use plain HTTP behind a proxy that holds back the upgrade and hangs up on the probe', async (t) => {
+  const { time, plain, results, send, upgrade } = await start(t)
+  void send(longPoll)
+  await upgrade(0)
+  await time.pass(1500)
+  ;(await itemOf(plain, 0)).destroy()
+  await until('the call has moved or failed', async () => plain.length + results.length > 1, 1)
+  t.same([plain.length, results], [2, []])
+})
+
 t.test('L5 long polls leave a new connection if its probe gets no response either', async (t) => {
   const { time, results, send, upgrade, dials } = await start(t)
   void Promise.all([send(longPoll), send(longPoll)])
