@@ -39,6 +39,8 @@ type Lock struct {
 	isDone     bool       // see MarkDone
 	stop       stopSignal // what the work had been told when it ended
 	outcome    outcome    // what the release reports
+
+	hasStoppedItself bool // whether the work of a run has ended its context with Release
 }
 
 // hold starts to renew a grant. The lock's context is a child of parent.
@@ -116,9 +118,13 @@ func (l *Lock) Release() error {
 	if l.grant.run == "" {
 		return l.finish(nil)
 	}
-	if loss := l.currentLoss(); loss != nil {
-		return loss
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.checkLocked(); l.loss != nil {
+		return l.loss
 	}
+	// The cause cannot tell, because the release of an enclosing lock has the same one.
+	l.hasStoppedItself = l.hasStoppedItself || l.ctx.Err() == nil
 	l.stopWork(ErrReleased)
 	return nil
 }
@@ -222,7 +228,9 @@ func (l *Lock) finish(workErr error) error {
 	l.checkLocked()
 	isFirst, loss := !l.isFinished, l.loss
 	if isFirst {
-		l.isFinished, l.stop = true, stopSignalOf(l.ctx)
+		if l.isFinished = true; !l.hasStoppedItself {
+			l.stop = stopSignalOf(l.ctx)
+		}
 		if l.grant.run != "" {
 			l.outcome = l.outcomeLocked(workErr)
 		}

@@ -21,11 +21,10 @@ type stopSignal struct {
 }
 
 func stopSignalOf(ctx context.Context) stopSignal {
-	err, cause := ctx.Err(), context.Cause(ctx)
-	if err == nil || cause == ErrReleased { //nolint:errorlint // An error that only wraps it comes from the caller.
-		return stopSignal{}
+	if err := ctx.Err(); err != nil {
+		return stopSignal{err, context.Cause(ctx)}
 	}
-	return stopSignal{err, cause}
+	return stopSignal{}
 }
 
 // isIn reports whether the work's error repeats the signal.

@@ -259,3 +259,17 @@ func TestObserveLeavesASilentStream(t *testing.T) {
 		wantEqual(t, "owners", owners, "ab")
 	})
 }
+
+func TestRunIsNotDoneIfAnEnclosingLockIsReleased(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		outer, _ := Stub{}.Lock(t.Context())
+		_, err := f.client(Config{}, "a").Once(outer.Context(), "lock", "run", func(ctx context.Context, lock *Lock) error {
+			defer func() { _ = lock.Release() }()
+			wantErr(t, outer.Release(), nil)
+			<-ctx.Done()
+			return nil
+		})
+		wantEqual(t, "outcome", f.received("release")[0].Outcome, "interrupted")
+		wantErr(t, err, ErrReleased)
+	})
+}
