@@ -78,6 +78,7 @@ type retrier struct {
 	endpoints int           // how many there are
 	tried     []*endpoint   // in this round
 	pause     time.Duration // the shortest that a response of this round asked for
+	busy      int           // how many responses of this round asked for a pause
 	rounds    int
 	wasBusy   bool // whether the last response asked for a pause
 }
@@ -137,6 +138,7 @@ func (r *retrier) delayAfter(report report) time.Duration {
 	}
 	if r.wasBusy = report.retryAfter > 0; r.wasBusy {
 		r.pause = min(cmp.Or(r.pause, report.retryAfter), report.retryAfter)
+		r.busy++
 	}
 	if r.tried = append(r.tried, report.endpoint); len(r.tried) < r.endpoints {
 		return 0
@@ -147,7 +149,11 @@ func (r *retrier) delayAfter(report report) time.Duration {
 		longest = 2 * time.Second
 	}
 	delay, pause := backoff(r.rounds, 25*time.Millisecond, longest), r.pause
-	r.tried, r.pause = nil, 0
+	if r.busy < len(r.tried) {
+		// The other endpoints have not asked for a pause, and may work again at any moment.
+		pause = min(pause, time.Second)
+	}
+	r.tried, r.pause, r.busy = nil, 0, 0
 	r.rounds++
 
 	switch {

@@ -510,3 +510,24 @@ func writeFile(t *testing.T, path, content string) string {
 	wantErr(t, os.WriteFile(path, []byte(content), 0o600), nil)
 	return path
 }
+
+func TestOneEndpointCannotPauseCallsToAnother(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, began := f.client(Config{}, "a", "b"), time.Now()
+		f.change(func(s *fakeState) {
+			s.retryAfter = "60"
+			s.fault = func(r fakeRequest) (int, object, bool) {
+				if r.node == "b" {
+					time.Sleep(time.Until(began.Add(patienceMax + time.Millisecond)))
+				}
+				return http.StatusServiceUnavailable, problem("", ""), r.node == "a"
+			}
+		})
+		for range 2 {
+			lock, err := c.TryAcquire(t.Context(), "lock")
+			wantErr(t, err, nil)
+			wantErr(t, lock.Release(), nil)
+		}
+		wantEqual(t, "whole seconds for both locks", time.Since(began).Truncate(time.Second), patienceMax+time.Second)
+	})
+}
