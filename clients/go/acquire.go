@@ -101,6 +101,7 @@ func (a *acquisition) run(ctx context.Context) (grants []*grant, err error) {
 
 	a.body.Owner = c.owner
 	for {
+		c.lag.probe() // An outdated lag could end the lock at once.
 		a.body.RequestID = rand.Text()
 		grants, err := a.request(ctx)
 		// A grant can end before the work starts, if its response is lost or late.

@@ -42,7 +42,8 @@ func (m *lagMeter) probe() {
 func (m *lagMeter) record(lag time.Duration) {
 	now := time.Now()
 	// A similar lag renews the peak, which would otherwise expire while the starvation lasts.
-	if peak := m.peak.Load(); peak == nil || lag >= peak.lag*3/4 || !now.Before(peak.expires) {
+	// A far shorter one ends it, because a single stall of the process also looks like a lag.
+	if peak := m.peak.Load(); peak == nil || lag >= peak.lag*3/4 || lag < peak.lag/8 || !now.Before(peak.expires) {
 		m.peak.Store(&lagPeak{lag, now.Add(2 * (lag + clockCheckInterval))})
 	}
 	if lag >= starvedLag && m.warnings.allow() {

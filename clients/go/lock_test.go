@@ -54,6 +54,10 @@ func TestMarginGrowsInAStarvedProcess(t *testing.T) {
 		child, cancel := context.WithCancel(lock.Context())
 		defer cancel()
 		f.fail(0, "", always)
+		// On virtual time, a real probe would find no lag. One that seems to be in progress prevents it.
+		synctest.Wait()
+		later := began.Add(time.Hour)
+		c.lag.probing.Store(&later)
 		for time.Since(began) < 7*time.Second {
 			c.lag.record(2 * time.Second)
 			time.Sleep(time.Second)
@@ -65,6 +69,7 @@ func TestMarginGrowsInAStarvedProcess(t *testing.T) {
 		log := string(f.state().log)
 		wantText(t, log, "the process is starved of CPU")
 		wantEqual(t, "blames the cluster", strings.Contains(log, "unavailable"), false)
+		c.lag.probing.Store(nil)
 		time.Sleep(5 * time.Second)
 		wantEqual(t, "lag after the starvation", c.lag.current(), 0)
 	})
@@ -312,5 +317,18 @@ func TestCloseLeavesTheLockOfStuckWorkToExpire(t *testing.T) {
 		wantEqual(t, "held", f.isHeld(), true)
 		time.Sleep(30 * time.Second)
 		wantEqual(t, "held after the TTL", f.isHeld(), false)
+	})
+}
+
+func TestPastStallDoesNotCostNewLocks(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		c.lag.record(time.Minute) // The process was stopped during a probe.
+		f.change(func(s *fakeState) {
+			s.connect = func(context.Context, string) error { time.Sleep(time.Millisecond); return nil }
+		})
+		lock := acquire(t, c)
+		wantErr(t, lock.Err(), nil)
+		wantErr(t, lock.Release(), nil)
 	})
 }
