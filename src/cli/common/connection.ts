@@ -10,7 +10,7 @@ import {
   showsLackOf,
 } from '../../client/internal.ts'
 import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
-import { parseHeaderLines } from '../../client/shared/extra-headers.ts'
+import { parseHeaderLines, resolveHeaders } from '../../client/shared/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure } from './failures.ts'
 import { withConnection } from './flags.ts'
@@ -124,7 +124,10 @@ export class Cluster implements AsyncDisposable {
 
   #connectionOptions(): Pick<ClientOptions, 'endpoints' | 'headers'> {
     const { endpoints, header } = this.flags
-    return { endpoints, headers: header && parseHeaderLines('--header', header) }
+    if (header === undefined) return { endpoints }
+    // The flag adds to the variable, which has the secret headers.
+    const secret = resolveHeaders(undefined, process.env['HOLDFAST_HEADERS'])
+    return { endpoints, headers: { ...secret, ...parseHeaderLines('--header', header) } }
   }
 }
 

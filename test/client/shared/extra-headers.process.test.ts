@@ -31,6 +31,8 @@ t.test('the CLI sends the headers of its flag or its variable, and keeps them fr
   gateway.seen.clear()
   await holdfast(t, ['status', '--header', 'X-Gateway-Key: flag', '--header', 'X-Other: 1'], env)
   t.ok(gateway.seen.has('cluster flag'))
+  await holdfast(t, ['status', '--header', 'X-Other: 2'], env)
+  t.ok(gateway.seen.has('cluster a: variable'), 'the flag adds to the variable')
   const rejected = await holdfast(t, ['status', '--header', 'Bearer secret'], env)
   t.match(rejected, { code: 112, err: /--header: must give each header as 'Name: value'/ })
   t.notMatch(rejected.err, /secret/)
