@@ -68,3 +68,16 @@ for names in "ab", [], ["a", "a"], map(str, range(65)):
   t.same(await program.rest(), ['LockLost lock_lost broken', 'TypeError', 'ValueError', 'ValueError', 'ValueError'])
   t.match(await operator.inspect('stale/a'), free)
 })
+
+t.test('a multi-lock is renewed when no thread can be started, as in Python 3.12 after the main thread', async (t) => {
+  const source = `${client}
+import threading
+def refuse(_): raise RuntimeError("can't create new thread at interpreter shutdown")
+with report(), client.lock_all(["threadless/a", "threadless/b"]) as lock:
+    threading.Thread.start = refuse
+    clock.advance(300)
+    for _ in range(1000):
+        if lock.remaining() < 300: time.sleep(0.01)
+    print(lock.remaining() > 300)`
+  t.equal(await startPython(t, source, options).line(), 'True')
+})

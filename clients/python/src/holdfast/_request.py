@@ -508,7 +508,11 @@ class MultiRequest(Request):
                 results.put(error)
 
         for one in grant["locks"]:
-            threading.Thread(target=renew, args=(one,), name=f"holdfast {one['lock']}", daemon=True).start()
+            try:
+                threading.Thread(target=renew, args=(one,), name=f"holdfast {one['lock']}", daemon=True).start()
+            except RuntimeError:
+                # The process has run out of threads, or is exiting.
+                renew(one)
         responses = []
         for _ in grant["locks"]:
             if isinstance(result := results.get(), BaseException):
