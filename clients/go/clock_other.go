@@ -28,3 +28,6 @@ func systemClock() time.Time {
 	suspensions.checkedAt = now
 	return now.Add(suspensions.total)
 }
+
+// cpuTime returns 0, because the standard library has no portable way to read it.
+func cpuTime() time.Duration { return 0 }

@@ -10,6 +10,10 @@ import (
 // starvedLag is the lag from which the process, and not the cluster, explains a delay.
 const starvedLag = 500 * time.Millisecond
 
+// throttlingMax is the most by which a CPU limit or other processes are assumed to slow
+// the process down.
+const throttlingMax = 4
+
 // A lagMeter measures how long a runnable goroutine waits for a CPU. Timers and
 // responses can be that late, which is seconds if hundreds of goroutines compute.
 // It has no mutex, because a goroutine that is preempted would hold it as long.
@@ -17,6 +21,7 @@ type lagMeter struct {
 	log      *slog.Logger
 	warnings rateLimit
 	probing  atomic.Pointer[time.Time] // when the current probe began
+	cpuThen  atomic.Int64              // the process's CPU time at that moment
 	peak     atomic.Pointer[lagPeak]
 }
 
@@ -31,12 +36,26 @@ func (m *lagMeter) probe() {
 	if !m.probing.CompareAndSwap(nil, &began) {
 		return
 	}
+	m.cpuThen.Store(int64(cpuTime()))
 	go func() {
 		// A new goroutine runs next, so it must yield to wait behind all others.
 		runtime.Gosched()
-		m.record(time.Since(began))
+		m.record(m.lagSince(began))
 		m.probing.Store(nil)
 	}()
+}
+
+// lagSince returns the lag of the current probe. A process that was stopped meanwhile used
+// no CPU time, and its pause says nothing about how late its next timers will be.
+func (m *lagMeter) lagSince(began time.Time) time.Duration {
+	lag := time.Since(began)
+	if lag < starvedLag {
+		return lag
+	}
+	if used := cpuTime(); used > 0 {
+		return min(lag, throttlingMax*(used-time.Duration(m.cpuThen.Load())))
+	}
+	return lag
 }
 
 func (m *lagMeter) record(lag time.Duration) {
@@ -56,7 +75,7 @@ func (m *lagMeter) record(lag time.Duration) {
 func (m *lagMeter) current() (lag time.Duration) {
 	now := time.Now()
 	if began := m.probing.Load(); began != nil {
-		lag = now.Sub(*began)
+		lag = m.lagSince(*began)
 	}
 	if peak := m.peak.Load(); peak != nil && now.Before(peak.expires) {
 		lag = max(lag, peak.lag)
