@@ -7,8 +7,10 @@ import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Worker } from 'node:worker_threads'
+import { ExchangeError } from '../../src/client/calls/exchange.ts'
 import { processEnvironment } from '../../src/client/environment.ts'
 import { LockClient } from '../../src/client/index.ts'
+import { ManualLeaseManager } from '../support/client/client-world.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const node = (await ProcessCluster.start(t, 1)).node('n1')
@@ -152,6 +154,24 @@ t.test('25 open clients cause one warning, and closed or reclaimed clients cause
   t.same(warnings, [])
   while (open.length < 27) open.push(await use())
   t.match(warnings, [/^25 LockClients are open.* share one client/])
+})
+
+t.test('the release of a lost lock is retried on timers that keep no process alive', async (t) => {
+  const [environment, leases] = [processEnvironment(options), new ManualLeaseManager()]
+  let isDown = false
+  const refused = new ExchangeError('refused', 'the cluster is down', { mayBeDone: false })
+  await using client = new LockClient(options, {
+    ...environment,
+    createLeaseManager: () => leases,
+    exchange: (request) => (isDown ? Promise.reject(refused) : environment.exchange(request)),
+    setBackgroundTimer: (delayMs, fire) => ((isDown = false), environment.setTimer(delayMs, fire)),
+  })
+  const lock = await client.acquire('h', { ttlMs: 600_000 })
+  isDown = true
+  leases.last.lose()
+  await t.rejects(lock.release(), { code: 'lock_lost' })
+  await until('a background timer has been set', async () => !isDown)
+  await until('the lock is free', async () => (await client.inspect('h')).holders.length === 0)
 })
 
 t.test('a client that is soon closed adds no work for the garbage collector', async (t) => {
