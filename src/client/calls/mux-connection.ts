@@ -135,9 +135,9 @@ export class MuxConnection {
     if (this.#isOpen) this.#writeCall(id, request)
   }
 
-  /** Removes and returns all calls of a connection that never opened, each with its remaining timeout. */
-  takeUnsentCalls(): readonly QueuedExchange[] {
-    return [...this.#pending.keys()].flatMap((id) => this.#takeUnsent(id) ?? [])
+  /** Removes and returns the calls of a connection that never opened, each with its remaining timeout. */
+  takeUnsentCalls(selects: (request: ExchangeRequest) => boolean = () => true): readonly QueuedExchange[] {
+    return [...this.#pending].flatMap(([id, { request }]) => (selects(request) ? (this.#takeUnsent(id) ?? []) : []))
   }
 
   /** Stops accepting calls, and closes the connection once all pending calls have ended. */

@@ -4,11 +4,12 @@
 //
 // An upgrade without a response proves no proxy, because the node or this process may only be slow, and plain HTTP would
 // then open a connection for every call (L5). The proof is that a later plain request gets a response first.
+// Only renewals use plain HTTP without that proof, if the request gets no response either: their leases cannot wait.
 //
 // One endpoint may stand for several nodes, behind a load balancer or a DNS name. A connection that stalls is therefore
 // replaced. It stays open for its pending calls, and is used again if it responds before its replacement has opened.
 import { elapsedMs, systemClock, systemTimers } from '../shared/clock.ts'
-import type { Instant, Time } from '../shared/clock.ts'
+import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { Addresses, avoidNodeOf, wasEstablished } from './connections.ts'
 import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
@@ -141,6 +142,17 @@ export class Transport {
     for (const { request, callbacks } of connection.takeUnsentCalls()) this.#send(request, callbacks)
   }
 
+  /**
+   * Moves the calls that cannot wait for a connection whose probe got no response. A plain renewal needs one slow round
+   * trip instead of two. Returns whether there were renewals, for whose successors the upgrade should stay pending.
+   */
+  #onSilent(connection: MuxConnection): boolean {
+    connection.failLongPolls(notOpened)
+    const renewals = connection.takeUnsentCalls(({ isRenewal }) => isRenewal === true)
+    for (const { request, callbacks } of renewals) this.#sendPlain(request, callbacks)
+    return renewals.length > 0
+  }
+
   /** Returns to a replaced connection, unless its replacement is open or the key has changed. */
   #onResponsive(connection: MuxConnection, key: string | null): void {
     if (this.#connection?.isOpen !== true && key === this.#key && connection.resume()) this.#switchTo(connection)
@@ -157,13 +169,15 @@ export class Transport {
     const key = this.#key
     const upgrade = this.#requestUpgrade()
     let [isOpening, isProbing] = [true, false]
+    let drainTimer: Timer | null = null
+    const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())
     const probe = (): void => {
       isProbing = true
       this.#probe(endpoint, (hasResponded) => {
         isProbing = false
         if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
-        else if (isOpening) connection.failLongPolls(notOpened)
-        if (connection !== this.#connection) connection.drain()
+        else if (isOpening && this.#onSilent(connection)) drainTimer = this.#time.setTimer(fallbackMs, drainIfReplaced)
+        if (drainTimer === null) drainIfReplaced()
       })
     }
     const stalled = (): void => this.#onStalled(connection, { upgrade, probe })
@@ -179,6 +193,7 @@ export class Transport {
       },
       closed: () => {
         openTimer.cancel()
+        drainTimer?.cancel()
         decline()
         if (this.#connection === connection) this.#connection = null
       },

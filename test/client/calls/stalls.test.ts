@@ -16,7 +16,7 @@ import { resolveOptions } from '../../../src/client/shared/options.ts'
 import { startTransports } from '../../support/client/virtual-transports.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 
-const renewal = { overdueMs: 1000, timeoutMs: 10_000 }
+const renewal = { overdueMs: 1000, timeoutMs: 10_000, isRenewal: true }
 const longPoll = { timeoutMs: 54_000, asShortPoll: () => ({ body: {}, timeoutMs: 8000 }) }
 const read = { method: 'GET' } as const
 const noLeader = { code: 'no_leader' }
@@ -278,6 +278,27 @@ t.test('calls use plain HTTP behind a proxy that holds back the upgrade and hang
   await until('the call has moved or failed', async () => plain.length + results.length > 1, 1)
   t.same([plain.length, results], [2, []])
 })
+
+t.test(
+  'a renewal uses plain HTTP if its probe gets no response either, and the next one uses the late upgrade',
+  async (t) => {
+    const { time, plain, results, send, upgrade, open, dials } = await start(t)
+    const first = send(renewal)
+    await upgrade(0)
+    await time.pass(1000)
+    await itemOf(plain, 0)
+    await time.pass(1500)
+    const response = await itemOf(plain, 1)
+    await time.pass(2500)
+    response.end('{}')
+    await first
+    const backend = await open(0)
+    const second = send(renewal)
+    await backend.respond(0)
+    await second
+    t.same([dials(), results], [3, [200, 200]])
+  },
+)
 
 t.test('L5 long polls leave a new connection if its probe gets no response either', async (t) => {
   const { time, results, send, upgrade, dials } = await start(t)
