@@ -97,7 +97,7 @@ export const corrections: readonly Correction[] = [
     changes: ['python # try_lock is tested before it is entered | output.raised: null -> "TypeError"'],
   },
   {
-    releases: ['0.6.0'],
+    releases: ['0.4.0', '0.6.0'],
     scenario: 'python',
     reason: 'An asyncio lock passed on while a thread of another task could still be doing its work.',
     changes: [
