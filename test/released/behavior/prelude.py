@@ -5,6 +5,7 @@ import holdfast
 cli = sys.argv[1:]
 
 # After SIGWINCH, which `run` forwards to every process, it reports what an earlier SIGHUP did to it and to its worker.
+# Two threads of `run` can take the signals in either order, so SIGHUP may still be on its way.
 server = """
 import json, signal, subprocess
 worker = subprocess.Popen(["sleep", "60"])
@@ -12,8 +13,9 @@ signal.signal(signal.SIGHUP, lambda *_: None)
 signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP, signal.SIGWINCH})
 print("ready", flush=True)
 signal.sigtimedwait({signal.SIGWINCH}, 60)
+reloads = signal.sigtimedwait({signal.SIGHUP}, 5) is not None
 worker.terminate()
-print(json.dumps({"reloads": signal.SIGHUP in signal.sigpending(), "keepsWorker": worker.wait() != -signal.SIGHUP}))
+print(json.dumps({"reloads": reloads, "keepsWorker": worker.wait() != -signal.SIGHUP}))
 """
 
 
