@@ -17,7 +17,7 @@ t.test('a node whose directory was deleted does not bootstrap a second cluster',
   t.equal(await node.exited(), exitCodes.damaged.code)
   node.start()
   t.equal(await node.exited(), exitCodes.damaged.code)
-  t.match(node.log, /log\/witness is damaged: .*recover from quorum loss/)
+  t.match(node.log, /found the marker .*To start over on purpose.*recover from quorum loss/)
 })
 
 t.test('an idle node stops when its files are deleted, and recovers if those were only the state', async (t) => {
