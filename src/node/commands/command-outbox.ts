@@ -18,6 +18,7 @@ import { isOutOfTime } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 import type { ValidityStamp } from './validity.ts'
 import { WorkWindow } from './work-window.ts'
+import type { Flight } from './work-window.ts'
 
 /**
  * Flow control: the most command bytes in flight on the current route. It must be far below a link's send queue limit
@@ -34,7 +35,7 @@ const identityShare = { renewalsAndReleases: 1 / 3, others: 1 / 4 }
  * The work that may exceed a full work window, so that a burst delays neither releases nor other identities. Half of one
  * reserve is for an identity that has no work in flight, and a second reserve is for releases. Renewals never wait.
  */
-const workReserve = entryCostMax
+const workReserve = entryCostMax / 2
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
@@ -71,6 +72,7 @@ interface InFlight {
 export class CommandOutbox implements Submitter {
   /** How long commands have waited for room in the windows, if they had to. */
   readonly waits = new LatencyBuckets()
+  readonly workWindow = new WorkWindow()
   /** Whether the windows held a command back when commands were last sent. */
   isFull = false
   readonly #deps: CommandOutboxDeps
@@ -86,7 +88,6 @@ export class CommandOutbox implements Submitter {
   readonly #queued = new Map<number, OutboxCommand>()
   /** Index into `#sent`. Commands before it do not need to be sent over the current route. */
   #position = 0
-  readonly #workWindow = new WorkWindow()
   readonly #inFlight: InFlight = { bytes: 0, work: 0 }
   /** The same for each actor's identity. Anonymous callers have one share, and commands without an actor have none. */
   readonly #inFlightByIdentity = new Map<string | null, InFlight>()
@@ -115,7 +116,7 @@ export class CommandOutbox implements Submitter {
    */
   nextBatch(ready: boolean, now: number): OutgoingBatch | null {
     this.#now = now
-    this.#workWindow.advance(now)
+    this.workWindow.advance(now)
     this.isFull = false
     if (this.#position === this.#sent.length && this.#unsent.length === 0) return null
     const number = this.#lastBatch + 1
@@ -296,8 +297,10 @@ export class CommandOutbox implements Submitter {
     assert(number !== null, 'a command that is sent has a number')
     command.batches = command.batches.length === 0 ? onlyBatch : [...command.batches, batch]
     command.onRoute = batch
-    command.sentAt = this.#workWindow.sent({ isAlone: this.#inFlight.bytes === 0 })
+    command.sentAt = this.#now
+    command.progressAtSend = this.workWindow.progress
     this.#countOnRoute(command, 1)
+    command.workInFlight = this.#inFlight.work
     commands.push(bytes)
     infos.push({ number, consumesSpace: consumesSpace(submission.command), cost, bytes })
   }
@@ -328,7 +331,7 @@ export class CommandOutbox implements Submitter {
     const share = priority === 'ordinary' ? identityShare.others : identityShare.renewalsAndReleases
     if (own.bytes >= (windowBytes - (all.bytes - own.bytes)) * share) return false
     const reserve = Math.max(0, workReserve - own.work) + (priority === 'release' ? workReserve : 0)
-    return priority === 'renewal' || all.work < this.#workWindow.size + reserve
+    return priority === 'renewal' || all.work < this.workWindow.size + reserve
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */
@@ -340,7 +343,7 @@ export class CommandOutbox implements Submitter {
     if (command?.number !== number) return undefined
     this.#sent.shift()
     this.#position = Math.max(0, this.#position - 1)
-    this.#workWindow.applied(command)
+    this.workWindow.commandApplied(command)
     this.#leaveRoute(command)
     return command
   }
@@ -390,7 +393,7 @@ const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 
 /** The state of one command in the outbox, from its submission to its result. */
-export class OutboxCommand implements CommandHandle {
+export class OutboxCommand implements CommandHandle, Flight {
   readonly submission: Submission
   readonly cost: number
   readonly priority: Priority
@@ -398,6 +401,8 @@ export class OutboxCommand implements CommandHandle {
   /** When the windows first held it back, or null if they never did. */
   heldSince: number | null = null
   sentAt = 0
+  workInFlight = 0
+  progressAtSend = 0
   /** Empty until the command is numbered, and once it is queued. */
   bytes: Uint8Array = noBytes
   /** The batches containing this command that have not been rejected. The array is replaced, never mutated. */

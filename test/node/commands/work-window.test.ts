@@ -16,12 +16,17 @@ function flooded(command: Command = multiLock): OutboxHarness {
   return harness
 }
 
-/** Returns the work that is sent after each round trip, in which everything that was sent is applied. */
-function sendRounds(harness: OutboxHarness, roundTripsMs: readonly number[]): number[] {
+/**
+ * Returns the work that is sent in each round trip, in which everything that was sent is applied. `nodes` send as much as
+ * this one, and applying a unit of work takes `unitMs`.
+ */
+function sendRounds(harness: OutboxHarness, roundTripsMs: readonly number[], { nodes = 1, unitMs = 0 } = {}): number[] {
   return roundTripsMs.map((ms) => {
     const sent = harness.send()
+    const work = nodes * 50 * sent.length
     harness.now += ms
     for (const number of sent) harness.apply(number)
+    harness.commands.workWindow.entriesApplied({ work, tookMs: work * unitMs })
     return 50 * sent.length
   })
 }
@@ -35,7 +40,7 @@ t.test('L5 a full window holds back ordinary commands, but neither a renewal nor
   const harness = flooded()
   const handles = [acquire, renewal, release].map((command) => harness.submit(command))
   harness.send()
-  t.same([handles.map(({ number }) => number), harness.commands.isFull], [[null, 41, 42], true])
+  t.same([handles.map(({ number }) => number), harness.commands.isFull], [[null, 21, 22], true])
 })
 
 t.test('L5 a burst of releases is bounded too, and no later command but a renewal overtakes it', async (t) => {
@@ -44,7 +49,7 @@ t.test('L5 a burst of releases is bounded too, and no later command but a renewa
   harness.send()
   t.same(
     handles.map(({ number }) => number),
-    [null, 61],
+    [null, 31],
   )
 })
 
@@ -58,37 +63,35 @@ t.test("L5 another identity has a reserve beside one identity's burst, but a log
   const harness = flooded({ ...multiLock, ...as('ann') })
   const barrier = harness.submit({ kind: 'withdraw', attempts: [] })
   for (let count = 0; count < 100; count++) harness.submit({ ...multiLock, ...as('bob') })
-  t.same([harness.send().length, barrier.number], [40 + 10, null])
+  t.same([harness.send().length, barrier.number], [20 + 5, null])
 })
 
-t.test('L5 the window grows to its maximum while commands do not queue, however slow a commit is', async (t) => {
-  for (const roundTripMs of [1, 2000]) {
-    const sent = sendRounds(flooded(), Array<number>(7).fill(roundTripMs))
-    t.same([sent[0], sent[1], sent[6]], [2000, 4000, 12_000])
-  }
+t.test('L5 the window grows to a full queue, however slow a commit is', async (t) => {
+  for (const ms of [1, 2000]) t.same(sendRounds(flooded(), [ms, ms, ms, ms]), [1000, 4000, 12_000, 12_000])
 })
 
-t.test('L5 the window stops growing once commands queue for longer than a round trip and 50 ms', async (t) => {
-  for (const roundTripMs of [0, 100]) {
-    const harness = new OutboxHarness()
-    harness.submit(multiLock)
-    sendRounds(harness, [roundTripMs])
-    for (let count = 0; count < 2000; count++) harness.submit(multiLock)
-    // The cluster applies ten units per millisecond.
-    const inFlight = harness.send()
-    for (harness.now += roundTripMs; harness.now < 5000; harness.now += 5) {
-      harness.apply(inFlight.shift() ?? 0)
-      inFlight.push(...harness.send())
-    }
-    t.equal(50 * inFlight.length, 2000 + 10 * (roundTripMs + 50) + 50)
-  }
+t.test('L5 the nodes share the queue', async (t) => {
+  t.same(sendRounds(flooded(), [100, 100, 100], { nodes: 5 }), [1000, 2400, 2400])
+})
+
+t.test('L5 a slow CPU gets a shorter queue, but the window never closes', async (t) => {
+  t.same(sendRounds(flooded(), [100, 100, 100, 100], { unitMs: 0.04 }), [1000, 4000, 5000, 5000])
+  t.same(sendRounds(flooded(), [100, 100], { unitMs: 1 }), [1000, 1000])
+})
+
+t.test('L5 a window that has grown is small again after a pause', async (t) => {
+  const harness = new OutboxHarness()
+  for (let count = 0; count < 100; count++) harness.submit(multiLock)
+  sendRounds(harness, [100, 100, 101])
+  for (let count = 0; count < 100; count++) harness.submit(multiLock)
+  t.same(sendRounds(harness, [0]), [1000])
 })
 
 t.test('the metric counts each command that waited for room, whether it was sent or canceled', async (t) => {
   const harness = new OutboxHarness()
-  const handles = Array.from({ length: 42 }, () => harness.submit(multiLock))
+  const handles = Array.from({ length: 22 }, () => harness.submit(multiLock))
   sendRounds(harness, [250])
-  handles[41]?.tryCancel()
+  handles[21]?.tryCancel()
   harness.send()
   const { waits, isFull } = harness.commands
   t.same([waits.counts.reduce((a, b) => a + b), waits.sumS, isFull], [2, 0.25, false])

@@ -35,6 +35,18 @@ t.test('L5 a holder keeps its leases while all nodes of three regions have a bac
   t.same(Object.keys(counts), ['ok', 'overloaded'])
 })
 
+t.test('L5 a holder keeps its leases while all nodes have a backlog, and one of them rejects thousands', async (t) => {
+  const burst = { operation: 'breakLock', ttlMs: 60_000 }
+  const counts = await runScenario({
+    ...{ ...lan, nodes: 3, unitMs: 0.04 },
+    bursts: (ids) => [
+      { ...burst, calls: 333, nodes: ids, afterMs: 359, locks: 100 },
+      { ...burst, calls: 10_000, nodes: ids.slice(2), afterMs: 454, locks: 1 },
+    ],
+  })
+  t.same(Object.keys(counts), ['ok', 'overloaded'])
+})
+
 t.test('L5 the leader stays while it starts 15,000 calls that arrive together', async (t) => {
   const bursts = [
     { operation: 'checkToken', calls: 7500 },
