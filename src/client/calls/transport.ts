@@ -3,7 +3,8 @@
 // call uses plain HTTP and the upgrade is retried periodically.
 //
 // An upgrade without a response proves no proxy, because the node or this process may only be slow, and plain HTTP would
-// then open a connection for every call (L5). The proof is that a later plain request gets a response first.
+// then open a connection for every call (L5). The proof is that a later plain request gets a response, and that a second
+// upgrade, which reuses the connection of that request, gets none. A load balancer may have picked a hung node at first.
 // Only renewals use plain HTTP without that proof, if the request gets no response either: their leases cannot wait.
 //
 // One endpoint may stand for several nodes, behind a load balancer or a DNS name. A connection that stalls is therefore
@@ -34,8 +35,10 @@ const fallbackMs = 10_000
  * Behind a load balancer, the probe could reach another node.
  */
 const stallMs = 10_000
-/** A probe that takes longer may have met a slow node or a busy client, so the upgrade then gets this much more time. */
-const promptProbeMs = 50
+/** After the response to a probe, the upgrades get as much time as the probe took, and this much more. */
+const probeGraceMs = 50
+/** Any response will do. The path is within the API, because a proxy may treat other paths differently from calls. */
+const probePath = '/v1/access'
 
 /** Sends exchanges to one endpoint, over the multiplexed connection or plain HTTP. */
 export class Transport {
@@ -117,26 +120,27 @@ export class Transport {
     probe()
   }
 
-  /** Reports whether the endpoint responds to plain HTTP. */
-  #probe(endpoint: string, report: (hasResponded: boolean) => void): void {
+  /** Reports whether the endpoint responds to plain HTTP. Calls `retryUpgrade` as soon as it has. */
+  #probe(endpoint: string, retryUpgrade: () => void, report: (hasResponded: boolean) => void): void {
     const { clock } = this.#time
     const from = clock.now()
-    const responded = (): void => {
-      if (elapsedMs({ from, to: clock.now() }) < promptProbeMs) report(true)
-      else this.#time.setTimer(promptProbeMs, () => report(true))
-    }
-    exchangeOverHttp({ endpoint, method: 'GET', path: '/healthz', timeoutMs: openMs }, this.#address, this.#time).then(
-      responded,
-      // A proxy may serve its own page at this path, or hang up. A slow node does neither.
-      ({ kind, wasStale }: ExchangeError) =>
-        kind === 'bad_answer' || (kind === 'lost' && !wasStale) ? responded() : report(false),
+    exchangeOverHttp({ endpoint, method: 'GET', path: probePath, timeoutMs: openMs }, this.#address, this.#time).then(
+      () => {
+        retryUpgrade()
+        this.#time.setTimer(elapsedMs({ from, to: clock.now() }) + probeGraceMs, () => report(true))
+      },
+      // A proxy may respond with its own page, or hang up. A slow node does neither.
+      ({ kind, wasStale }: ExchangeError) => report(kind === 'bad_answer' || (kind === 'lost' && !wasStale)),
     )
   }
 
   /** Moves the calls of a connection that has not opened, although a later request got a response. */
   #onOvertaken(connection: MuxConnection, key: string | null): void {
     // If a replacement has opened, a load balancer had picked a slow node. Otherwise a proxy blocks the upgrade.
-    if (this.#connection?.isOpen !== true) this.#fellBackAt = this.#time.clock.now()
+    if (this.#connection?.isOpen !== true) {
+      this.#fellBackAt = this.#time.clock.now()
+      this.#connection?.retire()
+    }
     // The upgrade stays pending, so that calls return to it if it opens after all.
     if (key === this.#key) this.#connection ??= connection
     for (const { request, callbacks } of connection.takeUnsentCalls()) this.#send(request, callbacks)
@@ -173,7 +177,8 @@ export class Transport {
     const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())
     const probe = (): void => {
       isProbing = true
-      this.#probe(endpoint, (hasResponded) => {
+      const retryUpgrade = (): void => void (isOpening && (this.#connection ??= this.#open(endpoint)))
+      this.#probe(endpoint, retryUpgrade, (hasResponded) => {
         isProbing = false
         if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
         else if (isOpening && this.#onSilent(connection)) drainTimer = this.#time.setTimer(fallbackMs, drainIfReplaced)

@@ -236,9 +236,25 @@ t.test('over plain HTTP, a long poll is shortened', async (t) => {
   await upgrade(0)
   await time.pass(1500)
   ;(await itemOf(plain, 0)).end('{}')
+  await upgrade(1)
+  await time.pass(50)
   await itemOf(plain, 1)
   await time.pass(8000)
   t.same(results, ['no response within 8000 ms'])
+})
+
+t.test('L5 if a load balancer picks a hung node, calls move to the node that has responded to the probe', async (t) => {
+  const { time, plain, send, upgrade, open, dials } = await start(t)
+  for (let count = 0; count < 100; count++) void send(longPoll)
+  await upgrade(0)
+  await time.pass(1500)
+  const probe = await itemOf(plain, 0)
+  t.match(probe.req.url, /^\/v1\//, 'a proxy may forward only the API')
+  probe.end('{}')
+  const healthy = await open(1)
+  await time.pass(50)
+  await itemOf(healthy.calls, 99)
+  t.same([dials(), plain.length], [2, 1])
 })
 
 for (const [kind, call] of Object.entries({ 'long polls': longPoll, 'short calls': {}, renewals: renewal })) {
@@ -319,8 +335,13 @@ t.test(
     void send({})
     const replacement = await open(1)
     ;(await itemOf(plain, 0)).end('{}')
+    // This response follows that of the probe.
+    const later = send(read)
+    ;(await itemOf(plain, 1)).end('{}')
+    await later
+    await time.pass(50)
     await itemOf(replacement.calls, 1)
-    t.equal(plain.length, 1)
+    t.equal(plain.length, 2)
   },
 )
 

@@ -47,6 +47,13 @@ function node(onCall: (socket: Socket, id: number, line: string) => void): Respo
 const say = (socket: Socket, id: number, rest = '"status":200,"body":{}'): void =>
   void socket.write(`{"id":${id},${rest}}\n`)
 
+/** Lets the first upgrade time out, and then the second one, which follows the response to the probe. */
+async function giveUpUpgrades({ time }: ReturnType<typeof start>, upgrades: () => number): Promise<void> {
+  await time.pass(openMs)
+  await until('the second upgrade has arrived', async () => upgrades() > 1)
+  await time.pass(50)
+}
+
 t.test('calls share one connection, and their responses may arrive in any order', async (t) => {
   const waiting: number[] = []
   const server = await startHostileServer(
@@ -115,14 +122,11 @@ t.test('if the upgrade fails, calls fall back to plain HTTP', async (t) => {
     const exchange = start(t)
     const calls = [exchange(server.url), exchange(server.url)]
     await until('the upgrade has arrived', async () => server.requests.length > 0)
-    if (what in silentWays) await exchange.time.pass(openMs)
+    const upgrades = (): number => server.requests.filter((text) => text.startsWith('GET /v1/calls')).length
+    if (what in silentWays) await giveUpUpgrades(exchange, upgrades)
     for (const call of calls) t.match(await call, { body: { n: 1 } }, what)
     await exchange(server.url)
-    t.equal(
-      server.requests.filter((text) => text.startsWith('GET /v1/calls')).length,
-      1,
-      'it is not tried for every call',
-    )
+    t.equal(upgrades(), what in silentWays ? 2 : 1, 'it is not tried for every call')
     t.equal(server.requests.filter((text) => text.startsWith('POST /v1/sessions')).length, 3)
   }
 })
@@ -136,7 +140,7 @@ t.test('calls return to the multiplexed connection as soon as a slow node has op
   const exchange = start(t)
   const first = exchange(server.url)
   await until('the upgrade has arrived', async () => upgrades.length > 0)
-  await exchange.time.pass(openMs)
+  await giveUpUpgrades(exchange, () => upgrades.length)
   t.match(await first, { body: { via: 'http' } }, 'the call does not wait for the upgrade')
 
   const socket = upgrades[0] ?? assert.fail()
@@ -159,12 +163,12 @@ t.test('an upgrade without a response is replaced by a new one after ten seconds
   const exchange = start(t)
   const first = exchange(server.url)
   await until('the upgrade has arrived', async () => upgrades.length > 0)
-  await exchange.time.pass(openMs)
+  await giveUpUpgrades(exchange, () => upgrades.length)
   await first
   await exchange.time.pass(10_000)
   await Promise.all([exchange(server.url), exchange(server.url)])
-  await until('the first upgrade is closed', async () => upgrades[0]?.closed === true && upgrades.length > 1)
-  t.equal(upgrades.length, 2)
+  await until('the first upgrade is closed', async () => upgrades[0]?.closed === true && upgrades.length > 2)
+  t.equal(upgrades.length, 3)
 })
 
 t.test('an upgrade without a response does not keep the process alive', async (t) => {
@@ -190,6 +194,8 @@ t.test('a call with a short timeout falls back in time if the connection does no
   const call = exchange(server.url, { timeoutMs: 1000 })
   await until('the upgrade has arrived', async () => server.requests.length > 0)
   await exchange.time.pass(500)
+  await until('the second upgrade has arrived', async () => server.requests.length > 2)
+  await exchange.time.pass(50)
   t.match(await call, { body: { n: 1 } })
 })
 
