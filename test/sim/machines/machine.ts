@@ -69,6 +69,7 @@ export class Machine {
   /** A write failure was injected, so the process is allowed to exit because of it. */
   mayFailToWrite = false
   #isFull = false
+  snapshotsInstalled = 0
   /** Free disk space. 0 counts as low. */
   freeBytes = 1e9
   /** The machine's free memory, and the amount available to the lock table. */

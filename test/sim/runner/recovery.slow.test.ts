@@ -49,6 +49,25 @@ t.test('30 a lock that is not granted is detected', async (t) => {
   t.throws(() => script.advance(60_000), new RegExp(`^30: lock 0 is not granted through ${a.id}`))
 })
 
+t.test('30 an unknown outcome is detected, unless the node has installed a snapshot during the call', async (t) => {
+  const run = (installs: number) => () => {
+    const { script, a } = fixture()
+    const { frontend } = script.world
+    const call = frontend.call.bind(frontend)
+    const loseOutcome: typeof call = (node, request, options) => {
+      if (request.operation !== 'releaseLock') return call(node, request, options)
+      frontend.call = call
+      a.snapshotsInstalled += installs
+      return call(node, request, { reply: () => options?.reply?.({ kind: 'unknown' }) })
+    }
+    frontend.call = loseOutcome
+    probe(script.world, [a.id], () => {})
+    script.advance(60_000)
+  }
+  t.throws(run(0), /^30: lock 0 is not released/)
+  t.doesNotThrow(run(1))
+})
+
 t.test('31 a call that never gets a response is detected', async (t) => {
   const { script } = fixture()
   Object.assign(script.world.frontend, { call: () => ({ hangUp: () => {} }) })

@@ -78,7 +78,7 @@ function checkNoOrphanedGrants(world: World): void {
 /**
  * Acquires and releases every lock through each of `nodes`, then calls `finished` (C30, C31). Sometimes the node's
  * links to the leader are reset during a call. The node must then resend its commands, and no outcome may be unknown
- * (H20).
+ * (H20), unless a snapshot has skipped the command (H19).
  */
 export function probe(world: World, nodes: readonly NodeId[], finished: () => void): void {
   start(takeAll(world, nodes), finished)
@@ -95,10 +95,25 @@ function* takeOne(world: World, node: NodeId, lock: LockName): Task {
   assert(granted.kind === 'ok', () => `30: ${lock} is not granted through ${node}`)
   const { token } = granted.body
   const released = yield* call(world, node, { operation: 'releaseLock', params: { lock }, body: { token } })
-  assert(released.kind === 'ok', () => `30: ${lock} is not released through ${node}`)
+  const isReleased = released.kind === 'ok' || (released.isRetry && released.kind === 'rejected')
+  assert(isReleased, () => `30: ${lock} is not released through ${node}`)
 }
 
 function* call<Name extends OperationName>(
+  world: World,
+  node: NodeId,
+  request: ApiRequest<Name>,
+): Task<ApiResponse<Name> & { readonly isRetry: boolean }> {
+  const machine = world.machine(node)
+  for (let isRetry = false; ; isRetry = true) {
+    const { snapshotsInstalled } = machine
+    const response = yield* callOnce(world, node, request)
+    if (response.kind !== 'unknown' || machine.snapshotsInstalled === snapshotsInstalled)
+      return { ...response, isRetry }
+  }
+}
+
+function* callOnce<Name extends OperationName>(
   world: World,
   node: NodeId,
   request: ApiRequest<Name>,

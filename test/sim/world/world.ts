@@ -400,7 +400,10 @@ export class World {
     this.onReport(report)
     if (message.includes('is already a member with a different disk')) this.operator.waitsWithNewDisk(machine)
     this.rareEvents.reported(report, machine.node?.replica?.pendingCommands ?? 0)
-    if (message === 'installed a snapshot') this.lockChecks.responses.hasInstalledSnapshot = true
+    if (message === 'installed a snapshot') {
+      this.lockChecks.responses.hasInstalledSnapshot = true
+      machine.snapshotsInstalled++
+    }
     if (/^(receiving|installed) a snapshot/.test(message)) this.onSnapshot(machine)
     this.note(`${machine.id} ${message} ${details === undefined ? '' : JSON.stringify(details)}`)
   }
