@@ -65,6 +65,8 @@ export interface ConnectionEvents {
 }
 
 export class MuxConnection {
+  /** Whether a call has spent half of its timeout waiting for the connection to open. */
+  hasLateCalls = false
   readonly #time: Time
   readonly #events: ConnectionEvents
   readonly #heartbeat: Heartbeat
@@ -199,6 +201,7 @@ export class MuxConnection {
   #onHalfTime(id: number): void {
     const call = this.#pending.get(id)
     if (call === undefined) return
+    this.hasLateCalls ||= !this.#isOpen
     if (this.#isOpen || this.#events.late()) {
       call.timer = this.#startTimeout(id, { leftMs: this.#leftMs(call), timeoutMs: call.request.timeoutMs })
       return

@@ -35,7 +35,7 @@ const fallbackMs = 10_000
  * Behind a load balancer, the probe could reach another node.
  */
 const stallMs = 10_000
-/** After the response to a probe, the upgrades get as much time as the probe took, and this much more. */
+/** After the response to a probe, the upgrades get this much time, and as much as the probe took if no call is in a hurry. */
 const probeGraceMs = 50
 /** Any response will do. The path is within the API, because a proxy may treat other paths differently from calls. */
 const probePath = '/v1/access'
@@ -120,15 +120,12 @@ export class Transport {
     probe()
   }
 
-  /** Reports whether the endpoint responds to plain HTTP. Calls `retryUpgrade` as soon as it has. */
-  #probe(endpoint: string, retryUpgrade: () => void, report: (hasResponded: boolean) => void): void {
+  /** Reports whether the endpoint responds to plain HTTP. If it does, `retryUpgrade` returns how long to delay the report. */
+  #probe(endpoint: string, retryUpgrade: (tookMs: number) => number, report: (hasResponded: boolean) => void): void {
     const { clock } = this.#time
     const from = clock.now()
     exchangeOverHttp({ endpoint, method: 'GET', path: probePath, timeoutMs: openMs }, this.#address, this.#time).then(
-      () => {
-        retryUpgrade()
-        this.#time.setTimer(elapsedMs({ from, to: clock.now() }) + probeGraceMs, () => report(true))
-      },
+      () => this.#time.setTimer(retryUpgrade(elapsedMs({ from, to: clock.now() })), () => report(true)),
       // A proxy may respond with its own page, or hang up. A slow node does neither.
       ({ kind, wasStale }: ExchangeError) => report(kind === 'bad_answer' || (kind === 'lost' && !wasStale)),
     )
@@ -175,9 +172,12 @@ export class Transport {
     let [isOpening, isProbing] = [true, false]
     let drainTimer: Timer | null = null
     const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())
+    const retryUpgrade = (probeMs: number): number => {
+      if (isOpening) this.#connection ??= this.#open(endpoint)
+      return probeGraceMs + (connection.hasLateCalls ? 0 : probeMs)
+    }
     const probe = (): void => {
       isProbing = true
-      const retryUpgrade = (): void => void (isOpening && (this.#connection ??= this.#open(endpoint)))
       this.#probe(endpoint, retryUpgrade, (hasResponded) => {
         isProbing = false
         if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
