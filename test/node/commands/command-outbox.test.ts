@@ -171,7 +171,8 @@ t.test('after an overload, the next batch waits if it would only be rejected aga
 })
 
 /** About 4 KiB, so a thousand of them fill the window of 4 MiB. */
-const large: Command = { ...acquire, metadata: 'm'.repeat(4096) }
+/** These fill the window of bytes before the window of work. */
+const large: Command = { ...acquire, metadata: 'm'.repeat(4096), owner: 'o'.repeat(128) }
 const windowBytes = 4 * 1024 * 1024
 
 t.test('commands without a result are limited by a window, and the rest follows as results arrive', async (t) => {
