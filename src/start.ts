@@ -151,6 +151,7 @@ async function assemble(): Promise<Process> {
   const { state, resetState } = await openResettableState(config, log)
   // Another thread now reads a large checkpoint. The slowest modules are loaded only here, so that the two overlap.
   const { Service } = await import('./service/service.ts')
+  const { CronThread } = await import('./service/workers/cron-thread.ts')
   const { accessFile, audit } = await openAccess(config, log, isUpgrading)
   const wire = await createTcpWire({
     listen: await peerListenAddress(config, log),
@@ -175,7 +176,7 @@ async function assemble(): Promise<Process> {
   const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
   const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
   const { replicatesIdentities, failsClosed, requiresKeyTtl } = config
-  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, clientsMax }
+  const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, clientsMax, cron: new CronThread({ log }) }
   const service: Service = new Service(node, { ...settings, log, access: accessFile?.access, audit, loop: processLoop })
   service.metrics.addProcess()
   service.metrics.addTlsPorts(tlsPorts)

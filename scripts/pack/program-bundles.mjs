@@ -103,7 +103,11 @@ function restoreClassNames(text) {
 }
 
 function bundleNode() {
-  const entryPoints = { start: 'src/start.ts', 'preload-worker': 'src/storage/preload-worker.ts' }
+  const entryPoints = {
+    start: 'src/start.ts',
+    'preload-worker': 'src/storage/preload-worker.ts',
+    'cron-worker': 'src/service/workers/cron-worker.ts',
+  }
   const options = { entryPoints, sourcemap: true, sourcesContent: false }
   return bundleProgram('build/bundled/node', options, leaveOutPackages)
 }

@@ -91,12 +91,14 @@ export const routes: readonly Route[] = [
     ['POST /v1/jobs/:lock/retry', operations.retryRun],
     ['POST /v1/jobs/:lock/run-now', operations.runNow],
     ['POST /v1/jobs/:lock/schedule', operations.announceSchedule],
+    ['POST /v1/jobs/:lock/next', operations.nextRun],
     ['POST /v1/locks/:lock/confirm', operations.confirmRun],
   ]),
   ...tagged('partitions', [
     ['GET /v1/partitions', operations.listGroups],
     ['GET /v1/partitions/:group', operations.readGroup],
     ['DELETE /v1/partitions/:group', operations.retireGroup],
+    ['POST /v1/partitions/:group/heartbeat', operations.heartbeat, { bodyBytesMax: limits.renewalBodyBytesMax }],
   ]),
   ...tagged('pauses', [
     ['POST /v1/pauses', operations.pause],

@@ -26,8 +26,8 @@ import { CommandCall } from './command-call.ts'
 import { clusterVersion, justBootstrapped, whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
 import { InvalidRequest, NotReady, ProblemError, shorten } from './core/rejections.ts'
-import { RawBody } from './core/responder.ts'
-import type { Input, Responder } from './core/responder.ts'
+import { ok, RawBody } from './core/responder.ts'
+import type { Input, Responder, Result } from './core/responder.ts'
 import { timelessLoop, TimeSlice } from './core/time-slice.ts'
 import type { EventLoop } from './core/time-slice.ts'
 import { validate } from './core/validation.ts'
@@ -49,11 +49,15 @@ import type {
   Backend,
   Call,
   CommandOperation,
+  CompositeOperation,
   Done,
   Operation,
   ReadOperation,
   VersionGate,
 } from './operations/operation.ts'
+import { GroupCache } from './workers/group-cache.ts'
+import { inlineEvaluator } from './workers/next-run.ts'
+import type { CronEvaluator } from './workers/next-run.ts'
 
 /** Short enough for a revocation to end open calls within a second. */
 const identitiesCheckMs = 250
@@ -75,6 +79,8 @@ export interface ServiceOptions {
   readonly after?: After
   /** Default: calls take no time, so all of them start at once. */
   readonly loop?: EventLoop | undefined
+  /** Default: cron expressions take no time either, so they need no thread. */
+  readonly cron?: CronEvaluator
   /** Default: the clock of the machine. */
   readonly wallClock?: () => number
   /** The source of new access keys. Default: the secure generator of the operating system. */
@@ -96,10 +102,13 @@ export class Service implements Backend {
   readonly reads: Reads
   /** A transport asks it before it starts a call. */
   readonly slice: TimeSlice
+  readonly after: After
+  readonly cron: CronEvaluator
+  readonly groups = new GroupCache()
+  readonly planningSessions = new Set<string>()
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
   readonly #keys: KeyContext
-  readonly #after: After
   #isClosed = false
 
   constructor(node: ServedNode, options: ServiceOptions) {
@@ -107,13 +116,14 @@ export class Service implements Backend {
     this.node = node
     this.log = log
     this.wallClock = wallClock
-    this.#after = after ?? afterRealTime
+    this.after = after ?? afterRealTime
+    this.cron = options.cron ?? inlineEvaluator
     this.randomBytes = options.randomBytes
     this.reads = new Reads(node, (user, resource) => this.quotas.check(user, resource))
     const mode = access?.mode ?? (options.failsClosed === true ? 'unset' : 'open')
     const enforcement = new Enforcement(mode, { node, reads: this.reads, log })
     this.authorizer = new Authorizer(node, { reads: this.reads, access: access ?? null, enforcement, audit, wallClock })
-    this.identityEditor = new IdentityEditor(this.authorizer, { reads: this.reads, now: wallClock, after: this.#after })
+    this.identityEditor = new IdentityEditor(this.authorizer, { reads: this.reads, now: wallClock, after: this.after })
     this.reauthorizer = mode === 'require' || mode === 'unset' ? new Reauthorizer(this.authorizer, after) : null
     this.quotas = new Quotas(this.authorizer, this.reads, log, clientsMax ?? Infinity)
     this.connections = new Connections(this.authorizer, this.quotas)
@@ -163,12 +173,13 @@ export class Service implements Backend {
           return this.#afterBarrier(operation, auth, responder, () => this.run(operation, caller, input, responder))
         // Commands and views fail at once without the data, so that their clients try another node.
         if ('run' in operation && this.authorizer.needsLoadedData(operation))
-          return this.#after(loadingCheckMs, () => {
+          return this.after(loadingCheckMs, () => {
             if (responder.isOpen && !this.#isClosed) this.run(operation, caller, input, responder)
           })
         const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
         if ('command' in operation) this.#command(operation, call, responder)
         else if ('view' in operation) this.#read(operation, call, responder)
+        else if ('compose' in operation) this.#compose(operation, call, responder)
         else administer(operation, call, responder)
       })
     } catch (error) {
@@ -223,6 +234,7 @@ export class Service implements Backend {
     this.#isClosed = true
     this.reauthorizer?.close()
     this.limits.close()
+    this.cron.close()
     this.authorizer.audit.flush()
   }
 
@@ -237,7 +249,7 @@ export class Service implements Backend {
 
   #followIdentities(options: ServiceOptions, outages: IssuerOutages): void {
     const { replicatesIdentities = false } = options
-    this.#after(identitiesCheckMs, () => {
+    this.after(identitiesCheckMs, () => {
       if (this.#isClosed) return
       this.authorizer.identities?.check()
       outages.check()
@@ -280,6 +292,28 @@ export class Service implements Backend {
       isLong,
       view: operation.view(call, responder),
     })
+  }
+
+  #compose(operation: CompositeOperation, call: Call, responder: Responder): void {
+    for (const gate of operation.versions) this.#checkVersion(gate)
+    const meter = this.metrics.meter(operation.metric)
+    const startedAt = performance.now()
+    const respond = (result: Result): void => {
+      if (!responder.isOpen) return
+      responder.respond(result, null)
+      meter.count('problem' in result ? result.problem.code : 'ok', performance.now() - startedAt)
+    }
+    const reject = (error: unknown): void => {
+      if (!(error instanceof ProblemError)) throw error
+      respond({ problem: error.problem })
+    }
+    operation
+      .compose(call, responder)
+      .then((body) => respond(ok(body)), reject)
+      .catch((error: unknown) => {
+        meter.count('internal')
+        responder.fail(error)
+      })
   }
 
   /** Tokens and session ids are unique only within a cluster, so a call for another one could hit an unrelated holder. */

@@ -3,7 +3,7 @@ import { cpSync } from 'node:fs'
 import { join } from 'node:path'
 import { compiled } from '../support/compiled.ts'
 
-/** The files outside src/client that the client imports. */
+/** The files outside src/client and src/scheduling that the client imports. */
 export const clientDependencies = [
   'base/dns-lookup.js',
   'base/unique-id.js',
@@ -19,6 +19,6 @@ export const clientDependencies = [
 ]
 
 export function copyClient(directory: string) {
-  for (const part of ['client', ...clientDependencies])
+  for (const part of ['client', 'scheduling', ...clientDependencies])
     cpSync(compiled(`src/${part}`), join(directory, part), { recursive: true })
 }

@@ -15,7 +15,7 @@ t.test('the client imports no package but croner, and no code of the server', as
     ...{ write: false, allowOverwrite: true, metafile: true },
   })
   const modules = Object.keys(metafile.inputs)
-  t.same(modules.filter((file) => !file.startsWith('client/')).sort(), clientDependencies.toSorted())
+  t.same(modules.filter((file) => !/^(client|scheduling)\//.test(file)).sort(), clientDependencies.toSorted())
   const external = Object.values(metafile.inputs).flatMap(({ imports }) => imports.filter((one) => one.external))
   t.same(
     external.map(({ path }) => path).filter((path) => !isBuiltin(path)),

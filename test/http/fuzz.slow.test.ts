@@ -92,6 +92,7 @@ function fieldValues(created: Created): FieldValues {
     token: recent(created.tokens),
     ...{ waitMs, pollMs: waitMs, id: member, to: member },
     address: fc.constant('n9.invalid:7200'),
+    cron: fc.constantFrom('@daily', '*/5 * * * *', 'a'),
     cursor: fc.constantFrom('bDph', 'czox', 'cjox', 'x'),
   }
 }

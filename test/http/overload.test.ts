@@ -42,7 +42,7 @@ const post = (path: string, body = '{}'): string =>
 t.test('L5 renewals and probes are the urgent operations', async (t) => {
   t.same(
     routes.filter(({ operation }) => operation.isUrgent).map(({ path }) => path),
-    routes.map(({ path }) => path).filter((path) => /\/(?:renew|healthz|readyz)$/.test(path)),
+    routes.map(({ path }) => path).filter((path) => /\/(?:renew|heartbeat|healthz|readyz)$/.test(path)),
   )
 })
 

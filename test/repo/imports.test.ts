@@ -10,6 +10,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   lockfsm: {},
   tls: {},
   access: {},
+  scheduling: {},
   codec: { types: ['raft', 'lockfsm'] },
   storage: { values: ['codec'], types: ['raft', 'lockfsm'] },
   node: {
@@ -19,7 +20,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     ],
     types: ['storage/bootstrap-store.ts'],
   },
-  api: { values: ['lockfsm/views'] },
+  api: { values: ['lockfsm/views', 'scheduling/jobs/cursor.ts'] },
   telemetry: {
     values: ['lockfsm/views', 'lockfsm/state/usage.ts', 'node/host/latency.ts'],
     types: ['lockfsm', 'node', 'api', 'tls', 'server/flags.ts'],
@@ -28,6 +29,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: [
       'api',
       'access',
+      'scheduling',
       'telemetry',
       'node',
       ...['views', 'state/version.ts', 'state/usage.ts', 'rules/commands.ts', 'collections/fifo.ts'].map(
@@ -51,7 +53,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
     values: ['server', 'http', 'service', 'telemetry', 'node', 'storage', 'codec', 'lockfsm', 'raft', 'tls', 'access'],
     types: ['redis/server.ts'],
   },
-  client: { values: ['tls/certificate-errors.ts'], types: ['api'] },
+  client: { values: ['scheduling', 'tls/certificate-errors.ts'], types: ['api'] },
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
     values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts'],
@@ -80,13 +82,13 @@ const layers: Record<string, string[]> = {
     'health',
     'operators',
   ],
-  'src/service': ['core', 'auth', 'limits', 'operations'],
+  'src/service': ['core', 'auth', 'limits', 'workers', 'operations'],
   'src/redis': ['protocol', 'scripts', 'commands'],
   'src/client': ['shared', 'calls', 'renewal', 'locks', 'jobs', 'watching', 'partitions'],
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
-    ...['calls', 'redis', 'liveness', 'overload', 'histories', 'properties'],
+    ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties'],
   ],
 }
 

@@ -1,11 +1,10 @@
 // Follows the recent runs of a job for its scheduler. The cluster lists runs in the order of their last change, so a
 // short page is enough whenever it reaches back to a record that was already known.
+import { historyRunsMax } from '../../scheduling/jobs/history.ts'
+import type { History } from '../../scheduling/jobs/history.ts'
 import type { JobStatus } from '../calls/responses.ts'
-import type { History } from './decision.ts'
 
 const shortPage = 3
-/** The most runs that are read and remembered. */
-const runsMax = 100
 
 /** Returns the job's current history. `known` is the previous result, if there is one. */
 export async function readHistory(
@@ -13,7 +12,7 @@ export async function readHistory(
   known: History | null,
 ): Promise<History> {
   const updated = known === null ? null : update(known, await read(shortPage))
-  return updated ?? historyOf(await read(runsMax))
+  return updated ?? historyOf(await read(historyRunsMax))
 }
 
 /** Returns null if the page may lack a change. */
@@ -27,11 +26,11 @@ function update(known: History, page: JobStatus): History | null {
   const older = known.runs.filter(({ name }) => !listed.has(name))
   if (older.some(({ state }) => state === 'running')) return null
   return {
-    runs: [...runs, ...older].slice(0, runsMax),
-    reopened: [...reopened, ...(known.reopened ?? []).filter((name) => !listed.has(name))].slice(0, runsMax),
+    runs: [...runs, ...older].slice(0, historyRunsMax),
+    reopened: [...reopened, ...(known.reopened ?? []).filter((name) => !listed.has(name))].slice(0, historyRunsMax),
     schedule: page.schedule,
     pause: page.pause,
-    isPartial: known.isPartial || runs.length + older.length > runsMax,
+    isPartial: known.isPartial || runs.length + older.length > historyRunsMax,
   }
 }
 

@@ -3,10 +3,14 @@
 // At each scheduled time, every process requests the run named after that time. One executes it and the others stand
 // by. The wall clock only decides when a process sends its request, so a late process still names the same run.
 //
-// The loop here reads the job, asks decision.ts what to do, and does it. It never waits for the work, so work that
+// The loop here reads the job, asks `decide` what to do, and does it. It never waits for the work, so work that
 // hangs cannot keep the scheduler from reporting the runs that it displaces.
-import { describePause } from '../../base/pause-text.ts'
 import { setImmediate } from '../../base/real-timers.ts'
+import { closeRun, decide, gapsOf, initialProgress, jobCheckMs, runsNamedMax } from '../../scheduling/jobs/decision.ts'
+import type { Decision, MissedRuns, Observation, Plan, Progress } from '../../scheduling/jobs/decision.ts'
+import type { History } from '../../scheduling/jobs/history.ts'
+import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
+import { jitterOf, latestTime } from '../../scheduling/jobs/periods.ts'
 import { whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -19,11 +23,8 @@ import { report } from '../shared/report.ts'
 import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
-import { closeRun, decide, gapsOf, initialProgress, runsNamedMax } from './decision.ts'
-import type { Decision, History, MissedRuns, Observation, Plan, Progress } from './decision.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
-import { jitterOf, latestTime } from './periods.ts'
 import { inTimeZone, timetableOf } from './timetable.ts'
 
 export interface ScheduleRequest {
@@ -35,8 +36,6 @@ export interface ScheduleRequest {
 
 /** How often the wall clock is checked, because timers notice neither clock changes nor a suspended machine. */
 const clockCheckMs = 1000
-/** How often the job is read, to find a run that an operator requested or that another process left unfinished. */
-const jobCheckMs = 10_000
 /** The least time between a failed call or attempt and the next. */
 const retryMinMs = 1000
 /** How long a stopping scheduler waits to learn what became of its open runs. */
@@ -356,17 +355,8 @@ export class RunningSchedule implements Schedule {
   }
 }
 
-const missedTexts: Readonly<Record<MissedRuns['reason'], readonly [what: string, why: string]>> = {
-  late: ['missed', 'no process completed the work in time'],
-  unknown: ['may have missed', 'the job could not be read from the cluster'],
-  stopped: ['may have missed', 'the scheduler stopped before the run could start'],
-  early: ['missed', 'the work was done long before it was due; check the clocks of the schedulers and the nodes'],
-}
-
-function missedError(job: string, { reason, runs, isAbridged, pause: paused }: MissedRuns): HoldfastError {
-  const [what, why] = paused === undefined ? missedTexts[reason] : ['skipped', `it is ${describePause(paused)}`]
-  const count = `${isAbridged ? 'more than ' : ''}${runs.length}`
-  const which = runs.length === 1 ? `run ${runs[0]}` : `${count} runs from ${runs[0]} to ${runs.at(-1)}`
-  const details = { lock: job, runs, ...(paused !== undefined && { pause: paused }) }
-  return new HoldfastError('run_missed', `job ${job} ${what} ${which}: ${why}`, { details })
+function missedError(job: string, missed: MissedRuns): HoldfastError {
+  const { runs, pause } = missed
+  const details = { lock: job, runs, ...(pause !== undefined && { pause }) }
+  return new HoldfastError('run_missed', describeMissed(job, missed), { details })
 }

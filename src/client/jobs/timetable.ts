@@ -1,20 +1,18 @@
-// Computes the scheduled times of a job, in Unix milliseconds, without reading a clock. A run is named after its
-// scheduled time, so every machine must compute the same times regardless of its time zone and start time.
+// Turns the `when` of a schedule into its timetable.
+import { parseCron } from '../../scheduling/jobs/cron.ts'
+import type { CronChecks } from '../../scheduling/jobs/cron.ts'
+import { cached, runNameOf, whyUnusable } from '../../scheduling/jobs/timetable.ts'
+import type { Timetable } from '../../scheduling/jobs/timetable.ts'
 import { invalid, mustBe } from '../shared/errors.ts'
 import type { When } from '../shared/job-types.ts'
-import { cronTimetableOf } from './cron.ts'
 
-/** Returns the first scheduled time later than `after`, or null if there is none. */
-export type Timetable = (after: number) => number | null
+const optionNames = { cron: 'when', timeZone: 'when.timeZone' } as const
 
-/**
- * The minimum interval between runs. Firing every second is nearly always an extra `*` in the cron expression, and the
- * job's run history would cover less than two minutes.
- */
-const gapMinMs = 2000
-/** How many consecutive times are checked against the minimum interval: enough to cover a minute. */
-const timesChecked = 32
-const intervalsMax = 16
+const cronChecks: CronChecks = {
+  invalid: (setting, rule, cause) => invalid(optionNames[setting], rule, cause),
+  mustBe: (setting, rule, given) => mustBe(optionNames[setting], rule, given),
+  warn: (message) => process.emitWarning(message, { type: 'HoldfastWarning', code: 'HOLDFAST_AMBIGUOUS_SCHEDULE' }),
+}
 
 /** Applies the `timeZone` option of `schedule`. Throws `invalid_option` if it would have no effect. */
 export function inTimeZone(when: When, timeZone: string | undefined): When {
@@ -29,54 +27,19 @@ export function inTimeZone(when: When, timeZone: string | undefined): When {
 /** Throws `invalid_option` if `when` is malformed, never fires after `from`, or fires too often. */
 export function timetableOf(when: When, from: number): Timetable {
   const next = typeof when === 'function' ? ofFunction(when) : cronTimetableOf(when)
-  let time = next(from)
-  if (time === null) throw invalid('when', 'never fires: no future date matches it')
-  for (let count = 0; count < timesChecked; count++) {
-    const later = next(time)
-    if (later === null) break
-    if (later - time < gapMinMs) {
-      const hint =
-        typeof when === 'function' ? '' : ' (in a cron expression with six fields, the first field is seconds)'
-      throw invalid('when', `fires constantly: runs must be at least ${gapMinMs} ms apart${hint}`)
-    }
-    time = later
-  }
+  const fault = whyUnusable(next, { from, isCron: typeof when !== 'function' })
+  if (fault !== null) throw invalid('when', fault)
   return cached(next)
 }
 
-/**
- * Remembers the latest intervals that are known to contain no scheduled time. A scheduler asks about the same period
- * again and again, and one decision for a nightly job takes 10 ms without this and 0.5 ms with it.
- */
-function cached(next: Timetable): Timetable {
-  let intervals: readonly { readonly after: number; readonly time: number | null }[] = []
-  return (after) => {
-    const known = intervals.find((each) => each.after <= after && after < (each.time ?? Infinity))
-    if (known !== undefined) return known.time
-    const time = next(after)
-    intervals = [{ after, time }, ...intervals.filter((each) => each.time !== time)].slice(0, intervalsMax)
-    return time
-  }
-}
-
-/**
- * Finds the last scheduled time between `first` (itself one) and `now`. It bisects, as the clock may have jumped by
- * years.
- */
-export function lastDue(next: Timetable, { first, now }: { readonly first: number; readonly now: number }): number {
-  let [due, until] = [first, now]
-  while (due < until) {
-    const middle = Math.floor((due + until) / 2)
-    const later = next(middle)
-    if (later !== null && later <= now) due = later
-    else until = middle
-  }
-  return due
-}
-
-/** Names a run after its scheduled time, for example `2026-12-24T23:59:00Z`. */
-export function runNameOf(planned: number): string {
-  return new Date(planned).toISOString().replace('.000Z', 'Z')
+/** Throws `invalid_option`. */
+export function cronTimetableOf(when: Exclude<When, Function>): Timetable {
+  const given = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
+  if (typeof given.cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
+  const misspelled = Object.keys(given).find((key) => /^(?:tz|time_?zone|zone)$/i.test(key))
+  if (given.timeZone === undefined && misspelled !== undefined && misspelled !== 'timeZone')
+    throw invalid(`when.${misspelled}`, 'there is no such option; did you mean timeZone?')
+  return parseCron(given, cronChecks)
 }
 
 function ofFunction(when: (after: Date) => unknown): Timetable {

@@ -3,12 +3,13 @@
 // Safety does not depend on the plan: work runs only under its partition's lock, which is released after the work has
 // returned. An outdated plan can only delay a partition or move it needlessly.
 import { partitionPrefixOf } from '../../base/partition-groups.ts'
+import type { Group } from '../../scheduling/partitions/group.ts'
 import type { HeldSession } from '../locks/session.ts'
 import { channels, trace } from '../shared/channels.ts'
 import { HoldfastError } from '../shared/errors.ts'
 import { causeText } from '../shared/run-outcome.ts'
 import type { ClientLock } from '../shared/types.ts'
-import type { Group, GroupState } from './group.ts'
+import type { GroupState } from './group.ts'
 import type { PauseCheck } from './pauses.ts'
 import type { Task, Workload } from './workload.ts'
 

@@ -1,8 +1,13 @@
 // A worker's membership in its group, which lasts for one session. The member follows the group's events, publishes its
 // own record, and passes its part of the plan to its claims.
 import { isDeepStrictEqual } from 'node:util'
-import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
+import { memberLockOf } from '../../base/partition-groups.ts'
 import type { MemberRecord } from '../../base/partition-groups.ts'
+import { describeDissent } from '../../scheduling/partitions/group.ts'
+import type { Group } from '../../scheduling/partitions/group.ts'
+import { newMember, recordOf, stepMember } from '../../scheduling/partitions/member.ts'
+import type { WorkerFacts } from '../../scheduling/partitions/member.ts'
+import { callRoll } from '../../scheduling/partitions/roll-call.ts'
 import type { ClientContext } from '../locks/context.ts'
 import type { HeldLock } from '../locks/lock.ts'
 import type { HeldSession } from '../locks/session.ts'
@@ -14,21 +19,11 @@ import type { StopSignal } from '../shared/stop-signal.ts'
 import { subscribe } from '../watching/watch.ts'
 import { Claims } from './claims.ts'
 import { GroupState } from './group.ts'
-import type { Group } from './group.ts'
-import { OverloadGuard } from './overload.ts'
 import { PauseCheck } from './pauses.ts'
-import { planOf } from './plan.ts'
-import type { Plan } from './plan.ts'
-import { RollCall } from './roll-call.ts'
 import type { Workload } from './workload.ts'
 
-/** How long a partition may stay unclaimed before the other members call the roll. */
-const unclaimedMaxMs = 2000
 /** How long events may stay away when they are due, before that is reported. It outlasts a change of node. */
 const eventDelayMaxMs = 20_000
-/** The budgets for each list of names in a member's record, and for all lists. A lock's metadata has 4096 bytes. */
-const listBytesMax = 1200
-const listsBytesMax = 3780
 const publishBackoff = { firstMs: 100, maxMs: 5000 }
 
 export interface MembershipDeps {
@@ -46,8 +41,6 @@ export class Membership {
   readonly state: GroupState
   readonly claims: Claims
   readonly #deps: MembershipDeps
-  readonly #rollCall: RollCall
-  readonly #overload: OverloadGuard
   readonly #pauses: PauseCheck
   readonly #ending = new Stopper()
   /** Settles when the events have ended. It rejects if the cluster has rejected the subscription. */
@@ -55,10 +48,9 @@ export class Membership {
   #lock: HeldLock | null = null
   #published: MemberRecord | null = null
   #isPublishing = false
-  /** False while all partitions are paused, because workers of release 0.6.0 would stop some of them for a new member. */
-  #isAdmitted = false
+  #member = newMember
   #eventsDue: Timer | null = null
-  #unclaimed: Timer | null = null
+  #nextStep: Timer | null = null
   #isDissentReported = false
 
   constructor(deps: MembershipDeps, session: HeldSession) {
@@ -66,11 +58,8 @@ export class Membership {
     this.session = session
     const state = new GroupState(deps.group().name)
     this.state = state
-    const onChange = (): void => this.update()
-    this.#pauses = new PauseCheck({ context: deps.context, signal: this.#ending, onRead: onChange })
+    this.#pauses = new PauseCheck({ context: deps.context, signal: this.#ending, onRead: () => this.update() })
     this.claims = new Claims({ session, state, workload: deps.workload, pauses: this.#pauses, report: deps.report })
-    this.#rollCall = new RollCall({ timers: deps.context.environment, state, probationMs: session.ttlMs, onChange })
-    this.#overload = new OverloadGuard({ timers: deps.context.environment, workload: deps.workload, onChange })
   }
 
   /** Becomes a member, but only once events arrive: a member without them could not take its share. */
@@ -82,7 +71,7 @@ export class Membership {
         this.#following = this.#follow(onSynced)
         this.#following.then(onSynced, reject)
       })
-      this.#rollCall.start()
+      this.#callRoll()
       const metadata = this.#record()
       const name = memberLockOf(this.#deps.group().name, session.id)
       // The lock is this session's own, so only a pause or a quarantine of the group makes it wait.
@@ -113,10 +102,8 @@ export class Membership {
     })
     this.#ending.stop()
     for (const unsubscribe of unsubscribes) unsubscribe()
-    this.#rollCall.stop()
-    this.#overload.stop()
     this.#pauses.stop()
-    this.#unclaimed?.cancel()
+    this.#nextStep?.cancel()
     const error = failure ?? lock.loss ?? lock.revocation
     const left = lock.release().catch(() => {})
     const released = this.claims.leave(lock.loss ?? closed(`this worker of ${group().name}`), left)
@@ -136,21 +123,17 @@ export class Membership {
     const { state, session } = this
     const own = state.memberOf(session.id)
     if (this.#lock === null || own === undefined || !state.isSynced || this.#ending.aborted) return
-    const group = this.#deps.group()
-    this.#rollCall.update(own.round)
-    this.#isAdmitted ||= state.holders.size === 0 || this.#pauses.allowsMove(partitionPrefixOf(group.name))
-    this.#overload.update(group, state)
+    const { environment } = this.#deps.context
+    const facts = this.#facts()
+    const now = Math.floor(environment.clock.now().monotonicMs)
+    const allowsMove = (lock: string): boolean => this.#pauses.allowsMove(lock)
+    const step = stepMember(this.#member, facts, { state, own, now, ttlMs: session.ttlMs, allowsMove })
+    this.#member = step.member
+    this.#nextStep?.cancel()
+    this.#nextStep = step.wakeAt === Infinity ? null : environment.setTimer(step.wakeAt - now, () => this.update())
     void this.#publish(this.#lock)
-    // Plan with the answer, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
-    const self = { ...own, round: this.#rollCall.round, digest: group.digest, maxPartitions: this.#maxPartitions }
-    const { holders, queues, closedRound } = state
-    const members = state.members.map((member) => (member === own ? self : member))
-    const plan = planOf(group, { members, holders, queues, closedRound })
-    const assigned = plan.get(session.id) ?? []
-    this.claims.follow(group, assigned)
-    this.#overload.noteAssigned(assigned.length)
-    this.#watchForUnclaimed(plan)
-    this.#reportDissent(group)
+    this.claims.follow(facts.group, step.assigned)
+    this.#reportDissent(facts.group)
   }
 
   async #follow(onSynced: () => void): Promise<void> {
@@ -183,40 +166,14 @@ export class Membership {
     )
   }
 
-  get #maxPartitions(): number | undefined {
-    const max = Math.min(this.#deps.maxPartitions ?? Infinity, this.#overload.limit)
-    return max === Infinity ? undefined : max
+  #facts(): WorkerFacts {
+    const { group, maxPartitions, hasOtherGroups, workload: health } = this.#deps
+    const holds = (name: string): boolean => this.claims.holds(name)
+    return { group: group(), maxPartitions, hasOtherGroups: hasOtherGroups(), health, holds }
   }
 
   #record(): MemberRecord {
-    const { workload, group, hasOtherGroups } = this.#deps
-    const { names, digest, isNumbered } = group()
-    const { round, closedRound } = this.#rollCall
-    const status = this.#isAdmitted ? this.#rollCall.status : 'joining'
-    return {
-      partitions: names.length,
-      digest,
-      maxPartitions: this.#maxPartitions,
-      status: status === 'joining' || workload.isHealthy ? status : 'standby',
-      round,
-      closedRound,
-      hasOtherGroups: hasOtherGroups(),
-      isNumbered,
-      ...this.#lists(isNumbered ? [] : names),
-    }
-  }
-
-  #lists(all: readonly string[]): Pick<MemberRecord, 'names' | 'failing' | 'unnamedFailing' | 'causes' | 'hung'> {
-    const { workload } = this.#deps
-    const candidates = [...workload.failing.keys()]
-    // Other members take over only what is published, so partitions that have moved must not use up the list.
-    const held = new Set(candidates.filter((name) => this.claims.holds(name)))
-    const [names, failing, hung] = [fitting(all), fitting(new Set([...held, ...candidates])), fitting(workload.hung)]
-    const causes = failing.map((name) => workload.failing.get(name) ?? '')
-    const changed = causes.map((cause, index) => (cause === causes[index - 1] ? '' : cause))
-    const leftBytes = listsBytesMax - Buffer.byteLength(JSON.stringify([names, failing, hung]))
-    const unnamedFailing = Math.max(0, held.size - failing.length)
-    return { names, failing, unnamedFailing, causes: fitting(changed, leftBytes), hung }
+    return recordOf(this.#member, this.#facts())
   }
 
   /** Publishes the member's record until it is current. Changes during a request are combined into the next one. */
@@ -242,44 +199,14 @@ export class Membership {
   }
 
   #callRoll(): void {
-    this.#rollCall.start()
+    this.#member = { ...this.#member, rollCall: callRoll(this.#member.rollCall, this.state) }
     if (this.#lock !== null) void this.#publish(this.#lock)
   }
 
-  /** Calls the roll if another member does not even queue for its partitions. They then go to the members that answer. */
-  #watchForUnclaimed(plan: Plan): void {
-    const { holders, queues } = this.state
-    const isUnclaimed = (name: string): boolean => !holders.has(name) && !queues.has(name)
-    if ([...plan].some(([session, names]) => session !== this.session.id && names.some(isUnclaimed))) {
-      this.#unclaimed ??= this.#deps.context.environment.setTimer(unclaimedMaxMs, () => {
-        this.#unclaimed = null
-        this.#callRoll()
-      })
-    } else {
-      this.#unclaimed?.cancel()
-      this.#unclaimed = null
-    }
+  #reportDissent(group: Group): void {
+    const message = describeDissent(group, this.state, this.session.id)
+    const wasReported = this.#isDissentReported
+    this.#isDissentReported = message !== null
+    if (message !== null && !wasReported) this.#deps.context.options.onTrouble({ kind: 'partitions_differ', message })
   }
-
-  #reportDissent({ name, names, digest }: Group): void {
-    const other = this.state.members.find((member) => member.digest !== digest && member.session !== this.session.id)
-    const isNew = other !== undefined && !this.#isDissentReported
-    this.#isDissentReported = other !== undefined
-    if (!isNew) return
-    const counts = `${names.length} here, ${other.partitions} at ${JSON.stringify(other.owner)}`
-    const message = `the workers of ${name} have different partitions (${counts}), which is normal only during a deployment`
-    this.#deps.context.options.onTrouble({ kind: 'partitions_differ', message })
-  }
-}
-
-/** As many of the first names as fit into a budget. */
-function fitting(names: Iterable<string>, bytesMax = listBytesMax): readonly string[] {
-  const list: string[] = []
-  let bytes = 0
-  for (const name of names) {
-    bytes += Buffer.byteLength(JSON.stringify(name)) + 1
-    if (bytes > bytesMax) break
-    list.push(name)
-  }
-  return list
 }

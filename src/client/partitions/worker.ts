@@ -1,5 +1,7 @@
 // Implements `partitions`. A worker joins its group with a session, and joins again with a new one whenever it loses
 // its membership.
+import type { Group } from '../../scheduling/partitions/group.ts'
+import { retryPolicyOf } from '../../scheduling/partitions/health.ts'
 import { runCampaign } from '../locks/campaign.ts'
 import type { TermEnd } from '../locks/campaign.ts'
 import type { ClientContext } from '../locks/context.ts'
@@ -9,11 +11,9 @@ import { report } from '../shared/report.ts'
 import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import { groupOf } from './group.ts'
-import type { Group } from './group.ts'
 import { Membership } from './membership.ts'
 import { Workload } from './workload.ts'
 
-const retryDefaultMs = 1000
 /** How long a worker waits for the work of a lost session before it joins again without those partitions. */
 const drainMaxMs = 3000
 
@@ -47,8 +47,7 @@ export class RunningWorker implements PartitionWorker {
     this.#workload = new Workload({
       environment: context.environment,
       work,
-      retryMs: options.retryMs ?? retryDefaultMs,
-      healthyAfterMs: options.healthyAfterMs,
+      policy: retryPolicyOf(options),
       report: this.#report,
       onChange: () => this.#membership?.update(),
     })

@@ -2,9 +2,10 @@
 // failing, and which hang. The worker publishes both, so that other members take those partitions.
 //
 // A workload outlives the worker's sessions, because hung work does.
+import { failuresMax, restartDelayMs, standbyMs, suspectMs, trialMs } from '../../scheduling/partitions/health.ts'
+import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
 import type { Environment } from '../locks/context.ts'
 import { whenLost } from '../locks/lock.ts'
-import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Timer } from '../shared/clock.ts'
 import type { PartitionWork } from '../shared/partition-types.ts'
@@ -13,18 +14,13 @@ import { allowManyListeners, listenTo, sleep, Stopper } from '../shared/stop-sig
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { ClientLock } from '../shared/types.ts'
 
-/** After this many consecutive failures, a partition is offered to the other workers. */
-const failuresMax = 3
 /** Work counts as hung if it is still running this long after the loss of its lock. */
 const hungAfterMs = 500
-/** Longer than the usual timeouts of requests and of TCP connects, and shorter than the idle timeouts of load balancers. */
-const healthyAfterDefaultMs = 180_000
 
 export interface WorkloadDeps {
   readonly environment: Environment
   readonly work: PartitionWork
-  readonly retryMs: number
-  readonly healthyAfterMs: number | undefined
+  readonly policy: RetryPolicy
   readonly report: (error: unknown, partition: number | string) => void
   /** Called when the health has changed, or work has returned after the loss of its lock. */
   readonly onChange: () => void
@@ -43,24 +39,19 @@ interface Failure {
   readonly lastedMs: number
 }
 
-/** The consecutive failures of a partition. */
-interface Streak {
-  readonly count: number
-  /** How many of them double the restart delay. An attempt that outlasts the longest delay needs no further backoff. */
+interface CountedStreak extends Streak {
+  /** How many of the failures double the restart delay. */
   readonly quickCount: number
-  /** The time within which the next attempt would fail if the cause, such as a timeout, persists. */
-  readonly suspectMs: number
 }
 
-export class Workload {
-  /** The partitions that keep failing, with the cause of the last failure. */
+export class Workload implements Health {
   readonly failing = new Map<string, string>()
   readonly hung = new Set<string>()
   readonly #deps: WorkloadDeps
   /** The partitions whose work is running or waits for its restart. */
   readonly #running = new Map<string, Promise<void>>()
   /** By partition. They are kept when a partition moves, so that its next stay here is shorter. */
-  readonly #streaks = new Map<string, Streak>()
+  readonly #streaks = new Map<string, CountedStreak>()
   #standby: Timer | null = null
 
   constructor(deps: WorkloadDeps) {
@@ -71,11 +62,8 @@ export class Workload {
     return this.#standby === null && this.hung.size === 0
   }
 
-  /** The time within which work that keeps failing would make this worker a standby, judging by its past failures. */
   get trialMs(): number {
-    return (
-      this.#delayMaxMs + failuresMax * Math.max(0, ...[...this.#streaks.values()].map(({ suspectMs }) => suspectMs))
-    )
+    return trialMs(this.#streaks.values(), this.#deps.policy)
   }
 
   isRunning(name: string): boolean {
@@ -121,35 +109,28 @@ export class Workload {
 
   /** Counts a failure, and waits for the delay before the next attempt. Meanwhile, another worker may take over. */
   async backOff(name: string, { cause, lastedMs }: Failure, signal: StopSignal): Promise<void> {
-    const { environment, retryMs, onChange } = this.#deps
-    const { healthyAfterMs = Math.max(healthyAfterDefaultMs, this.#delayMaxMs) } = this.#deps
-    const before = lastedMs > healthyAfterMs ? undefined : this.#streaks.get(name)
+    const { environment, policy, onChange } = this.#deps
+    const before = lastedMs > policy.healthyAfterMs ? undefined : this.#streaks.get(name)
     const count = (before?.count ?? 0) + 1
-    const quickCount = (lastedMs > this.#delayMaxMs ? 0 : (before?.quickCount ?? 0)) + 1
-    const suspectMs = before === undefined ? 0 : Math.min(1.5 * lastedMs, healthyAfterMs)
-    this.#streaks.set(name, { count, quickCount, suspectMs })
+    const quickCount = (lastedMs > policy.delayMaxMs ? 0 : (before?.quickCount ?? 0)) + 1
+    this.#streaks.set(name, { count, quickCount, lastedMs })
     if (count >= failuresMax) {
       this.failing.set(name, cause)
       this.#standby?.cancel()
-      const standbyMs = backoffMs({ firstMs: 16 * retryMs, maxMs: 128 * retryMs }, count - failuresMax)
-      this.#standby = environment.setTimer(standbyMs + suspectMs, () => {
+      this.#standby = environment.setTimer(standbyMs({ count, lastedMs }, policy), () => {
         this.#standby = null
         this.failing.clear()
         onChange()
       })
       onChange()
     }
-    const delayMs = backoffMs({ firstMs: retryMs, maxMs: this.#delayMaxMs }, quickCount - 1)
+    const delayMs = restartDelayMs({ count: quickCount, lastedMs }, policy)
     await sleep(environment, { delayMs, signal }).catch(() => {})
-  }
-
-  get #delayMaxMs(): number {
-    return 32 * this.#deps.retryMs
   }
 
   /** Restarts the work under the same lock, so that an occasional failure moves nothing. */
   async #keepWorking(task: Task, lock: ClientLock): Promise<void> {
-    const { environment, retryMs } = this.#deps
+    const { environment, policy } = this.#deps
     const { name } = task
     // The lock's signal alone is not enough, because it no longer aborts once the work has released the lock.
     const stopper = new Stopper()
@@ -164,7 +145,7 @@ export class Workload {
       if (!hasFailed) this.#streaks.delete(name)
       if (!hasFailed && !stopper.aborted) this.#recover(name)
       if (hasFailed) await this.backOff(name, { cause: cause ?? 'the work released its lock', lastedMs }, stopper)
-      else await sleep(environment, { delayMs: retryMs, signal: stopper }).catch(() => {})
+      else await sleep(environment, { delayMs: policy.retryMs, signal: stopper }).catch(() => {})
     }
     for (const unsubscribe of unsubscribes) unsubscribe()
   }
@@ -172,7 +153,9 @@ export class Workload {
   /** A partition counts as failing until its new attempt has clearly outlasted the one that failed. */
   #expectRecovery(name: string): Timer | null {
     if (!this.failing.has(name)) return null
-    return this.#deps.environment.setTimer(this.#streaks.get(name)?.suspectMs ?? 0, () => this.#recover(name))
+    const { environment, policy } = this.#deps
+    const streak = this.#streaks.get(name)
+    return environment.setTimer(streak === undefined ? 0 : suspectMs(streak, policy), () => this.#recover(name))
   }
 
   #recover(name: string): void {

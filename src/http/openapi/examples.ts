@@ -25,6 +25,8 @@ export const bodyExamples: Readonly<Record<string, Readonly<Record<string, objec
   confirmRun: { default: { token } },
   retryRun: { default: { run: '2027-01-31' } },
   announceSchedule: { default: { dueAt: '2027-01-31T02:30:00Z' } },
+  nextRun: { default: { cron: '30 2 * * *', timeZone: 'Europe/Berlin' } },
+  heartbeat: { default: { session: 's-1', count: 12, owner: 'worker-1' } },
   proclaim: { default: { token, metadata: { value: 'http://10.0.0.7:8080' } } },
   pause: { default: { scope: 'deploy/', reason: 'release freeze', durationMs: 172_800_000 } },
   openSession: { default: { ttlMs: 30_000, name: 'worker-1' } },

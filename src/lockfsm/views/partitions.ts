@@ -183,7 +183,7 @@ function runningCounts(
   return counts
 }
 
-function liveHolder(state: LockState, { holder }: Lock): Request | null {
+export function liveHolder(state: LockState, { holder }: Lock): Request | null {
   return holder === null || isCooldown(holder) || hasRequestEnded(holder, state.time) ? null : holder
 }
 

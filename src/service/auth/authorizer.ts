@@ -226,6 +226,10 @@ export class AuthContext {
     return this.denial(this.reauthenticate())
   }
 
+  get caller(): Caller {
+    return this.#caller
+  }
+
   get credential(): Credential {
     return this.#caller.credential
   }

@@ -74,7 +74,7 @@ export class Reads {
     if (replica?.hasState !== true) return call.finish({ problem: noLeader(node) })
     if (read.stale && !read.isLong) return void call.step()
     const { user } = read
-    const problem = (read.isLong ? this.#checkQuota(user, 'long_reads') : null) ?? this.#admit(user)
+    const problem = (read.isLong ? this.#checkQuota(user, 'long_reads') : null) ?? this.admit(user)
     if (problem !== null) return call.finish({ problem })
     if (read.isLong) this.pools.long_reads.add(user.identity, 1)
     const ready = (): void => (read.isLong ? this.#enqueue(call, replica.longReads) : void this.#start(call))
@@ -99,7 +99,7 @@ export class Reads {
   awaitBarrier(user: PoolUser, upTo: 'committed' | 'appended', passed: (problem: ProblemDetails | null) => void): void {
     const { replica } = this.#node
     if (replica === null) return passed(noLeader(this.#node))
-    const rejection = this.#admit(user)
+    const rejection = this.admit(user)
     if (rejection !== null) return passed(rejection)
     const end = (problem: ProblemDetails | null): void => {
       this.pools.reads.add(user.identity, -1)
@@ -141,6 +141,14 @@ export class Reads {
     return false
   }
 
+  /** Counts a new read, or returns its rejection. The caller must take it out of the pool again. */
+  admit(user: PoolUser): ProblemDetails | null {
+    const { reads } = this.pools
+    const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
+    if (problem === null) reads.add(user.identity, 1)
+    return problem
+  }
+
   #restart(start: () => void): Result | 'restarted' {
     try {
       this.pastBarrier(start)
@@ -149,14 +157,6 @@ export class Reads {
       if (error instanceof ProblemError) return { problem: error.problem }
       throw error
     }
-  }
-
-  /** Counts a new read, or returns its rejection. */
-  #admit(user: PoolUser): ProblemDetails | null {
-    const { reads } = this.pools
-    const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
-    if (problem === null) reads.add(user.identity, 1)
-    return problem
   }
 
   #start(call: ReadCall): boolean {

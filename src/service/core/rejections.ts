@@ -25,6 +25,11 @@ export class NotReady extends ProblemError {
   }
 }
 
+/** Whether a retry may succeed although nothing but the load or the leader has changed. */
+export function isOutage({ code }: ProblemDetails): boolean {
+  return code === 'no_leader' || code === 'overloaded' || code === 'outcome_unknown'
+}
+
 /** A field name comes from the client, and can be as long as a whole body. */
 export function shorten(text: string): string {
   return text.length > 100 ? `${text.slice(0, 100)}..` : text

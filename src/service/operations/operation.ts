@@ -8,16 +8,19 @@ import type { FinalResult, UnstampedCommand } from '../../node/commands/submissi
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
 import type { Metrics } from '../../telemetry/metrics.ts'
-import type { AuthContext, Authorizer } from '../auth/authorizer.ts'
+import type { AuthContext, Authorizer, Caller } from '../auth/authorizer.ts'
 import type { IdentityEditor } from '../auth/identity-editor.ts'
 import type { Requirement } from '../auth/permissions.ts'
 import type { Quotas } from '../auth/quotas.ts'
-import type { Reauthorizer } from '../auth/reauthorizer.ts'
+import type { After, Reauthorizer } from '../auth/reauthorizer.ts'
 import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
 import type { Input, Responder, Result, Status } from '../core/responder.ts'
+import type { TimeSlice } from '../core/time-slice.ts'
 import type { InputSchemas } from '../core/validation.ts'
 import type { LimitMonitor } from '../limits/limit-monitor.ts'
+import type { GroupCache } from '../workers/group-cache.ts'
+import type { CronEvaluator } from '../workers/next-run.ts'
 
 /** The parts of the service layer that the handlers of API operations can use. */
 export interface Backend {
@@ -31,10 +34,17 @@ export interface Backend {
   readonly quotas: Quotas
   readonly limits: LimitMonitor
   readonly reads: Reads
+  readonly slice: TimeSlice
+  readonly after: After
+  readonly cron: CronEvaluator
+  readonly groups: GroupCache
+  /** The sessions for which a heartbeat is planning, or waits for its commands. */
+  readonly planningSessions: Set<string>
   /** Milliseconds since 1970. It dates the runs of jobs and access keys, and decides nothing about locks. */
   readonly wallClock: () => number
   /** The source of new access keys, if it is not the operating system. */
   readonly randomBytes: RandomBytes | undefined
+  run(operation: Operation, caller: Caller, input: Input, responder: Responder): void
 }
 
 /** A call that has been validated and authorized. */
@@ -84,6 +94,14 @@ export interface ReadOperation<C = Call> extends Common<C>, Partial<Pick<Read, '
   readonly view: (call: C, responder: Responder) => View
 }
 
+/** Consists of calls to other operations (relay.ts). */
+export interface CompositeOperation<C = Call> extends Common<C> {
+  readonly metric: string
+  readonly versions: readonly VersionGate<C>[]
+  /** Resolves with the body of the response, or rejects with a ProblemError. */
+  readonly compose: (call: C, responder: Pick<Responder, 'isOpen'>) => Promise<object>
+}
+
 /** `index` is the log index that the result reflects. Default: the index that this node has applied. */
 export type Done = (result: Result, index?: number) => void
 
@@ -92,7 +110,7 @@ export interface AdminOperation<C = Call> extends Common<C> {
   readonly run: (call: C, done: Done) => void | Promise<void>
 }
 
-export type Operation = InputSchemas & (CommandOperation | ReadOperation | AdminOperation)
+export type Operation = InputSchemas & (CommandOperation | ReadOperation | CompositeOperation | AdminOperation)
 
 type None = typeof NoQuery
 type CallOf<P extends TSchema, Q extends TSchema, B extends TSchema> = NoInfer<Call<Static<P>, Static<Q>, Static<B>>>
@@ -102,6 +120,7 @@ export function operation<P extends TSchema = None, Q extends TSchema = None, B 
   declaration: { readonly params?: P; readonly query?: Q; readonly body?: B } & (
     | CommandOperation<CallOf<P, Q, B>>
     | ReadOperation<CallOf<P, Q, B>>
+    | CompositeOperation<CallOf<P, Q, B>>
     | AdminOperation<CallOf<P, Q, B>>
   ),
 ): Operation {

@@ -3,7 +3,7 @@ import t from 'tap'
 import assert from 'node:assert/strict'
 import { Cron } from 'croner'
 import type { When } from '../../../src/client/index.ts'
-import { cronTimetableOf } from '../../../src/client/jobs/cron.ts'
+import { cronTimetableOf } from '../../../src/client/jobs/timetable.ts'
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import { fc } from '../../support/fast-check.ts'
 

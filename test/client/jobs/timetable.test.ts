@@ -1,5 +1,6 @@
 import t from 'tap'
-import { lastDue, runNameOf, timetableOf } from '../../../src/client/jobs/timetable.ts'
+import { timetableOf } from '../../../src/client/jobs/timetable.ts'
+import { lastDue, runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
 import type { When } from '../../../src/client/index.ts'
 
 // Use an unusual time zone, to show that no result depends on the machine's zone.

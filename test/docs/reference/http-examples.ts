@@ -47,7 +47,7 @@ export async function recordExamples(): Promise<Recording> {
   await recordTakingAway(api)
   await recordSessions(api, cluster)
   await recordJobs(api)
-  await recordPartitions(api)
+  await recordPartitions(api, cluster)
   await waitInQueue(api)
   const metrics = (await api.send('GET /metrics')).text
   await recordNode(api)
@@ -117,9 +117,11 @@ async function recordJobs(api: Recorder): Promise<void> {
   await api.record('GET /v1/jobs')
   await api.record('GET /v1/jobs/backup')
   await api.record('DELETE /v1/jobs/backup?run=2030-01-01')
+  const schedule = { cron: '30 2 * * *', catchUpMs: 60_000, now: Date.parse('2030-01-04T02:30:10Z') }
+  await api.record('POST /v1/jobs/report/next', { body: schedule })
 }
 
-async function recordPartitions(api: Recorder): Promise<void> {
+async function recordPartitions(api: Recorder, cluster: TestCluster): Promise<void> {
   const opening = { body: { requestId: '5b0e7c1d-92af-4d63' }, status: 201 }
   const { session } = JSON.parse((await api.send('POST /v1/sessions', opening)).text)
   const metadata = { partitions: 2, maxPartitions: 1, isNumbered: true, status: 'active' }
@@ -132,6 +134,15 @@ async function recordPartitions(api: Recorder): Promise<void> {
   await api.record('GET /v1/deadlocks')
   await api.send(`DELETE /v1/sessions/${session}`, { status: 204 })
   await api.record('DELETE /v1/partitions/orders', { status: 204 })
+
+  const worker = { session: (await api.send('POST /v1/sessions', { status: 201 })).body['session'], count: 2 }
+  // The first heartbeat joins the group, and the second completes the roll call.
+  for (const step of ['send', 'send', 'record'] as const) {
+    await cluster.advance(250)
+    await api[step]('POST /v1/partitions/orders/heartbeat', { body: worker })
+  }
+  await api.send(`DELETE /v1/sessions/${String(worker.session)}`, { status: 204 })
+  await api.send('DELETE /v1/partitions/orders', { status: 204 })
 }
 
 /** Gives the metric of the time in a queue a sample. */

@@ -170,10 +170,10 @@ export class SlowCluster {
     this.#clients.get(client)?.end()
   }
 
-  /** Sends one request to one node, without retries. It is a POST if it has a body. */
-  http(id: NodeId, path: string, body?: object): Promise<ExchangeResponse> {
+  /** Sends one request to one node, without retries. By default, it is a POST if it has a body. */
+  http(id: NodeId, path: string, body?: object, method?: 'DELETE'): Promise<ExchangeResponse> {
     const endpoint = this.#machine(id).member.httpUrl
-    return this.#exchange({ endpoint, path, body, method: body === undefined ? 'GET' : 'POST' })
+    return this.#exchange({ endpoint, path, body, method: method ?? (body === undefined ? 'GET' : 'POST') })
   }
 
   /** Opens a connection to the client port of a node. */

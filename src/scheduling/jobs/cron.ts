@@ -5,8 +5,8 @@
 // A run is named after its time. Moving a time of an accepted expression would therefore run that period twice while two
 // releases run side by side.
 import { Cron, CronPattern } from 'croner'
-import { invalid, mustBe } from '../shared/errors.ts'
-import type { When } from '../shared/job-types.ts'
+import type { SettingErrors } from '../setting-errors.ts'
+import type { Timetable } from './timetable.ts'
 
 const dayMs = 86_400_000
 /** Node.js resolves these to a zone that few people mean. `BST`, for example, is Bangladesh instead of Britain. */
@@ -16,48 +16,47 @@ const ambiguousZones = /^(?:CST|EST|IST|MST|PST)$/i
 /** A step without a range, such as `0/5`. */
 const openStep = /(?:^|[\s,])\+?\w*\//
 
-/** Returns a function from a time to the next scheduled time, or to null. Throws `invalid_option`. */
-export function cronTimetableOf(when: Exclude<When, Function>): (after: number) => number | null {
-  const given = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : { ...when }
-  if (typeof given.cron !== 'string') throw mustBe('when', 'a cron expression, { cron, timeZone }, or a function', when)
-  const misspelled = Object.keys(given).find((key) => /^(?:tz|time_?zone|zone)$/i.test(key))
-  if (given.timeZone === undefined && misspelled !== undefined && misspelled !== 'timeZone')
-    throw invalid(`when.${misspelled}`, 'there is no such option; did you mean timeZone?')
-  const zone = zoneOf(given.timeZone)
+export interface CronChecks extends SettingErrors<'cron' | 'timeZone'> {
+  readonly warn: (message: string) => void
+}
+
+/** Throws an error of `checks`. */
+export function parseCron(given: { readonly cron: string; readonly timeZone: string }, checks: CronChecks): Timetable {
+  const zone = zoneOf(given.timeZone, checks)
   const cron = given.cron.trim()
   const fields = cron.split(/\s+/)
-  rejectAws(cron, fields)
+  rejectAws(cron, fields, checks)
   // Without a callback, `Cron` only computes times and sets no timer. Under its default rule, `30 2,14 * * *` would be
   // skipped when daylight saving time starts and would run twice when it ends.
   const options = { fixedTimeRule: 'no-wildcard', sloppyRanges: true, domAndDow: needsBothDays(fields) } as const
   const nextIn = (timezone: string) => {
-    const pattern = parse(() => new Cron(cron, { timezone, ...options }))
+    const pattern = parse(() => new Cron(cron, { timezone, ...options }), checks)
     return (after: number) => pattern.nextRun(new Date(after))?.getTime() ?? null
   }
   const next = nextIn(given.timeZone)
-  checkDays(cron, fields)
+  checkDays(cron, fields, checks)
   // With fewer fields, the expression is a nickname such as `@daily`, or a single date.
   if (fields.length < 5 || !new CronPattern(cron, undefined, options).isFixedTime) return next
   const nextLocal = nextIn('UTC')
   return (after) => endOfLateGap(zone, nextLocal(after + offsetAt(zone, after))) ?? next(after)
 }
 
-function parse(create: () => Cron): Cron {
+function parse(create: () => Cron, { invalid }: CronChecks): Cron {
   try {
     return create()
   } catch (error) {
     const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
-    throw invalid('when', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
+    throw invalid('cron', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
   }
 }
 
 /** AWS has six fields that start with the minute and end with the year, and needs `?` in exactly one day field. */
-function rejectAws(cron: string, fields: readonly string[]): void {
+function rejectAws(cron: string, fields: readonly string[], { invalid }: CronChecks): void {
   const hasOneBlank = fields.filter((field) => field === '?').length === 1
   const isAws = fields.length === 6 && hasOneBlank && (fields[2] === '?' || fields[4] === '?')
   if (!isAws && !/^(?:cron|rate)\(/.test(cron)) return
   throw invalid(
-    'when',
+    'cron',
     'looks like an AWS schedule, whose sixth field is the year, but here six fields start with the second. Write ' +
       "only minute, hour, day, month and weekday, with weekdays as names, such as '0 12 ? * MON'",
   )
@@ -79,12 +78,12 @@ function needsBothDays(fields: readonly string[]): boolean {
   return hasTwoDayRules(fields) && Object.values(dayFieldsOf(fields)).some((field) => field.startsWith('*'))
 }
 
-function checkDays(cron: string, fields: readonly string[]): void {
+function checkDays(cron: string, fields: readonly string[], { invalid, warn }: CronChecks): void {
   const { day, weekday } = dayFieldsOf(fields)
   const quoted = JSON.stringify(cron)
   if (openStep.test(weekday))
     throw invalid(
-      'when',
+      'cron',
       `${quoted} has a weekday step without an end, which schedulers read differently: list the days`,
     )
   // Quartz numbers the weekdays from 1 for Sunday, has no 0, and needs `?` as the day of the month.
@@ -92,7 +91,7 @@ function checkDays(cron: string, fields: readonly string[]): void {
   if (fields.length > 5 && day === '?' && numbers.length > 0 && !numbers.includes('0')) {
     const why = `${quoted} has a weekday number, and 1 is Sunday in Quartz but Monday here and in Spring: write names such as MON`
     // Spring has no year. Expressions with an open step were never accepted, so rejecting them breaks no program.
-    if (fields.length === 7 || openStep.test(cron)) throw invalid('when', why)
+    if (fields.length === 7 || openStep.test(cron)) throw invalid('cron', why)
     warn(why)
   }
   if (fields.length === 6 && /\*\/(?!1\b)/.test(weekday))
@@ -110,17 +109,17 @@ function checkDays(cron: string, fields: readonly string[]): void {
 }
 
 /** Returns a format that shows the zone's offset from UTC. */
-function zoneOf(timeZone: unknown): Intl.DateTimeFormat {
+function zoneOf(timeZone: unknown, { invalid, mustBe, warn }: CronChecks): Intl.DateTimeFormat {
   const rule = "the name of a time zone, such as 'Europe/Berlin'"
-  if (typeof timeZone !== 'string') throw mustBe('when.timeZone', rule, timeZone)
+  if (typeof timeZone !== 'string') throw mustBe('timeZone', rule, timeZone)
   let zone: Intl.DateTimeFormat
   try {
     zone = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
   } catch {
-    throw mustBe('when.timeZone', rule, timeZone)
+    throw mustBe('timeZone', rule, timeZone)
   }
   const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
-  if (misleadingZones.test(timeZone)) throw invalid('when.timeZone', why)
+  if (misleadingZones.test(timeZone)) throw invalid('timeZone', why)
   if (ambiguousZones.test(timeZone)) warn(why)
   return zone
 }
@@ -140,8 +139,4 @@ function endOfLateGap(zone: Intl.DateTimeFormat, local: number | null): number |
   const end = midnight - offsetAt(zone, midnight + dayMs)
   const gapMs = offsetAt(zone, end) - offsetAt(zone, end - 1)
   return local >= midnight - gapMs ? end : null
-}
-
-function warn(message: string): void {
-  process.emitWarning(message, { type: 'HoldfastWarning', code: 'HOLDFAST_AMBIGUOUS_SCHEDULE' })
 }

@@ -2,11 +2,12 @@
 // testing/schedule-faults.slow.test.ts, which runs the real client.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { closeRun, decide, initialProgress, runsNamedMax } from '../../../src/client/jobs/decision.ts'
-import type { Decision, History, Plan, Progress } from '../../../src/client/jobs/decision.ts'
-import { runNameOf } from '../../../src/client/jobs/timetable.ts'
-import type { RunInfo } from '../../../src/client/shared/status-types.ts'
-import { fc } from '../../support/fast-check.ts'
+import { closeRun, decide, initialProgress, runsNamedMax } from '../../src/scheduling/jobs/decision.ts'
+import type { Decision, Plan, Progress } from '../../src/scheduling/jobs/decision.ts'
+import type { History } from '../../src/scheduling/jobs/history.ts'
+import { runNameOf } from '../../src/scheduling/jobs/timetable.ts'
+import type { RunInfo } from '../../src/client/shared/status-types.ts'
+import { fc } from '../support/fast-check.ts'
 
 const periodMs = 600_000
 const epoch = Date.parse('2030-01-01T00:00:00Z')

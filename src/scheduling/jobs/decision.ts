@@ -1,5 +1,5 @@
-// Decides what a scheduler does next. `decide` is a pure function of the job's history and the time, and schedule.ts
-// carries out its decisions.
+// Decides what a scheduler does next. `decide` is a pure function of the job's history and the time, and the
+// scheduler carries out its decisions. The Node.js client calls it itself, and nodes call it for all other clients.
 //
 // A scheduler accounts for every run that becomes due while it is up. The run stays *open* until the scheduler has seen
 // it done or has reported it. It is requested only during its period, so outages and slow work cause no backlog.
@@ -9,8 +9,7 @@
 //
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
 import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
-import type { JobStatus } from '../calls/responses.ts'
-import type { Pause, RunInfo } from '../shared/status-types.ts'
+import type { History, Pause, RunInfo } from './history.ts'
 import { latestTime, runBefore, runTimeFor } from './periods.ts'
 import { runNameOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
@@ -19,6 +18,8 @@ import type { Timetable } from './timetable.ts'
 const handoverMs = 30_000
 /** A run that began this long before its scheduled time was executed by a host with a wrong clock. */
 const earlyMs = 5 * 60_000
+/** How often the job is read, to find a run that an operator requested or that another process left unfinished. */
+export const jobCheckMs = 10_000
 /** The most runs that one report names. A clock may jump by years. */
 export const runsNamedMax = 10_000
 
@@ -30,11 +31,8 @@ export interface Plan {
   readonly startedAt: number
   readonly catchUpMs: number | undefined
   readonly startDeadlineMs: number
-}
-
-export interface History extends Pick<JobStatus, 'runs' | 'reopened' | 'schedule' | 'pause'> {
-  /** Whether the job has older runs than these. */
-  readonly isPartial: boolean
+  /** The most runs that are named for one gap. Default: `runsNamedMax`. */
+  readonly namedMax?: number
 }
 
 /** What a scheduler remembers between decisions. */
@@ -268,12 +266,11 @@ function splitAtPause({ timetable }: Plan, { pause }: History, missed: MissedRun
   ]
 }
 
-function runsIn({ timetable }: Plan, { after, until }: Gap): RunList {
+function runsIn({ timetable, namedMax = runsNamedMax }: Plan, { after, until }: Gap): RunList {
   const runs: string[] = []
   if (after >= until) return { runs, isAbridged: false }
   let time = timetable(after)
-  for (; time !== null && time <= until && runs.length < runsNamedMax; time = timetable(time))
-    runs.push(runNameOf(time))
+  for (; time !== null && time <= until && runs.length < namedMax; time = timetable(time)) runs.push(runNameOf(time))
   const isAbridged = time !== null && time <= until
   return { runs: isAbridged ? runs.with(-1, runNameOf(latestTime(timetable, until) ?? until)) : runs, isAbridged }
 }

@@ -1,5 +1,5 @@
-// Decides which member should run which partition. The plan is a pure function of the group's state, and every worker
-// computes it for itself, so there is no coordinator. The rule is that every partition runs while a healthy worker has
+// Decides which member should run which partition. The plan is a pure function of the group's state, which is computed
+// for each worker separately, so there is no coordinator. The rule is that every partition runs while a healthy worker has
 // room, and that one bad host costs at most one worker's share:
 //
 // 1. Members that are still joining, or have missed a roll call, get nothing. The partitions that they hold are set
@@ -11,9 +11,7 @@
 import { isUnresponsive } from '../../base/partition-groups.ts'
 import { assign, sharesOf } from './assignment.ts'
 import type { Taker } from './assignment.ts'
-import type { Group, GroupState, Member } from './group.ts'
-
-export type Snapshot = Pick<GroupState, 'members' | 'holders' | 'queues' | 'closedRound'>
+import type { Group, Member, Snapshot } from './group.ts'
 
 /** The partitions that each peer should hold, by session. */
 export type Plan = ReadonlyMap<string, readonly string[]>

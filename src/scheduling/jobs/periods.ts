@@ -1,7 +1,7 @@
 // Relates the recorded runs of a job to the periods of its schedule. A period lasts from one scheduled time to the next.
 import { hash } from 'node:crypto'
 import { isScheduledName } from '../../base/run-names.ts'
-import type { RunInfo } from '../shared/status-types.ts'
+import type { RunInfo } from './history.ts'
 import { lastDue, runNameOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 

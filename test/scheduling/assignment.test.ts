@@ -1,8 +1,8 @@
 // Properties of the assignment, for any holders and any maximums.
 import t from 'tap'
 import assert from 'node:assert/strict'
-import { assign } from '../../../src/client/partitions/assignment.ts'
-import { fc } from '../../support/fast-check.ts'
+import { assign } from '../../src/scheduling/partitions/assignment.ts'
+import { fc } from '../support/fast-check.ts'
 
 interface World {
   /** The maximum of each member. */

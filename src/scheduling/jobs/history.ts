@@ -1,0 +1,35 @@
+// The part of a job's status that its schedulers decide by, in the form in which the HTTP API returns it.
+import type { RunState } from '../../base/enums.ts'
+
+export interface RunInfo {
+  readonly name: string
+  readonly state: RunState
+  readonly token: number
+  readonly startedAt: string
+  readonly endedAt?: string | undefined
+  readonly retryInMs?: number | undefined
+}
+
+export interface Pause {
+  readonly scope: string
+  readonly reason: string | null
+  readonly owner: string | null
+  readonly identity: string | null
+  readonly pausedAt: string
+  readonly endsAt: string | null
+  readonly endsInMs: number | null
+}
+
+export interface History {
+  /** In the order of their last change, newest first. */
+  readonly runs: readonly RunInfo[]
+  readonly reopened?: readonly string[] | undefined
+  /** Absent if the cluster cannot store schedules, and null if none is announced. */
+  readonly schedule?: { readonly dueAt: string; readonly requested: readonly string[] } | null | undefined
+  readonly pause?: Pause | undefined
+  /** Whether the job has older runs than these. */
+  readonly isPartial: boolean
+}
+
+/** The most runs that a scheduler reads and remembers. */
+export const historyRunsMax = 100

@@ -1,0 +1,60 @@
+// The call with which a client in any language is a scheduler. The node reads the job, decides as the Node.js client does,
+// and announces the next run. The scheduler's progress is in its cursor, so any node can answer the next call.
+import type { Static } from 'typebox'
+import * as api from '../../api/index.ts'
+import { since } from '../../lockfsm/state/version.ts'
+import { historyRunsMax } from '../../scheduling/jobs/history.ts'
+import { addressedLock } from '../auth/permissions.ts'
+import { isOutage, ProblemError } from '../core/rejections.ts'
+import type { Question } from '../workers/next-run.ts'
+import { announceSchedule, readJob } from './jobs.ts'
+import { operation } from './operation.ts'
+import type { Call } from './operation.ts'
+import { asRead, relay } from './relay.ts'
+
+export const nextRun = operation({
+  name: 'nextRun',
+  metric: 'next_run',
+  summary: 'Tell a scheduler which run of a cron schedule to request now, and which runs were missed',
+  requires: { permission: 'hold', on: addressedLock },
+  params: api.LockParams,
+  body: api.NextRunBody,
+  responses: { ok: api.NextRun },
+  versions: [{ feature: 'cron', since: since.schedules }],
+  compose: async (call, responder) => {
+    const { params, body, auth, backend } = call
+    const now = body.now ?? Math.floor(backend.wallClock())
+    const job = await relay<Job>(call, readJob, { params, query: { limit: String(historyRunsMax) } })
+    const question = { ...body, job: params.lock, now, history: historyOf(job) }
+    const asker = { identity: auth.identity, isWaiting: () => responder.isOpen }
+    const answer = await asRead(call, () => backend.cron.ask(question, asker))
+    if ('problem' in answer) throw new ProblemError(answer.problem)
+    if (answer.announce !== undefined && body.stopping !== true)
+      answer.response.warnings.push(...(await announce(call, answer.announce)))
+    return answer.response
+  },
+})
+
+type Job = Static<typeof api.JobView>
+
+/** Leaves out most of what the decision does not need, because the history is copied to another thread. */
+function historyOf({ runs, reopened, schedule, pause, cursor }: Job): Question['history'] {
+  const brief = runs.map(({ name, state, token, startedAt, endedAt, retryInMs, failures }) => {
+    const cause = state === 'given_up' ? (failures?.at(-1)?.cause ?? undefined) : undefined
+    return { name, state, token, startedAt, endedAt, retryInMs, cause }
+  })
+  return { runs: brief, reopened, schedule, pause, isPartial: cursor !== null }
+}
+
+/** Returns warnings. A failure must not keep the run from being requested, and the next call announces again. */
+async function announce(call: Call, dueAt: number | null): Promise<readonly string[]> {
+  try {
+    const body = { dueAt: dueAt === null ? null : new Date(dueAt).toISOString() }
+    await relay(call, announceSchedule, { params: call.params, body })
+    return []
+  } catch (error) {
+    if (!(error instanceof ProblemError)) throw error
+    if (isOutage(error.problem)) return []
+    return [`the next run could not be announced, so the job will not show as overdue: ${error.message}`]
+  }
+}

@@ -1,0 +1,122 @@
+// Evaluates cron expressions outside the node's event loop (L5). The thread starts with the first question, and again
+// with the first one after it has failed.
+//
+// Questions wait here rather than in the thread, so that lanes can take turns. Each identity has one lane for its running
+// schedulers and one for its new ones, whose expressions take the most time.
+import { Worker } from 'node:worker_threads'
+import { noLeaderAfterMs } from '../../base/timeouts.ts'
+import { Fifo } from '../../lockfsm/collections/fifo.ts'
+import type { Log } from '../../telemetry/log.ts'
+import { waitedTooLong } from '../core/time-slice.ts'
+import type { Answer, Asker, CronEvaluator, Question } from './next-run.ts'
+
+/** Enough to keep the thread busy while the event loop is. */
+const sentMax = 4
+
+const threadFailed: Answer = {
+  problem: { code: 'overloaded', detail: 'nothing was done: the thread that evaluates cron expressions has failed' },
+}
+
+interface Ticket {
+  readonly question: Question
+  readonly asker: Asker
+  readonly since: number
+  readonly resolve: (answer: Answer) => void
+  readonly reject: (error: Error) => void
+}
+
+export interface CronThreadDeps {
+  readonly log: Log
+  readonly start?: () => Worker
+  readonly now?: () => number
+}
+
+/** The file is beside this module, and beside the node's bundle. */
+const startWorker = (): Worker => new Worker(new URL('cron-worker.js', import.meta.url))
+
+export class CronThread implements CronEvaluator {
+  readonly #deps: Required<CronThreadDeps>
+  /** The lane whose turn is next comes first. No lane is empty. */
+  readonly #lanes = new Map<string, Fifo<Ticket>>()
+  readonly #sent: Ticket[] = []
+  #worker: Worker | null = null
+  #isClosed = false
+
+  constructor({ log, start = startWorker, now = () => performance.now() }: CronThreadDeps) {
+    this.#deps = { log, start, now }
+  }
+
+  ask(question: Question, asker: Asker): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const key = JSON.stringify([asker.identity, question.cursor === undefined])
+      const lane = this.#lanes.get(key) ?? new Fifo()
+      lane.push({ question, asker, since: this.#deps.now(), resolve, reject })
+      this.#lanes.set(key, lane)
+      this.#send()
+    })
+  }
+
+  close(): void {
+    this.#isClosed = true
+    void this.#worker?.terminate()
+  }
+
+  #send(): void {
+    while (this.#sent.length < sentMax) {
+      const ticket = this.#takeNext()
+      if (ticket === undefined) return
+      const isOverdue = this.#deps.now() - ticket.since >= noLeaderAfterMs
+      if (isOverdue || this.#isClosed || !ticket.asker.isWaiting()) ticket.resolve({ problem: waitedTooLong })
+      else this.#post(ticket)
+    }
+  }
+
+  #takeNext(): Ticket | undefined {
+    for (const [key, lane] of this.#lanes) {
+      const ticket = lane.at(0)
+      lane.remove(0)
+      this.#lanes.delete(key)
+      if (lane.length > 0) this.#lanes.set(key, lane)
+      return ticket
+    }
+    return undefined
+  }
+
+  #post(ticket: Ticket): void {
+    this.#sent.push(ticket)
+    try {
+      this.#worker ??= this.#start()
+      this.#worker.postMessage(ticket.question)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #start(): Worker {
+    const worker = this.#deps.start()
+    let failure: unknown
+    worker.on('message', (answer: Answer | Error) => {
+      const ticket = this.#sent.shift()
+      if (answer instanceof Error) ticket?.reject(answer)
+      else ticket?.resolve(answer)
+      this.#send()
+    })
+    worker.on('error', (error) => (failure = error))
+    worker.on('exit', () => {
+      this.#fail(failure)
+      this.#send()
+    })
+    worker.unref()
+    return worker
+  }
+
+  #fail(err: unknown): void {
+    this.#worker = null
+    if (!this.#isClosed)
+      this.#deps.log.error(
+        { err },
+        'the thread that evaluates cron expressions has failed; the next call starts another',
+      )
+    for (const ticket of this.#sent.splice(0)) ticket.resolve(threadFailed)
+  }
+}

@@ -1,0 +1,13 @@
+// The program of the thread that evaluates cron expressions (cron-thread.ts). It answers each question in order.
+import { parentPort } from 'node:worker_threads'
+import { asError } from '../../base/assert.ts'
+import { answer } from './next-run.ts'
+import type { Question } from './next-run.ts'
+
+parentPort?.on('message', (question: Question) => {
+  try {
+    parentPort?.postMessage(answer(question))
+  } catch (error) {
+    parentPort?.postMessage(asError(error))
+  }
+})

@@ -1,0 +1,86 @@
+// The network between a thin client and the nodes, which can lose, delay and duplicate calls.
+import type { ExchangeResponse } from '../../../src/client/calls/exchange.ts'
+import type { SlowCluster } from '../liveness/cluster.ts'
+
+export interface SentCall {
+  readonly path: string
+  readonly body: object | undefined
+  readonly method?: 'DELETE'
+}
+
+export interface Reply<Body> {
+  readonly status: number
+  readonly body: Body & { readonly code?: string; readonly detail?: string }
+  readonly sentAt: number
+}
+
+export class Link {
+  isCut = false
+  /** Decides for each response whether it is lost. */
+  losesResponse: () => boolean = () => false
+  /** Every call so far, for replays. */
+  readonly sent: SentCall[] = []
+  readonly #cluster: SlowCluster
+  #position: number
+
+  constructor(cluster: SlowCluster, position = 0) {
+    this.#cluster = cluster
+    this.#position = position
+  }
+
+  /** Makes one attempt. Returns null after an outage or a timeout, and then uses the next node. */
+  async call<Body>(call: SentCall, timeoutMs: number): Promise<Reply<Body> | null> {
+    const cluster = this.#cluster
+    const sentAt = cluster.time.now()
+    const response = await new Promise<ExchangeResponse | null>((resolve) => {
+      const timer = cluster.time.setTimer(timeoutMs, () => (cluster.time.noteActivity(), resolve(null)))
+      if (this.isCut) return
+      this.sent.push(call)
+      void this.deliver(call).then((received) => {
+        if (received === null || this.isCut || this.losesResponse()) return
+        timer.cancel()
+        resolve(received)
+      })
+    })
+    if (response?.status === 500) throw new Error(`${call.path}: ${JSON.stringify(response.body)}`)
+    if (response !== null && response.status < 500)
+      return { status: response.status, body: Object(response.body), sentAt }
+    this.#position++
+    await cluster.sleep(50)
+    return null
+  }
+
+  /** Hands a call to a node, as the network may do at any later time. */
+  deliver({ path, body, method }: SentCall): Promise<ExchangeResponse | null> {
+    const { ids } = this.#cluster
+    const id = ids[this.#position % ids.length]
+    return id === undefined ? Promise.resolve(null) : this.#cluster.http(id, path, body, method).catch(() => null)
+  }
+}
+
+/** Lets a loop sleep until something happens. */
+export class Alarm {
+  readonly #cluster: SlowCluster
+  #isRung = false
+  #wake = (): void => {}
+
+  constructor(cluster: SlowCluster) {
+    this.#cluster = cluster
+  }
+
+  ring(): void {
+    this.#isRung = true
+    this.#wake()
+  }
+
+  /** Returns at once if the alarm has rung since the last sleep. */
+  async sleep(ms: number): Promise<void> {
+    const { time } = this.#cluster
+    if (!this.#isRung)
+      await new Promise<void>((resolve) => {
+        const timer = time.setTimer(ms, () => this.#wake())
+        this.#wake = () => (timer.cancel(), time.noteActivity(), resolve())
+      })
+    this.#isRung = false
+  }
+}
