@@ -26,8 +26,9 @@ t.test('the wheel has the version of the release, and every file of the package'
 t.test('the reference names every export, method and option', async (t) => {
   const program = `
 import holdfast, holdfast.postgres, holdfast.testing, inspect
-from holdfast._options import LockOptions, RunOptions
-print(*holdfast.__all__, *holdfast.postgres.__all__, *LockOptions.__annotations__, *RunOptions.__annotations__)
+from holdfast._options import LockOptions, PartitionOptions, ScheduleOptions
+print(*holdfast.__all__, *holdfast.postgres.__all__, *LockOptions.__annotations__, *ScheduleOptions.__annotations__)
+print(*PartitionOptions.__annotations__)
 print(*holdfast.testing.__all__, *inspect.signature(holdfast.Client).parameters)
 for blocking, asynchronous in (holdfast.Client, holdfast.AsyncClient), (holdfast.Lock, holdfast.AsyncLock):
     names, others = ([name for name in dir(kind) if name[0] != "_"] for kind in (blocking, asynchronous))

@@ -1,4 +1,4 @@
-"""The Python client of Holdfast: distributed locks, semaphores, leader election and run-once jobs.
+"""The Python client of Holdfast: distributed locks, semaphores, leader election, scheduled jobs and partitions.
 
     with holdfast.Client() as client, client.lock("invoices") as lock:
         write(fencing_token=lock.token)
@@ -7,7 +7,7 @@
 """
 
 from ._asyncio import AsyncClient, AsyncLock
-from ._blocking import Client, Lock
+from ._blocking import Client, Lock, Running
 from ._blocks import AsyncBlock, AsyncLockBlock, Block, LockBlock
 from ._clock import now
 from ._core import OnceResult
@@ -19,11 +19,12 @@ from ._errors import (
     HoldfastError,
     LockBusy,
     LockLost,
+    RunMissed,
     StaleToken,
     Unavailable,
 )
 from ._inspection import Holder, LockInfo, Waiter
-from ._options import HoldOptions, LockOptions, RunOptions
+from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions
 
 __version__ = "0.7.0"
 
@@ -48,7 +49,11 @@ __all__ = [
     "LockLost",
     "LockOptions",
     "OnceResult",
+    "PartitionOptions",
+    "RunMissed",
     "RunOptions",
+    "Running",
+    "ScheduleOptions",
     "StaleToken",
     "Unavailable",
     "Waiter",

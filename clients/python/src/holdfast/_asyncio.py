@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import math
 import sys
@@ -23,7 +24,9 @@ from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
     LockOptions,
+    PartitionOptions,
     RunOptions,
+    ScheduleOptions,
     election_fields,
     lock_fields,
     lock_names,
@@ -34,6 +37,7 @@ from ._options import (
 from ._request import Request
 from ._threads import BlockThreads
 from ._transport import Json
+from ._worker import Worker, WorkRequest
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -185,6 +189,30 @@ class AsyncClient(BaseClient):
                 if inspect.iscoroutine(campaign.handler_result):
                     await campaign.handler_result
 
+    async def schedule(
+        self,
+        job: str,
+        cron: str,
+        work: Callable[[AsyncLock], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[ScheduleOptions],
+    ) -> None:
+        """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed."""
+        await self._run_worker(self._scheduler(job, cron, options), work, on_error)
+
+    async def partitions(
+        self,
+        group: str,
+        partitions: int | Iterable[str],
+        work: Callable[[AsyncLock], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[PartitionOptions],
+    ) -> None:
+        """Runs `work` in a task for each partition of this worker's share, until canceled or closed."""
+        await self._run_worker(self._partition_worker(group, partitions, options), work, on_error)
+
     async def inspect(self, name: str) -> LockInfo:
         """Returns the current holders and waiters of a lock."""
         return lock_info(await self._read(name))
@@ -206,6 +234,45 @@ class AsyncClient(BaseClient):
         for request in requests:
             await _wait_for(request, request.is_done, until - now())
         self._end_close(requests)
+
+    async def _run_worker(
+        self, worker: Worker, work: Callable[[AsyncLock], object], on_error: ErrorHandler | None
+    ) -> None:
+        reject_generator(work)
+        loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+        # The event loop keeps only weak references to its tasks.
+        tasks: dict[asyncio.Task[None], WorkRequest] = {}
+
+        async def execute(request: WorkRequest) -> None:
+            async with self._hold(request, request.delay) as lock:
+                await _execute(work, lock)
+
+        def start(request: WorkRequest) -> None:
+            tasks[task := loop.create_task(execute(request), name=request.name)] = request
+            task.add_done_callback(end)
+
+        def end(task: asyncio.Task[None]) -> None:
+            worker.end_work(tasks.pop(task), asyncio.CancelledError() if task.cancelled() else task.exception())
+
+        async def report() -> None:
+            while await _wait_for(worker, worker.has_news) and on_error is not None and worker.errors:
+                with worker.next_error() as error:
+                    if inspect.isawaitable(result := on_error(error)):
+                        await result
+
+        worker.on_error, worker.reporter = on_error, asyncio.current_task()
+        worker.launch = lambda request: loop.call_soon_threadsafe(start, request, context=context)
+        self._start(worker, holder=None)
+        try:
+            await report()
+        except asyncio.CancelledError:
+            worker.close()
+            await report()
+            raise
+        finally:
+            worker.close()
+            worker.drop_handler()
+        worker.raise_failure()
 
     async def _read(self, name: str) -> Json:
         call, cancellation = read_call(name), self._cancellation()

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 import math
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
 from typing import TYPE_CHECKING
 
-from ._blocks import Block, LockBlock, completed
+from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import ErrorHandler, Leader, leader_in, leaders
@@ -18,7 +19,9 @@ from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
     LockOptions,
+    PartitionOptions,
     RunOptions,
+    ScheduleOptions,
     election_fields,
     lock_fields,
     lock_names,
@@ -27,6 +30,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
+from ._worker import Worker, WorkRequest
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -65,6 +69,34 @@ class Lock(BaseLock):
         """Releases the lock. Raises LockLost if it was lost before, and Unavailable if no node confirms the release."""
         _finish(self._request, None)
         self._request.conclude(must_confirm=True)
+
+
+class Running:
+    """A schedule or a partition worker that runs in the background. Leaving its `with` block stops it."""
+
+    def __init__(self, worker: Worker) -> None:
+        self._worker = worker
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: object, *_: object) -> None:
+        # Ctrl-C must not have to wait for a whole run.
+        if kind is not None:
+            self._worker.close()
+        self.stop()
+
+    def stop(self) -> None:
+        """Lets a run in progress finish, or asks the work of all partitions to stop, and waits for the handover."""
+        self._worker.stop()
+        if not self._worker.depends_on(threading.current_thread()):
+            self._worker.wait_for(self._worker.is_done)
+
+    def wait(self, timeout: Duration | None = None) -> bool:
+        """Returns True once it has stopped, or False after the timeout. Raises the error that ended it, if any."""
+        if has_ended := self._worker.wait_for(self._worker.is_done, wait_seconds(timeout)):
+            self._worker.raise_failure()
+        return has_ended
 
 
 class Client(BaseClient):
@@ -158,6 +190,38 @@ class Client(BaseClient):
                 if not campaign.continues_after(request, error):
                     return
 
+    def schedule(
+        self,
+        job: str,
+        cron: str,
+        work: Callable[[Lock], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[ScheduleOptions],
+    ) -> Running:
+        """Executes each run of a cron schedule on one of the clients that make this call, in a thread.
+
+        Failures and missed runs are passed to `on_error`, or logged. It returns when a node has accepted the schedule,
+        or the first error has been reported.
+        """
+        return self._run_worker(self._scheduler(job, cron, options), work, on_error)
+
+    def partitions(
+        self,
+        group: str,
+        partitions: int | Iterable[str],
+        work: Callable[[Lock], object],
+        *,
+        on_error: ErrorHandler | None = None,
+        **options: Unpack[PartitionOptions],
+    ) -> Running:
+        """Shares the partitions of a group among its workers, and calls `work` in a thread for each one of this worker.
+
+        The work should run until `lock.lost` is set, and is restarted if it ends earlier. Failures are passed to
+        `on_error`, or logged. It returns when a node has accepted the worker, or the first error has been reported.
+        """
+        return self._run_worker(self._partition_worker(group, partitions, options), work, on_error)
+
     def inspect(self, name: str) -> LockInfo:
         """Returns the current holders and waiters of a lock."""
         return lock_info(self._call(read_call(name), self._cancellation()))
@@ -176,6 +240,42 @@ class Client(BaseClient):
         for request in requests:
             request.wait_for(request.is_done, until - now())
         self._end_close(requests)
+
+    def _run_worker(self, worker: Worker, work: Callable[[Lock], object], on_error: ErrorHandler | None) -> Running:
+        reject_generator(work)
+        if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(on_error):
+            raise TypeError(NEEDS_ASYNC_CLIENT)
+
+        def execute(request: WorkRequest) -> None:
+            try:
+                with self._hold(request, request.delay) as lock:
+                    completed(work(lock))
+            except BaseException as error:
+                worker.end_work(request, error)
+            else:
+                worker.end_work(request, None)
+
+        def report(handler: ErrorHandler) -> None:
+            try:
+                while worker.wait_for(worker.has_news) and worker.errors:
+                    with worker.next_error() as error:
+                        handler(error)
+            finally:
+                worker.drop_handler()
+
+        worker.on_error = on_error
+        worker.launch = lambda each: threading.Thread(target=execute, args=(each,), name=each.name, daemon=True).start()
+        try:
+            self._start(worker, holder=None)
+            if on_error is not None:
+                worker.reporter = reporter = threading.Thread(target=report, args=(on_error,), daemon=True)
+                reporter.start()
+            worker.wait_for(worker.is_decided)
+            worker.raise_failure()
+        except BaseException:
+            worker.close()
+            raise
+        return Running(worker)
 
     def _acquire(self, request: Request) -> Lock:
         try:

@@ -16,7 +16,7 @@ Manager = TypeVar("Manager")
 Result = TypeVar("Result")
 Parameters = ParamSpec("Parameters")
 
-_NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncClient"
+NEEDS_ASYNC_CLIENT = "the work is an async function, which needs holdfast.AsyncClient"
 
 # The locks of the decorated functions that are running, the innermost first.
 decorated_locks: ContextVar[tuple[Any, ...]] = ContextVar("holdfast_locks", default=())
@@ -101,7 +101,7 @@ class LockBlock(Block[T]):
     def __call__(self, function: Callable[Parameters, Result]) -> Callable[Parameters, Result]:
         reject_generator(inspect.unwrap(function))
         if inspect.iscoroutinefunction(function):
-            raise TypeError(_NEEDS_ASYNC_CLIENT)
+            raise TypeError(NEEDS_ASYNC_CLIENT)
 
         @functools.wraps(function)
         def locked(*args: Parameters.args, **kwargs: Parameters.kwargs) -> Result:
@@ -134,7 +134,7 @@ def completed(result: Result) -> Result:
     """Returns the result of blocking work. The body of an async function has not run yet, and must not count."""
     if inspect.iscoroutine(result):
         result.close()
-        raise TypeError(_NEEDS_ASYNC_CLIENT)
+        raise TypeError(NEEDS_ASYNC_CLIENT)
     return result
 
 

@@ -7,7 +7,8 @@ import threading
 import weakref
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from typing import Generic, Literal, TypeVar
+from datetime import datetime
+from typing import Any, Generic, Literal, TypeVar
 
 from ._blocks import decorated_locks
 from ._clock import Duration, now, seconds
@@ -15,9 +16,21 @@ from ._connections import Cancellation
 from ._election import Campaign, ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
-from ._options import HoldOptions, hold_fields, lock_names, wait_seconds, with_value
+from ._options import (
+    HoldOptions,
+    PartitionOptions,
+    ScheduleOptions,
+    hold_fields,
+    lock_names,
+    partition_fields,
+    schedule_fields,
+    wait_seconds,
+    with_value,
+)
+from ._partitions import PartitionWorker
 from ._request import MultiRequest, Request
 from ._routing import Router
+from ._schedule import Scheduler
 from ._settings import Credentials, FilePath, parse_endpoints
 from ._threads import trace_context
 from ._transport import Call, Json, Transport
@@ -112,6 +125,14 @@ class BaseClient:
         transport, fields = self._process.transport, self._defaults() | hold_fields(options)
         return MultiRequest(transport, lock_names(names), fields, wait=wait_seconds(wait), timeout=self._timeout)
 
+    def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
+        plan, fields = schedule_fields(cron, options)
+        return Scheduler(self._process.transport, job, self._defaults() | fields, plan=plan, timeout=self._timeout)
+
+    def _partition_worker(self, group: str, listed: int | Iterable[str], options: PartitionOptions) -> PartitionWorker:
+        fields = self._defaults() | partition_fields(listed, options)
+        return PartitionWorker(self._process.transport, group, fields, timeout=self._timeout)
+
     def _defaults(self) -> Json:
         return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
 
@@ -158,7 +179,7 @@ class BaseClient:
             cancellation.cancel()
         for request in requests:
             request.close()
-        return [request for request in requests if request.holder is not caller or request.is_finished()]
+        return [request for request in requests if not request.depends_on(caller)]
 
     def _end_close(self, requests: list[Request]) -> None:
         for request in requests:
@@ -186,9 +207,13 @@ class BaseLock:
         self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
         """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""
         self.run: str | None = grant.get("run")
-        """Under `once`, the name of the run."""
+        """Under `once` and `schedule`, the name of the run."""
         self.attempt: int | None = grant.get("attempt")
-        """Under `once`, the number of this attempt, starting at 1."""
+        """Under `once` and `schedule`, the number of this attempt, starting at 1."""
+        self.planned_at: datetime | None = request.planned_at
+        """Under `schedule`, the time for which the run was scheduled, in UTC."""
+        self.partition: Any = request.partition
+        """Under `partitions`, the partition: an int if the group has a count, and a str if it has names."""
 
     def __repr__(self) -> str:
         return f"<{type(self).__name__} {self.name!r} token={self.token} remaining={self._request.remaining():.1f}>"

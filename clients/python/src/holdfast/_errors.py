@@ -51,6 +51,20 @@ class AttemptsExhausted(HoldfastError):
     """The run of a job was given up, because all its attempts failed."""
 
 
+class RunMissed(HoldfastError):
+    """Runs of a schedule were not completed."""
+
+    @property
+    def runs(self) -> list[str]:
+        """The names of up to ten of the runs, including the first and the last."""
+        return list(self.details["runs"])
+
+    @property
+    def reason(self) -> str:
+        """`late`, `early`, `stopped` or `given_up`."""
+        return str(self.details["reason"])
+
+
 class ClientClosed(HoldfastError):
     """The client was closed before or during the call."""
 

@@ -5,10 +5,13 @@ import json
 import math
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime
-from typing import Any, TypedDict
+from typing import Any, TypedDict, cast
 
 from ._clock import Duration, seconds
 from ._transport import Json, lock_path
+
+_TEN_YEARS = 3650 * 86_400
+_PARTITIONS_MAX = 1000
 
 
 class HoldOptions(TypedDict, total=False):
@@ -48,6 +51,34 @@ class RunOptions(HoldOptions, total=False):
     """The backoff after the first failed attempt. It doubles with each further one. Default: 15 seconds."""
     keep: bool
     """Never evicts the run from the history. Use it for migrations."""
+
+
+class ScheduleOptions(RunOptions, total=False):
+    """The options of `schedule`."""
+
+    time_zone: str
+    """The IANA name of the cron expression's time zone. Default: UTC."""
+    catch_up: Duration | None
+    """A starting scheduler executes the latest run if that was due within this time."""
+    jitter: Duration | None
+    """Each run starts up to this long after its scheduled time, with the same delay on every host."""
+    start_deadline: Duration | None
+    """A run that has not started this long after it was due is missed. Default: when the next run is due."""
+
+
+class PartitionOptions(TypedDict, total=False):
+    """The options of `partitions`. The first four are those of `HoldOptions`, for each partition."""
+
+    ttl: Duration
+    max_hold: Duration | None
+    lock_delay: Duration | None
+    owner: str
+    max_partitions: int | None
+    """The most partitions that this worker takes."""
+    retry_delay: Duration
+    """The delay before work is restarted. It doubles with each failure, up to 32 times. Default: 1 second."""
+    healthy_after: Duration | None
+    """Failures count as in a row unless the work ran for this long between them. Default: 3 minutes."""
 
 
 def reject_generator(work: object) -> None:
@@ -94,6 +125,42 @@ def run_fields(run: str | date, options: RunOptions) -> Json:
     )
 
 
+def schedule_fields(cron: str, options: ScheduleOptions) -> tuple[Json, Json]:
+    """Returns the fields that say when runs are due, and those of the request for each run."""
+    if not isinstance(cron, str):
+        raise TypeError(f"cron must be a string such as '30 2 * * *', not {cron!r}")
+    _check_names(options, ScheduleOptions)
+    plan = _fields(
+        {},
+        HoldOptions,
+        cron=cron,
+        timeZone=options.get("time_zone"),
+        catchUpMs=_milliseconds("catch_up", options.get("catch_up"), maximum=_TEN_YEARS),
+        jitterMs=_milliseconds("jitter", options.get("jitter"), maximum=_TEN_YEARS),
+        startDeadlineMs=_milliseconds("start_deadline", options.get("start_deadline"), minimum=1, maximum=_TEN_YEARS),
+    )
+    run = cast(RunOptions, {name: value for name, value in options.items() if name in RunOptions.__annotations__})
+    return plan, {name: value for name, value in run_fields("", run).items() if name != "once"}
+
+
+def partition_fields(partitions: int | Iterable[str], options: PartitionOptions) -> Json:
+    if isinstance(partitions, str | bool) or not isinstance(partitions, int | Iterable):
+        raise TypeError(f"partitions must be a count or a list of names, not {partitions!r}")
+    names = [] if isinstance(partitions, int) else list(partitions)
+    for name in names:
+        if not isinstance(name, str):
+            raise TypeError(f"the name of a partition must be a string, not {name!r}")
+    if not 1 <= (count := partitions if isinstance(partitions, int) else len(names)) <= _PARTITIONS_MAX:
+        raise ValueError(f"a group must have 1 to {_PARTITIONS_MAX} partitions, not {count}")
+    return ({"names": names} if names else {"count": count}) | _fields(
+        cast(HoldOptions, options),
+        PartitionOptions,
+        maxPartitions=options.get("max_partitions"),
+        retryMs=_milliseconds("retry_delay", options.get("retry_delay"), minimum=0.001),
+        healthyAfterMs=_milliseconds("healthy_after", options.get("healthy_after")),
+    )
+
+
 def election_fields(value: object, options: HoldOptions) -> Json:
     return _fields(options, HoldOptions, metadata=with_value(options.get("metadata"), value))
 
@@ -103,9 +170,13 @@ def with_value(metadata: Mapping[str, Any] | None, value: object) -> Json:
     return _snapshot({"value": None, **(metadata or {})} | {"value": value})
 
 
-def _fields(options: HoldOptions, kind: type, **own: object) -> Json:
+def _check_names(options: Mapping[str, object], kind: type) -> None:
     for option in options.keys() - kind.__annotations__.keys():
         raise TypeError(f"unexpected option {option!r}; the options are {', '.join(kind.__annotations__)}")
+
+
+def _fields(options: HoldOptions, kind: type, **own: object) -> Json:
+    _check_names(options, kind)
     metadata = options.get("metadata")
     fields = {
         "ttlMs": _milliseconds("ttl", options.get("ttl"), minimum=1),

@@ -21,6 +21,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Iterator
+from datetime import datetime
 
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from ._connections import Forked, ProcessCancellation
@@ -56,6 +57,10 @@ def open_requests() -> list["Request"]:
 
 
 class Request:
+    # What a worker requested the lock for.
+    partition: int | str | None = None
+    planned_at: datetime | None = None
+
     def __init__(self, transport: Transport, name: str, fields: Json, *, wait: float, timeout: float) -> None:
         self.name = name
         self.names = [name]
@@ -124,6 +129,10 @@ class Request:
         if set(self.names).isdisjoint(other.names):
             return False
         return self._wait > 0 and any(each.fields.keys().isdisjoint({"mode", "limit"}) for each in (self, other))
+
+    def depends_on(self, caller: object) -> bool:
+        """Whether the request cannot end while this thread or task waits for it."""
+        return self.holder is caller and not self.is_finished()
 
     def tokens(self) -> dict[str, int]:
         """Returns the token of each granted lock."""
@@ -536,9 +545,12 @@ def _run_report(reason: BaseException | None) -> Json:
     is_shutdown = isinstance(reason, ClientClosed | KeyboardInterrupt | asyncio.CancelledError) or (
         isinstance(reason, SystemExit) and not reason.code
     )
+    return {"outcome": "interrupted" if is_shutdown else "failed", "cause": cause_of(reason)}
+
+
+def cause_of(reason: BaseException) -> str:
     text = type(reason).__name__
     # Neither an exception that cannot be printed nor a cause that the API rejects may prevent the release.
     with contextlib.suppress(Exception):
         text = f"{text}: {reason}".removesuffix(": ")
-    cause = re.sub(r"[\s\x00-\x1f\x7f-\x9f\ud800-\udfff\ufeff]+", " ", text[:256]).strip()
-    return {"outcome": "interrupted" if is_shutdown else "failed", "cause": cause}
+    return re.sub(r"[\s\x00-\x1f\x7f-\x9f\ud800-\udfff\ufeff]+", " ", text[:256]).strip()

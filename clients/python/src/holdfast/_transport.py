@@ -70,6 +70,8 @@ class Call:
     cluster: str | None = None
     # Set for an urgent call. Calls in different lanes never wait for each other.
     lane: LaneName | None = None
+    # For a call that older nodes do not know: the release that introduced it.
+    since: str | None = None
     # The number of attempts that were sent, and may therefore have taken effect.
     sent: int = 0
 
@@ -102,7 +104,7 @@ class Transport:
         self._lanes = {lane: Lane() for lane in ("renew", "release")}
 
     def call(self, call: Call, *, until: float, cancellation: Cancellation) -> Response:
-        """Returns a 200 or 202 response, raises a rejection, or raises Unavailable once the time `until` has passed."""
+        """Returns a successful response, raises a rejection, or raises Unavailable once the time `until` has passed."""
         began, failures = now(), 0
         with (
             self._lanes[call.lane].entered(until, cancellation) if call.lane else contextlib.nullcontext(),
@@ -116,7 +118,9 @@ class Transport:
                 self._check_issuer(call)
                 response = exchange.attempt(pool, patience)
                 self._check_issuer(call)
-                if response:
+                if response and call.since and response.body.get("code") == "not_found":
+                    exchange.skip_outdated(response)
+                elif response:
                     if not _is_denial(response.body):
                         call.sent -= bool(exchange.denials)
                         return self._accept(call, response)
@@ -217,6 +221,7 @@ class _Exchange:
         self.denials: dict[Endpoint, Response] = {}
         # The endpoints that have accepted no connection since the first denial.
         self._unreachable: set[Endpoint] = set()
+        self._outdated: set[Endpoint] = set()
 
     def attempt(self, pool: Pool, patience: float) -> Response | None:
         """Makes one attempt. Returns a definite response to it or to the overdue attempt, or None if it failed."""
@@ -248,6 +253,16 @@ class _Exchange:
         others = self._transport.router.pools.keys() - self.denials.keys()
         is_final = len(self.denials) > len(others) or others <= self._unreachable
         return next(iter(self.denials.values())) if is_final or (is_late and self.code == "unreachable") else None
+
+    def skip_outdated(self, response: Response) -> None:
+        """Records a node that does not know the call. Raises once no endpoint is left that might."""
+        detail = f"{self._call.path} needs Holdfast {self._call.since} or later on the nodes"
+        if "%2F" in self._call.path:
+            detail += f", or {_ENCODED_SLASH.format('decoded')}"
+        self.causes[response.endpoint] = detail
+        self._outdated.add(response.endpoint)
+        if self._outdated >= self._transport.router.pools.keys():
+            raise rejection(response.body | {"detail": detail})
 
     def close(self, keep: int = 0) -> None:
         while len(self._open) > keep:
@@ -350,12 +365,14 @@ class _Exchange:
 
 def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json | None:
     """Returns None if the response is not from a Holdfast node."""
+    if status == 204 and not expect:
+        return {}
     with contextlib.suppress(ValueError, RecursionError):
         body = json.loads(content)
         if isinstance(body, dict):
             if status >= 400 and str(body.get("type")).startswith("urn:holdfast:error:") and "code" in body:
                 return body
-            if status in (200, 202) and expect.items() <= body.items():
+            if status in (200, 201, 202) and expect.items() <= body.items():
                 return body
     return None
 

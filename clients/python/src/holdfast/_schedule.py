@@ -1,0 +1,118 @@
+"""The worker behind `schedule`. It asks the node which run is due, and requests that run as `once` does."""
+
+import contextlib
+import math
+import time
+from datetime import datetime
+
+from ._clock import backoff, now
+from ._connections import Cancellation, ProcessCancellation
+from ._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
+from ._transport import Call, Json, Response, Transport
+from ._worker import Worker, WorkRequest
+
+# How long after the end of its wait a run may still start.
+_LATE_GRANT = 0.25
+# The least time between two requests for one run. The cluster enforces the real backoff.
+_REPEAT_AFTER = 1.0
+_LAST_CALL_TIMEOUT = 1.0
+
+
+class RunRequest(WorkRequest):
+    start_by = math.inf
+
+    def take(self) -> None:
+        # Cluster time stops during an outage, so the cluster can grant a run that a later one has superseded.
+        if self.grant and now() > self.start_by:
+            raise LockBusy("wait_timeout", f"run {self.fields['once']} of job {self.name!r} was granted too late")
+        super().take()
+
+    def abandon(self) -> None:
+        """Ends the wait, but not work that has started."""
+        with self._changed:
+            if not self.is_taken:
+                self.close()
+
+
+class Scheduler(Worker):
+    def __init__(self, transport: Transport, name: str, fields: Json, *, plan: Json, timeout: float) -> None:
+        super().__init__(transport, name, fields, timeout=timeout)
+        self._plan = plan
+        self._current: RunRequest | None = None
+        self._repeat_at = -math.inf
+
+    def stop(self) -> None:
+        """Lets a run in progress finish."""
+        self.finish(None)
+        if self._current is not None:
+            self._current.abandon()
+        self._wake()
+
+    def _attend(self) -> None:
+        failures = 0
+        while not self.is_finished():
+            try:
+                pause, failures = self._follow(self._ask(self._finishing, self._timeout)), 0
+            except HoldfastError as error:
+                self._survive(error)
+                failures = 1 if isinstance(error, Unavailable) else failures + 1
+                pause = backoff(failures, first=1, longest=8)
+            self._sleep(pause)
+        while self._is_busy() and not self.retrying.is_canceled:
+            self._sleep(1)
+        if self._has_responded:
+            try:
+                self._ask(ProcessCancellation(self._pid), _LAST_CALL_TIMEOUT, stopping=True)
+            except HoldfastError as error:
+                logger.warning("job %r stopped without learning whether it missed a run: %s", self.name, error)
+
+    def _ask(self, cancellation: Cancellation, timeout: float, **more: object) -> Response:
+        def body(_poll: float) -> Json:
+            return self._plan | more | {"now": int(time.time() * 1000)}
+
+        path = f"{self.path.replace('/locks/', '/jobs/', 1)}/next"
+        call = Call("POST", path, body, {"job": self.name}, since="0.7.0")
+        response = self._transport.call(call, until=now() + timeout, cancellation=cancellation)
+        self._plan["cursor"] = response.body["cursor"]
+        self._has_responded = True
+        self._notify()
+        for warning in response.body["warnings"]:
+            logger.warning("job %r: %s", self.name, warning)
+        for missed in response.body["missed"]:
+            self._report_error(RunMissed("run_missed", missed["message"], {"lock": self.name} | missed))
+        return response
+
+    def _follow(self, response: Response) -> float:
+        """Requests the run that is due. Returns the time until the next call."""
+        run, pause = response.body["run"], float(response.body["askInMs"]) / 1000
+        is_same = self._current is not None and self._current.fields["once"] == run
+        if self._current is not None and not is_same and not self._current.grant:
+            self._current.abandon()
+        if run is None or self._is_busy():
+            return pause
+        if is_same and now() < self._repeat_at:
+            return min(pause, self._repeat_at - now())
+        wait_until = response.sent_at + response.body["waitMs"] / 1000
+        fields, wait = self.fields | {"once": run}, max(0.0, wait_until - now())
+        request = self._current = RunRequest(self._transport, self.name, fields, wait=wait, timeout=self._timeout)
+        request.start_by = wait_until + _LATE_GRANT
+        with contextlib.suppress(ValueError):
+            request.planned_at = datetime.fromisoformat(run.replace("Z", "+00:00"))
+        self._start_work(request)
+        return pause
+
+    def _is_busy(self) -> bool:
+        # Work that has lost its lock may never return, and must not keep later runs from starting.
+        return self._current is not None and not self._current.has_returned and self._current._current_loss() is None
+
+    def _is_expected(self, request: WorkRequest, error: BaseException) -> bool:
+        # The node reports a run that was given up.
+        codes = ("lock_held", "wait_timeout", "already_done", "attempts_exhausted")
+        return not request.is_taken and isinstance(error, HoldfastError) and error.code in codes
+
+    def _after_work(self, request: WorkRequest, error: BaseException | None) -> None:
+        self._repeat_at = now() + _REPEAT_AFTER
+
+    def _on_change(self, request: WorkRequest) -> None:
+        super()._on_change(request)
+        self._wake()
