@@ -3,13 +3,15 @@ import { EventEmitter, once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
-import type { Command, Hello, Line, Report } from './protocol.ts'
+import type { Command, Hello, Line, Report, WorkerCommand } from './protocol.ts'
 
 /** No cell waits for more than about one TTL, so this only ends the wait for a report that will never come. */
 const reportTimeoutMs = 120_000
 
 export interface Channel {
-  send(command: Command): void
+  send(command: Command | WorkerCommand): void
+  /** Passes each report to the listener instead of `next`. */
+  listen(listener: (report: Report) => void): void
   /** Resolves with the cell's next report, other than `closed`. */
   next(): Promise<Report>
   /** Resolves when the adapter has reported `closed`, which may overtake other reports. */
@@ -67,6 +69,7 @@ export async function startAdapter(t: Test, [program = '', ...args]: readonly st
     signal,
     channel: (cell) => ({
       send: (command) => void child.stdin.write(`${JSON.stringify({ cell, ...command })}\n`),
+      listen: (listener) => void changes.on(cell, () => (queueOf(cell).splice(0) as Report[]).forEach(listener)),
       next: () => take<Report>(cell),
       closed: () => take(`${cell} closed`),
     }),

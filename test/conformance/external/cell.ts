@@ -7,7 +7,7 @@ import { until } from '../../support/processes/process-cluster.ts'
 import type { Fate } from '../matrix.ts'
 import type { Adapter, Channel } from './adapter-process.ts'
 import type { Link } from './link.ts'
-import type { Recipe, Report, Start } from './protocol.ts'
+import type { Report, Start } from './protocol.ts'
 
 /** Cells wait for conditions, and a client on a busy machine may be seconds late without losing a lease this long. */
 export const ttlMs = 20_000
@@ -51,7 +51,7 @@ interface Stop {
 }
 
 export class Cell {
-  readonly recipe: Recipe
+  readonly recipe: Start['recipe']
   readonly testbed: Testbed
   readonly channel: Channel
   readonly adapter: Adapter
@@ -201,16 +201,16 @@ export class Cell {
     assert.equal(endedBy === 'session_closed' ? 'released' : endedBy, expected === 'kept' ? 'released' : expected)
   }
 
-  /** Checks the recorded run of a `once` cell: whether it is done, and how many attempts it has used up. */
+  /** Checks the recorded run of a job: whether it is done, and how many attempts it has used up. */
   async assertRun(expected: { isDone: boolean; failures: number }): Promise<void> {
-    if (this.recipe !== 'once') return
-    const [run] = (await this.#read<{ runs: readonly RunView[] }>('jobs')).runs
+    if (this.recipe !== 'once' && this.recipe !== 'schedule') return
+    const [run] = (await this.read<{ runs: readonly RunView[] }>('jobs')).runs
     const failures = run?.failures?.filter(({ counted }) => counted).length ?? 0
     assert.deepEqual({ isDone: run?.state === 'done', failures }, expected)
   }
 
   inspect(): Promise<LockView> {
-    return this.#read('locks')
+    return this.read('locks')
   }
 
   async until(what: string, condition: (lock: LockView) => boolean): Promise<void> {
@@ -228,7 +228,13 @@ export class Cell {
     await call(`${url}?scope=${encodeURIComponent(this.#lock)}`, { method: 'DELETE', headers })
   }
 
-  async #read<View>(kind: 'locks' | 'jobs'): Promise<View> {
+  /** Makes a call about the cell's job or group. */
+  post(kind: 'jobs' | 'partitions', verb: string, body: object = {}) {
+    const url = `${this.testbed.url}/v1/${kind}/${encodeURIComponent(this.#lock)}/${verb}`
+    return call(url, { body, headers: this.#headers() })
+  }
+
+  async read<View>(kind: 'locks' | 'jobs' | 'partitions'): Promise<View> {
     const url = `${this.testbed.url}/v1/${kind}/${encodeURIComponent(this.#lock)}`
     return (await call(url, { method: 'GET', headers: this.#headers() })).body as View
   }
@@ -239,7 +245,7 @@ export class Cell {
 }
 
 /** Resolves at a time of `performance.now()`, but only after this process has read the reports that came before it. */
-async function reach(time: number): Promise<void> {
+export async function reach(time: number): Promise<void> {
   await setTimeout(Math.max(0, time - performance.now()))
   await setImmediate()
 }

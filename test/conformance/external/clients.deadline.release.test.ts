@@ -3,7 +3,7 @@
 import t from 'tap'
 import { adapters, pythonAdapter } from './adapters.ts'
 import { runMatrix, startTestbed } from './driver.ts'
-import { features, recipes } from './protocol.ts'
+import { features, recipes, workerRecipes } from './protocol.ts'
 
 t.setTimeout(600_000)
 
@@ -12,7 +12,9 @@ t.test('the clients behave alike', async (t) => {
   t.jobs = Object.keys(adapters).length + 1
   for (const [name, command] of Object.entries(adapters))
     void t.test(name, async (t) => {
-      t.has(await runMatrix(t, testbed, { name, command }), { recipes, features }, 'no cell is left out')
+      // The Node.js client plans for itself, and test/client covers its workers.
+      const expected = { recipes, features: [...features, ...(name === 'Node.js' ? [] : workerRecipes)] }
+      t.has(await runMatrix(t, testbed, { name, command }), expected, 'no cell is left out')
     })
   void t.test('examples/python', async (t) => {
     await runMatrix(t, testbed, {

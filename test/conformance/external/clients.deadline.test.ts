@@ -25,6 +25,10 @@ const eachOutage = (plans: readonly Plan[]) =>
 const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
   plans.filter((plan) => !isFault(plan) && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')
+const workerCells =
+  (...events: readonly string[]) =>
+  (plans: readonly Plan[]) =>
+    plans.filter(({ event }) => events.includes(event))
 
 // The Python interfaces share the code that handles faults. For Node.js, ../node.slow.test.ts has the events, and
 // test/client the responses.
@@ -34,6 +38,21 @@ const subjects = [
   { name: 'other faults with Python', command: adapters['blocking Python'], select: eachOtherFault },
   { name: 'events with blocking Python', command: adapters['blocking Python'], select: eachEvent },
   { name: 'events with asyncio', command: adapters.asyncio, select: eachEvent },
+  {
+    name: 'workers with blocking Python',
+    command: adapters['blocking Python'],
+    select: workerCells(
+      'partitions: outage',
+      'partitions: work keeps failing',
+      'partitions: older node',
+      'schedule: grant of a superseded run',
+    ),
+  },
+  {
+    name: 'workers with asyncio',
+    command: adapters.asyncio,
+    select: workerCells('partitions: handover', 'partitions: revoked', 'schedule: work hangs', 'schedule: stopped'),
+  },
 ]
 
 const cheapMutants = clientMutants.filter(({ fault }) => fault === 'two processes')

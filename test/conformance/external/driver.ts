@@ -14,20 +14,25 @@ import { events, needsOwnClient } from './events.ts'
 import { faults } from './faults.ts'
 import type { Fault } from './faults.ts'
 import { Link } from './link.ts'
-import { hasFeature, recipes } from './protocol.ts'
-import type { Feature, Hello } from './protocol.ts'
+import { partitionCells } from './partition-cells.ts'
+import { hasFeature, recipes, workerRecipes } from './protocol.ts'
+import type { Feature, Hello, Recipe } from './protocol.ts'
+import { scheduleCells } from './schedule-cells.ts'
 
 /** Cells mostly wait for leases. The limit keeps a client that starts a thread per instance from starving itself. */
 const concurrency = 24
 
-const rows: readonly Row[] = [
+const workerCells = { schedule: scheduleCells, partitions: partitionCells }
+
+type LockRow = Row & { readonly recipe: Recipe }
+const rows: readonly LockRow[] = [
   ...recipes.map((recipe) => ({ recipe, mode: 'exclusive' as const })),
   { recipe: 'withLock', mode: 'shared' },
   { recipe: 'withLock', mode: 'permits', limit: 2 },
 ]
 
 /** In the matrix, `once` shares the row of `withLock`. */
-function fateOf({ recipe }: Row, event: string): Fate {
+function fateOf({ recipe }: LockRow, event: string): Fate {
   return event === 'closed while waiting'
     ? 'never granted'
     : matrix[recipe === 'once' ? 'withLock' : recipe][event as Event].lock
@@ -64,6 +69,18 @@ export interface Plan extends Fault {
 }
 
 export function plansFor(adapter: Hello): Plan[] {
+  const ofWorkers = workerRecipes
+    .filter((recipe) => hasFeature(adapter, recipe))
+    .flatMap((recipe) =>
+      Object.entries<Fault>(workerCells[recipe]).map(([name, fault]): Plan => {
+        const event = `${recipe}: ${name}`
+        return { ...fault, row: { recipe, mode: 'exclusive' }, event, title: event, sharesClient: false }
+      }),
+    )
+  return [...lockPlansFor(adapter), ...ofWorkers]
+}
+
+function lockPlansFor(adapter: Hello): Plan[] {
   const supported = rows.filter(({ recipe }) => adapter.recipes.includes(recipe))
   const plan = (row: Row, event: string) => ({ row, event, title: `${row.recipe} (${row.mode}): ${event}` })
   return supported.flatMap((row) => [
@@ -125,8 +142,9 @@ export async function runMatrix(t: Test, testbed: Testbed, subject: Subject): Pr
   const plans = plansFor(adapter)
   const pending = subject.select?.(plans) ?? plans
   t.ok(pending.length > 0, `the adapter has at least one of the recipes ${recipes.join(', ')}`)
-  for (const recipe of recipes)
-    if (!adapter.recipes.includes(recipe)) t.comment(`no cell runs ${recipe}, because the adapter lacks that recipe`)
+  for (const recipe of [...recipes, ...workerRecipes])
+    if (![...adapter.recipes, ...(adapter.features ?? [])].includes(recipe))
+      t.comment(`no cell runs ${recipe}, because the adapter lacks that recipe`)
   const work = async (): Promise<void> => {
     for (let plan = pending.shift(); plan !== undefined; plan = pending.shift()) {
       const { title, needs } = plan

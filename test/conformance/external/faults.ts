@@ -30,7 +30,7 @@ const shortTtlMs = 14_000
 const waiters = 200
 const hourMs = 3_600_000
 /** A quarter of the safety margin of one second. The rest allows for a late timer. */
-const leastMarginMs = 250
+export const leastMarginMs = 250
 
 const deadlines = {
   'safety margin': {
@@ -266,20 +266,9 @@ const persistence = {
     needs: ['limits'],
     isolated: true,
     async play(cell) {
-      const { gateway } = cell.link
-      const perSecond = 20
-      let [allowance, refilledAt, rejected] = [perSecond, performance.now(), 0]
-      const limit: Gateway['intercept'] = ({ receivedAt, isMultiplexed }) => {
-        allowance = Math.min(perSecond, allowance + ((receivedAt - refilledAt) / 1000) * perSecond)
-        refilledAt = receivedAt
-        if (isMultiplexed) return undefined
-        if (allowance >= 1) return void allowance--
-        rejected++
-        return { status: 429, body: '<h1>Too Many Requests</h1>', headers: { 'retry-after': '1' } }
-      }
-      let limitedAt = 0
+      let [rejected, limitedAt] = [0, 0]
       await holdBesideWaiters(cell, waiters, () => {
-        gateway.intercept = limit
+        cell.link.gateway.intercept = rateLimit(() => rejected++)
         limitedAt = performance.now()
       })
       // Callers that each obey Retry-After by themselves still get nearly one rejection a second.
@@ -479,6 +468,20 @@ const requests = {
 /** The faults that mostly wait for a lease to run out. They come first, so that they start first. */
 export const outages = { ...deadlines, ...persistence, ...network, ...clusters }
 export const faults = { ...outages, ...responses, ...requests }
+
+/** Allows 20 HTTP requests a second. */
+export function rateLimit(onRejection = (): unknown => null): Gateway['intercept'] {
+  const perSecond = 20
+  let [allowance, refilledAt] = [perSecond, performance.now()]
+  return ({ receivedAt, isMultiplexed }) => {
+    allowance = Math.min(perSecond, allowance + ((receivedAt - refilledAt) / 1000) * perSecond)
+    refilledAt = receivedAt
+    if (isMultiplexed) return undefined
+    if (allowance >= 1) return void allowance--
+    onRejection()
+    return { status: 429, body: '<h1>Too Many Requests</h1>', headers: { 'retry-after': '1' } }
+  }
+}
 
 /** Queues the client, and then the rival, behind a holder. Returns a function that releases that holder's lock. */
 async function queueBehindHolder(cell: Cell, ttl = ttlMs): Promise<() => Promise<unknown>> {

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline'
 import { isHoldfastError, LockClient } from '../../../src/client/index.ts'
 import type { Lock } from '../../../src/client/index.ts'
 import { features, recipes } from './protocol.ts'
-import type { Command, Line, Report, Start } from './protocol.ts'
+import type { Command, Line, Recipe, Report, Start } from './protocol.ts'
 
 const workFailure = new Error('the work failed')
 const codeOf = (error: unknown): string =>
@@ -50,7 +50,7 @@ class Cell {
     const options = { ttlMs, maxHoldMs }
     const work = ({ lock }: { lock: Lock }): Promise<void> => this.#hold(lock)
     const onError = (error: unknown): void => this.#report({ report: 'error', code: codeOf(error) })
-    switch (recipe) {
+    switch (recipe as Recipe) {
       case 'acquire': {
         const lock = await client.acquire(name, options)
         try {

@@ -3,11 +3,15 @@
 export const recipes = ['acquire', 'withLock', 'once', 'lead'] as const
 export type Recipe = (typeof recipes)[number]
 
+/** The recipes that call the work many times. An adapter lists them in `features`. */
+export const workerRecipes = ['schedule', 'partitions'] as const
+export type WorkerRecipe = (typeof workerRecipes)[number]
+
 /** The parts of the protocol that an adapter has only if it lists them in `features`. */
 export const features = ['endpoints', 'shiftClock', 'keyFile'] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
-export type Feature = (typeof features | typeof defaultFeatures)[number]
+export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe
 
 /** The driver skips the cells that need a feature that the adapter lacks. */
 export function hasFeature(adapter: Hello, feature: Feature): boolean {
@@ -15,8 +19,24 @@ export function hasFeature(adapter: Hello, feature: Feature): boolean {
   return declared.includes(feature) && adapter.without?.includes(feature) !== true
 }
 
-export interface Start {
-  readonly recipe: Recipe
+/** An absent option has the library's default. */
+interface WorkerOptions {
+  readonly count?: number
+  readonly names?: readonly string[]
+  readonly maxPartitions?: number
+  readonly healthyAfterMs?: number
+  readonly lockDelayMs?: number
+  readonly cron?: string
+  readonly timeZone?: string
+  readonly catchUpMs?: number
+  readonly jitterMs?: number
+  readonly startDeadlineMs?: number
+  readonly maxAttempts?: number
+  readonly retryMs?: number
+}
+
+export interface Start extends WorkerOptions {
+  readonly recipe: Recipe | WorkerRecipe
   readonly endpoint: string
   /** All endpoints of the client, starting with `endpoint`. */
   readonly endpoints: readonly string[]
@@ -44,6 +64,25 @@ export type Report =
   | { readonly report: 'error'; readonly code: string }
   | { readonly report: 'settled'; readonly code: string | null }
   | { readonly report: 'closed' }
+
+export type WorkerCommand =
+  | { readonly command: 'check' | 'return' | 'throw'; readonly token: number }
+  | { readonly command: 'stop' }
+
+/** The fields of a worker's reports. Each call of its work is identified by its token. */
+export interface WorkerReports {
+  readonly started: {
+    readonly token: number
+    readonly partition?: string
+    readonly run?: string
+    readonly attempt?: number
+    readonly plannedAt?: number
+  }
+  readonly stopped: { readonly token: number; readonly code: string; readonly endedBy: string | null }
+  readonly checked: { readonly token: number; readonly held: boolean }
+  readonly error: { readonly code: string; readonly message: string; readonly runs?: readonly string[] }
+  readonly settled: { readonly code: string | null; readonly message?: string }
+}
 
 /** The first line of an adapter. */
 export interface Hello {

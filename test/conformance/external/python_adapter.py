@@ -11,12 +11,26 @@ import queue
 import sys
 import threading
 import time
+from concurrent.futures import Future
 
 import holdfast
+
+PLAIN_OPTIONS = {"maxPartitions": "max_partitions", "timeZone": "time_zone", "maxAttempts": "max_attempts"}
+DURATION_OPTIONS = {
+    "retryMs": "retry_delay",
+    "healthyAfterMs": "healthy_after",
+    "lockDelayMs": "lock_delay",
+    "catchUpMs": "catch_up",
+    "jitterMs": "jitter",
+    "startDeadlineMs": "start_deadline",
+}
 
 
 class WorkFailure(Exception):
     code = "work_failed"
+
+    def __str__(self):
+        return "the work failed"
 
 
 def write(**message):
@@ -41,6 +55,7 @@ class Cell:
 
     clients = {}
     recipes = ("acquire", "withLock", "once", "lead")
+    workers = ("schedule", "partitions")
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
@@ -49,33 +64,48 @@ class Cell:
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
-        self.lock = None
+        # The latest lock and the end of its work. Those of a worker are found by their token.
+        self.locks, self.ends = {}, {}
+        if self.recipe in self.workers:
+            self.arguments = self.name, start.get("cron") or start.get("count") or start["names"], self.work
+            self.options |= {name: start[field] for field, name in PLAIN_OPTIONS.items() if field in start}
+            self.options |= {name: start[field] / 1000 for field, name in DURATION_OPTIONS.items() if field in start}
+            self.options["on_error"] = self.report_error
         self.spawn(self.run)
 
-    def obey(self, command):
+    def obey(self, command, token):
         if command == "check":
             # The release of a canceled asyncio block waits for the end of every thread that has asked.
-            in_thread(lambda: self.report("checked", held=self.lock.remaining() > 0))
-        elif command == "close":
-            self.spawn(self.close)
+            in_thread(lambda: self.report("checked", self.locks[token], held=self.locks[token].remaining() > 0))
+        elif command in ("close", "stop"):
+            self.spawn(getattr(self, command))
         else:
-            self.end_work(command)
+            self.ends[token](command)
 
-    def report(self, report, **fields):
+    def report(self, report, lock=None, **fields):
+        if lock is not None and self.recipe in self.workers:
+            fields["token"] = lock.token
         write(cell=self.cell, report=report, **fields)
 
-    def report_start(self, lock):
-        self.lock = lock
-        self.report("started", token=lock.token)
+    def report_start(self, lock, end_work):
+        key = lock.token if self.recipe in self.workers else None
+        self.locks[key], self.ends[key] = lock, end_work
+        if self.recipe == "schedule":
+            self.report("started", lock, run=lock.run, attempt=lock.attempt, plannedAt=lock.planned_at.timestamp() * 1000)
+        elif self.recipe == "partitions":
+            self.report("started", lock, partition=str(lock.partition))
+        else:
+            self.report("started", token=lock.token)
 
     def report_stop(self, lock):
         try:
             lock.check()
         except holdfast.HoldfastError as reason:
-            self.report("stopped", code=reason.code, endedBy=getattr(reason, "ended_by", None))
+            self.report("stopped", lock, code=reason.code, endedBy=getattr(reason, "ended_by", None))
 
-    def report_error(self, error):
-        self.report("error", code=getattr(error, "code", repr(error)))
+    def report_error(self, error, report="error"):
+        facts = {"message": str(error), "runs": getattr(error, "runs", [])} if self.recipe in self.workers else {}
+        self.report(report, code=getattr(error, "code", repr(error)), **facts)
 
     @contextlib.contextmanager
     def settling(self):
@@ -83,18 +113,25 @@ class Cell:
             yield
             self.report("settled", code=None)
         except Exception as error:
-            self.report("settled", code=getattr(error, "code", repr(error)))
+            self.report_error(error, "settled")
 
 
 class BlockingCell(Cell):
     spawn = staticmethod(in_thread)
+
+    def __init__(self, start):
+        self.running = Future()
+        super().__init__(start)
 
     def connect(self, start):
         return holdfast.Client(start["endpoints"], **credentials(start))
 
     def run(self):
         with self.settling():
-            if self.recipe == "acquire":
+            if self.recipe in self.workers:
+                self.running.set_result(getattr(self.client, self.recipe)(*self.arguments, **self.options))
+                self.running.result().wait()
+            elif self.recipe == "acquire":
                 lock = self.client.acquire(self.name, **self.options)
                 try:
                     self.work(lock)
@@ -110,14 +147,16 @@ class BlockingCell(Cell):
 
     def work(self, lock):
         inbox = queue.SimpleQueue()
-        self.end_work = inbox.put
-        self.report_start(lock)
+        self.report_start(lock, inbox.put)
         in_thread(lambda: lock.lost.wait() and inbox.put("lost"))
         if (command := inbox.get()) == "lost":
             self.report_stop(lock)
             command = inbox.get()
         if command == "throw":
             raise WorkFailure
+
+    def stop(self):
+        self.running.result().stop()
 
     def close(self):
         self.client.close()
@@ -126,6 +165,7 @@ class BlockingCell(Cell):
 
 class ExampleCell(BlockingCell):
     recipes = ("withLock",)
+    workers = ()
     without = ("modes", "close", "limits")
 
 
@@ -141,7 +181,11 @@ class AsyncCell(Cell):
 
     async def run(self):
         with self.settling():
-            if self.recipe == "acquire":
+            if self.recipe in self.workers:
+                self.running = asyncio.current_task()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await getattr(self.client, self.recipe)(*self.arguments, **self.options)
+            elif self.recipe == "acquire":
                 lock = await self.client.acquire(self.name, **self.options)
                 watcher = asyncio.create_task(self.watch(lock))
                 try:
@@ -164,8 +208,7 @@ class AsyncCell(Cell):
 
     async def work(self, lock):
         inbox = asyncio.Queue()
-        self.end_work = lambda command: self.loop.call_soon_threadsafe(inbox.put_nowait, command)
-        self.report_start(lock)
+        self.report_start(lock, lambda command: self.loop.call_soon_threadsafe(inbox.put_nowait, command))
         try:
             command = await inbox.get()
         except asyncio.CancelledError:
@@ -173,6 +216,9 @@ class AsyncCell(Cell):
             command = await inbox.get()
         if command == "throw":
             raise WorkFailure
+
+    async def stop(self):
+        self.running.cancel()
 
     async def close(self):
         await self.client.close()
@@ -182,11 +228,11 @@ class AsyncCell(Cell):
 kind = {"blocking": BlockingCell, "asyncio": AsyncCell, "example": ExampleCell}[sys.argv[1]]
 in_thread(AsyncCell.loop.run_forever)
 cells = {}
-write(recipes=kind.recipes, features=["endpoints", "shiftClock", "keyFile"], without=kind.without)
+write(recipes=kind.recipes, features=["endpoints", "shiftClock", "keyFile", *kind.workers], without=kind.without)
 for line in map(json.loads, sys.stdin):
     if line["command"] == "start":
         cells[line["cell"]] = kind(line)
     elif line["command"] == "shiftClock":
         shift_clock(line["byMs"] / 1000)
     else:
-        cells[line["cell"]].obey(line["command"])
+        cells[line["cell"]].obey(line["command"], line.get("token"))
