@@ -4,7 +4,8 @@ import { createInterface } from 'node:readline'
 
 /** Starts a program from the example's directory and echoes its output. */
 export function startProgram(folder, file, ...args) {
-  const child = spawn(process.execPath, [`${folder}/${file}`, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const interpreter = file.endsWith('.py') ? 'python3' : process.execPath
+  const child = spawn(interpreter, [`${folder}/${file}`, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
   // Ctrl-C also stops the temporary cluster, so a program that shuts down gracefully would wait for it in vain.
   process.once('SIGINT', () => process.exit(130))
   process.once('exit', () => child.kill('SIGKILL'))

@@ -1,0 +1,33 @@
+"""One of several workers that share four shards and a scheduled job. Its argument is its name."""
+
+import json
+import os
+import signal
+import sys
+
+import holdfast
+
+
+def say(**line: object) -> None:
+    # One write, so that the lines of several threads do not mix.
+    os.write(1, f"{json.dumps(line)}\n".encode())
+
+
+def consume(lock: holdfast.Lock) -> None:
+    say(started=lock.partition, token=lock.token)
+    while not lock.lost.wait(0.1):
+        pass  # Process one batch here, and send lock.token with its writes.
+    say(stopped=lock.partition)
+
+
+def report(lock: holdfast.Lock) -> None:
+    say(run=lock.run)
+
+
+# Leaving the `with` statement hands over each shard as soon as its work has returned.
+for number in signal.SIGTERM, signal.SIGINT:
+    signal.signal(number, lambda *_: sys.exit(0))
+
+with holdfast.Client(owner=sys.argv[1], ttl=6) as client:
+    client.schedule("shard-report", "*/2 * * * * *", report)
+    client.partitions("shards", 4, consume).wait()
