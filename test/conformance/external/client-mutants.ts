@@ -2,10 +2,16 @@
 import type { Edit } from '../../mutants/mutant.ts'
 import type { events } from './events.ts'
 import type { faults } from './faults.ts'
+import type { partitionCells } from './partition-cells.ts'
+import type { scheduleCells } from './schedule-cells.ts'
 
 export interface ClientMutant {
   readonly name: string
-  readonly fault: keyof typeof faults | keyof typeof events
+  readonly fault:
+    | keyof typeof faults
+    | keyof typeof events
+    | `partitions: ${keyof typeof partitionCells}`
+    | `schedule: ${keyof typeof scheduleCells}`
   /** The files of the edits are relative to the source of this client. */
   readonly client: 'blocking' | 'example'
   readonly edits: readonly Edit[]
@@ -34,6 +40,7 @@ const ofExample = (
 })
 
 const [request, transport, routing, clock] = ['_request.py', '_transport.py', '_routing.py', '_clock.py']
+const [partitions, schedule] = ['_partitions.py', '_schedule.py']
 const clockBody = '    if sys.platform == "linux":'
 
 const waitForLoss = '        until = math.inf if timeout is None else now() + timeout\n'
@@ -229,5 +236,50 @@ export const clientMutants: readonly ClientMutant[] = [
   ofExample('does not encode a percent sign', 'reserved characters in a name', [
     'quote(name, safe="")',
     'quote(name, safe="%")',
+  ]),
+  mutant('releases a partition whose work is still stopping', 'partitions: handover', [
+    partitions,
+    '{each.token for each in working}',
+    '{each.token for each in working if not each.is_moving}',
+  ]),
+  mutant('starts a partition beside its hung work', 'partitions: work hangs', [
+    partitions,
+    'entry["partition"] not in busy',
+    'True',
+  ]),
+  mutant('keeps a partition that a response omits', 'partitions: work hangs', [
+    partitions,
+    'request.expire(LockLost("the cluster has ended its grant"))',
+    'pass',
+  ]),
+  mutant("gives a partition its session's deadline", 'partitions: maximum hold time', [
+    partitions,
+    'response.sent_at + entry["validForMs"] / 1000)\n            is_capped',
+    'response.sent_at + response.body["validForMs"] / 1000)\n            is_capped',
+  ]),
+  mutant('closes a lost session before its work has returned', 'partitions: release of a lost session', [
+    partitions,
+    'args=(session, working)',
+    'args=(session, [])',
+  ]),
+  mutant('sends heartbeats like any other call', 'partitions: new connections fail beside own waiters', [
+    partitions,
+    'lane="renew", ',
+    '',
+  ]),
+  mutant('forgets a failure that took long', 'partitions: work keeps failing slowly', [
+    partitions,
+    'lasted > self._healthy_after',
+    'lasted > 32 * self._retry_delay',
+  ]),
+  mutant('starts a run whose wait is over', 'schedule: grant of a superseded run', [
+    schedule,
+    'now() > self.start_by',
+    'False',
+  ]),
+  mutant('waits for work that has lost its lock', 'schedule: work hangs', [
+    schedule,
+    ' and self._current._current_loss() is None',
+    '',
   ]),
 ]

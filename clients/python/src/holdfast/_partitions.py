@@ -1,7 +1,7 @@
 """The worker behind `partitions`. One heartbeat renews its session and all its partitions, and tells it what to run.
 
-A heartbeat may be delayed or repeated, so the node releases only the tokens that it names as `stopped`. The worker names
-a token there after its work has returned, and never uses it again.
+A heartbeat may be delayed or repeated, so the node releases only the tokens that it names as `stopped`. The worker
+names a token there after its work has returned, and never uses it again.
 """
 
 import math
