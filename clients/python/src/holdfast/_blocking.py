@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import inspect
 import math
+import queue
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
@@ -255,6 +256,14 @@ class Client(BaseClient):
             else:
                 worker.end_work(request, None)
 
+        # Starting a thread waits for the GIL several times, which beside busy work would delay the heartbeats.
+        def dispatch() -> None:
+            while (request := launched.get()) is not None:
+                try:
+                    threading.Thread(target=execute, args=(request,), name=request.name, daemon=True).start()
+                except RuntimeError as error:
+                    worker.end_work(request, error)
+
         def report(handler: ErrorHandler) -> None:
             try:
                 while worker.wait_for(worker.has_news) and worker.errors:
@@ -263,9 +272,11 @@ class Client(BaseClient):
             finally:
                 worker.drop_handler()
 
-        worker.on_error = on_error
-        worker.launch = lambda each: threading.Thread(target=execute, args=(each,), name=each.name, daemon=True).start()
+        launched: queue.SimpleQueue[WorkRequest | None] = queue.SimpleQueue()
+        worker.on_error, worker.launch = on_error, launched.put
+        worker._listeners.add(lambda: launched.put(None) if worker.is_done() else None)
         try:
+            threading.Thread(target=dispatch, name=f"holdfast {worker.name}", daemon=True).start()
             self._start(worker, holder=None)
             if on_error is not None:
                 worker.reporter = reporter = threading.Thread(target=report, args=(on_error,), daemon=True)

@@ -76,7 +76,8 @@ class PartitionRequest(WorkRequest):
             self._finishing.sleep(3600)
 
     def _release(self) -> None:
-        self._outlast_leftover(self._deadline)
+        # A release causes no lock delay, so the wait includes the one that an expiry would have.
+        self._outlast_leftover(self._deadline + self.fields.get("lockDelayMs", 0) / 1000)
 
 
 @dataclass
@@ -223,10 +224,7 @@ class PartitionWorker(Worker):
             self._wake()
         successor = self._claim(partition, request.token, request._deadline)
         successor.delay = delay
-        try:
-            self._start_work(successor)
-        except RuntimeError as failure:
-            self._report_error(failure, request)
+        self._start_work(successor)
 
     def _count_failure(self, partition: str, cause: str, *, lasted: float) -> int:
         _, earlier = self._failures.pop(partition, (0, {"count": 0}))

@@ -139,7 +139,7 @@ class Worker(Request):
         finally:
             until = now() + self._timeout
             for request in self._requests:
-                if not request.wait_for(request.is_over, until - now()):
+                if not request.wait_for(request.is_over, until - now()) and not request.has_returned:
                     logger.warning("the work under %r has lost its lock, and still has not returned", request.name)
             self._is_running = False
             self._notify()
@@ -153,7 +153,7 @@ class Worker(Request):
             try:
                 self.launch(request)
             except RuntimeError:
-                # The process has run out of threads, or the event loop is closed.
+                # The event loop has been closed.
                 request.has_returned = True
                 raise
 
