@@ -230,7 +230,7 @@ const duties = {
 
   'work hangs': {
     async play(cell) {
-      const worker = Worker.start(cell, { count: 1 })
+      const worker = Worker.start(cell, { count: 1, ttlMs: 600_000 })
       const work = await worker.next('started')
       await cell.neighbor('partitions/0').operate('break', { token: work.token })
       await worker.next('stopped', { code: 'lock_lost' })
