@@ -96,6 +96,23 @@ void t.test('without a handler, a failure is logged with its partition and its t
   t.same(await program.rest(), [])
 })
 
+void t.test("a node's warning is logged once", async (t) => {
+  const program = blocking(
+    t,
+    `
+def heartbeats(running, count):
+    for _ in range(count):
+        stop_at = running._worker._session.stop_at
+        while running._worker._session.stop_at == stop_at: time.sleep(0.01)
+with client.partitions("lists", 1, lambda lock: lock.lost.wait()) as first:
+    with client.partitions("lists", 2, lambda lock: events.put(0) or lock.lost.wait()) as second:
+        events.get()
+        for running in first, second: heartbeats(running, 2)`,
+  )
+  t.same(await program.rest(), [])
+  t.equal(program.log().match(/'lists' has a warning: .*different partitions/g)?.length, 2, 'by each worker')
+})
+
 void t.test('the work and the handler can stop the worker or close the client', async (t) => {
   const program = blocking(
     t,

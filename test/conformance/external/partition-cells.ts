@@ -161,7 +161,7 @@ const duties = {
       assert.equal(worker.running.size, 2)
       const body = cell.link.gateway.callsTo('heartbeat')[0]?.body
       assert.equal(body?.['lockDelayMs'], 1500)
-      assert.match(String(body['owner'] ?? ''), /./, 'the client sends an owner')
+      assert(typeof body['owner'] === 'string' && body['owner'] !== '', 'the client sends an owner')
       await worker.leave()
     },
   },

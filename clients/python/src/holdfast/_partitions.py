@@ -99,7 +99,6 @@ class PartitionWorker(Worker):
         self._healthy_after: float = fields.get("healthyAfterMs", max(180, 32 * self._retry_delay) * 1000) / 1000
         # The time and the record of each partition's last failure, the oldest first. They outlive moves and sessions.
         self._failures: dict[str, tuple[float, Json]] = {}
-        self._warnings: list[str] = []
 
     def _attend(self) -> None:
         failures = 0
@@ -190,13 +189,7 @@ class PartitionWorker(Worker):
             for problem in response.body["errors"]:
                 self._report_error(rejection(problem))
                 self._count_failure(problem["partition"], problem["detail"], lasted=0)
-        for warning in response.body["warnings"]:
-            if warning not in self._warnings:
-                logger.warning("%s", warning)
-        self._warnings = response.body["warnings"]
-        if not self._has_responded:
-            self._has_responded = True
-            self._notify()
+        self._record_response(response)
 
     def _claim(self, partition: str, token: int, deadline: float) -> PartitionRequest:
         name = f"{self.name}/partitions/{partition}"

@@ -74,10 +74,7 @@ class Scheduler(Worker):
         call = Call("POST", path, body, {"job": self.name}, since="0.7.0")
         response = self._transport.call(call, until=now() + timeout, cancellation=cancellation)
         self._plan["cursor"] = response.body["cursor"]
-        self._has_responded = True
-        self._notify()
-        for warning in response.body["warnings"]:
-            logger.warning("job %r: %s", self.name, warning)
+        self._record_response(response)
         for missed in response.body["missed"]:
             self._report_error(RunMissed("run_missed", missed["message"], {"lock": self.name} | missed))
         return response

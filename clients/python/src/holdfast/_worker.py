@@ -15,7 +15,7 @@ from ._clock import now
 from ._election import ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._request import Request
-from ._transport import Json, Transport
+from ._transport import Json, Response, Transport
 
 # The least time between two calls, however often the work starts and ends.
 _CALL_INTERVAL_MIN = 0.05
@@ -47,6 +47,7 @@ class Worker(Request):
         super().__init__(transport, name, fields, wait=0, timeout=timeout)
         self.errors: collections.deque[Exception] = collections.deque()
         self._has_responded = self._has_reported = False
+        self._warnings: list[str] = []
         self._woken = threading.Event()
         # It protects changes of the list, and is taken before the mutex of any request.
         self._mutex = threading.RLock()
@@ -156,6 +157,15 @@ class Worker(Request):
                 # The event loop has been closed.
                 request.has_returned = True
                 raise
+
+    def _record_response(self, response: Response) -> None:
+        for warning in response.body["warnings"]:
+            if warning not in self._warnings:
+                logger.warning("the worker for %r has a warning: %s", self.name, warning)
+        self._warnings = response.body["warnings"]
+        if not self._has_responded:
+            self._has_responded = True
+            self._notify()
 
     def _survive(self, error: HoldfastError, *, is_repeated: bool = False) -> None:
         """Reports a failed call, or raises its error if no retry can succeed."""
