@@ -22,6 +22,7 @@ type Client struct {
 	log          *slog.Logger
 	now          clock
 	held         atomic.Int64 // the number of locks
+	locks        sync.Map     // has each *Lock as a key
 
 	// Close has two phases. The end of open stops all waits and all work. The
 	// end of running also stops renewals, releases and withdrawals.

@@ -139,6 +139,7 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 	}()
 
 	if _, err = c.stream.Write(req.encode(c.host)); err == nil {
+		sleep(ctx, req.readDelay)
 		_, err = c.reader.Peek(1)
 	}
 	if err != nil && c.isPooled {
@@ -165,6 +166,7 @@ type request struct {
 	cluster, key string // may be ""
 	headers      string // the lines that all requests have
 	body         []byte
+	readDelay    time.Duration // see lagMeter.readDelay
 }
 
 // encode needs no escaping, because all its parts are already escaped or validated.

@@ -106,6 +106,10 @@ func (l *lease) remaining(now time.Time) time.Duration {
 	return l.deadline.Sub(now) - l.margin()
 }
 
+// allowance is how much earlier a process with this lag renews, and stops its work. The
+// limit keeps a long lag from using up the lease, or from multiplying the renewals.
+func (l *lease) allowance(lag time.Duration) time.Duration { return min(lag, l.ttl/8) }
+
 func (l *lease) endsAtHoldLimit() bool {
 	return !l.holdLimit.IsZero() && l.holdLimit.Sub(l.deadline) < l.margin()
 }

@@ -14,8 +14,8 @@ const starvedLag = 500 * time.Millisecond
 // the process down.
 const throttlingMax = 4
 
-// A lagMeter measures how long a runnable goroutine waits for a CPU. Timers and
-// responses can be that late, which is seconds if hundreds of goroutines compute.
+// A lagMeter measures how long a runnable goroutine waits for a CPU. Responses are that
+// late, and timers can be, which is seconds if hundreds of goroutines compute.
 // It has no mutex, because a goroutine that is preempted would hold it as long.
 type lagMeter struct {
 	log      *slog.Logger
@@ -81,6 +81,16 @@ func (m *lagMeter) current() (lag time.Duration) {
 		lag = max(lag, peak.lag)
 	}
 	return lag
+}
+
+// readDelay returns how long an urgent call sleeps before it reads its response. A
+// goroutine that blocks on a socket resumes after all runnable ones, which costs the whole
+// lag. One that a timer wakes usually runs at once, and then finds the response waiting.
+func (m *lagMeter) readDelay() time.Duration {
+	if lag := m.current(); lag >= starvedLag {
+		return min(lag/8, patienceMin/2)
+	}
+	return 0
 }
 
 // A rateLimit allows one event a minute.

@@ -22,6 +22,8 @@ type Lock struct {
 	client *Client // nil for a stub
 	stub   *Stub
 	grant  *grant // mu guards its lease, which only the goroutine changes
+	// lease is a copy of the grant's, for checks without the mutex.
+	lease atomic.Pointer[lease]
 
 	ctx          context.Context // the work's, without the clock check
 	stopWork     context.CancelCauseFunc
@@ -34,6 +36,7 @@ type Lock struct {
 
 	mu         sync.Mutex
 	watchdog   *time.Timer
+	alarms     [alarmCount]*time.Timer
 	loss       *LostError
 	isFinished bool
 	isDone     bool       // see MarkDone
@@ -50,11 +53,16 @@ func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Loc
 	renewals, stopRenewals := context.WithCancel(c.running)
 	l.stopRenewals = stopRenewals
 	c.held.Add(1)
+	l.mu.Lock()
+	l.publishLeaseLocked()
+	l.mu.Unlock()
+	c.locks.Store(l, nil)
 	l.watch()
 	go func() {
 		defer c.pending.Done()
 		defer c.held.Add(-1)
 		l.keepAlive(renewals)
+		c.locks.Delete(l)
 		l.settle()
 	}()
 	return l
@@ -93,9 +101,9 @@ func (l *Lock) Attempt() int { return l.grant.attempt }
 // passed along with the [Work] ended first.
 //
 // Its methods read the clock, so they report a loss at once after a pause of the
-// process. A context that is derived from it ends when a timer fires. The client
-// allows for the delay that it measures in a busy process, but cannot foresee a
-// sudden burst of computing goroutines. Such work should call [Lock.Err].
+// process. A context that is derived from it ends when one of several timers fires.
+// Hundreds of computing goroutines can delay them all, if the process has many other
+// timers and the TTL is short. Such work should call [Lock.Err].
 func (l *Lock) Context() context.Context { return leaseContext{l.ctx, l} }
 
 // Err returns nil while the work may continue, and afterwards the cause of
@@ -148,6 +156,11 @@ func (c leaseContext) Err() error {
 
 // check stops the work if it must not continue.
 func (l *Lock) check() {
+	// Work that is preempted with the mutex would block the renewals and the timers.
+	if c := l.client; c != nil && l.remaining(c.now(), c.lag.current()) > 0 &&
+		c.open.Err() == nil && !c.transport.router.hasReplaced(l.grant.cluster) {
+		return
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.checkLocked()
@@ -166,7 +179,7 @@ func (l *Lock) checkLocked() {
 	case l.loss != nil || l.isFinished || l.stub != nil:
 	case c.transport.router.hasReplaced(l.grant.cluster):
 		l.loseLocked("", errClusterReplaced.Error())
-	case l.remainingLocked() > 0:
+	case l.remaining(c.now(), c.lag.current()) > 0:
 		if c.open.Err() != nil {
 			l.stopWork(ErrClosed)
 		}
@@ -176,23 +189,6 @@ func (l *Lock) checkLocked() {
 		l.loseLocked("", "its lease was not renewed in time, while the process was starved of CPU")
 	default:
 		l.loseLocked("", "its lease was not renewed in time")
-	}
-}
-
-// remainingLocked returns how long the work may continue without a renewal. A
-// derived context ends only when the watchdog runs, so the margin grows by the
-// time for which that may wait for a CPU.
-func (l *Lock) remainingLocked() time.Duration {
-	return l.grant.lease.remaining(l.client.now()) - l.client.lag.current()
-}
-
-// watch checks the lease now and again later, for work that only waits on its context.
-func (l *Lock) watch() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.checkLocked(); l.loss == nil && !l.isFinished {
-		l.watchdog = time.AfterFunc(min(l.remainingLocked(), clockCheckInterval), l.watch)
-		l.client.lag.probe()
 	}
 }
 
@@ -217,9 +213,7 @@ func (l *Lock) loseLocked(endedBy, detail string) {
 func (l *Lock) stopLocked(cause error) {
 	l.stopWork(cause)
 	l.stopRenewals()
-	if l.watchdog != nil {
-		l.watchdog.Stop()
-	}
+	l.stopTimersLocked()
 }
 
 // finish records that the work has ended with workErr, and waits for the release.
@@ -273,8 +267,8 @@ func (l *Lock) keepAlive(ctx context.Context) {
 		if failures > 0 {
 			return renewAt.Sub(c.now())
 		}
-		// A starved process needs longer for a renewal, and has less time for it.
-		return renewAt.Sub(c.now()) - min(2*c.lag.current(), l.grant.lease.ttl/8)
+		// The work of a starved process stops earlier, which must not leave less time for a renewal.
+		return renewAt.Sub(c.now()) - l.grant.lease.allowance(c.lag.current())
 	}
 	for sleep(ctx, min(untilDue(), clockCheckInterval)) && l.currentLoss() == nil {
 		if untilDue() > 0 && !c.transport.router.claimRefresh() {
@@ -302,6 +296,7 @@ func (l *Lock) renew(ctx context.Context) error {
 	l.checkLocked()
 	if err == nil {
 		l.grant.lease.extend(resp)
+		l.publishLeaseLocked()
 	} else if rejection := asAPIError(err); rejection.Code == "token_stale" && !l.isFinished {
 		l.loseLocked(rejection.endedBy, rejection.Detail)
 	}

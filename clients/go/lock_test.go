@@ -47,31 +47,120 @@ func TestWorkStopsBeforeTheLeaseEnds(t *testing.T) {
 	})
 }
 
-func TestMarginGrowsInAStarvedProcess(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		c, began := f.client(Config{}, "a"), time.Now()
-		lock := acquire(t, c, TTL(10*time.Second))
-		child, cancel := context.WithCancel(lock.Context())
-		defer cancel()
-		f.fail(0, "", always)
-		// On virtual time, a real probe would find no lag. One that seems to be in progress prevents it.
-		synctest.Wait()
-		later := began.Add(time.Hour)
-		c.lag.probing.Store(&later)
-		for time.Since(began) < 7*time.Second {
-			c.lag.record(2 * time.Second)
-			time.Sleep(time.Second)
-			wantEqual(t, "lag while the starvation lasts", c.lag.current(), 2*time.Second)
+// starve makes a client measure this lag, until the returned function is called.
+func starve(c *Client, lag time.Duration) (end func()) {
+	// On virtual time, a real probe would find no lag. One that seems to be in progress prevents it.
+	synctest.Wait()
+	later := time.Now().Add(time.Hour)
+	c.lag.probing.Store(&later)
+	c.lag.record(lag)
+	ctx, cancel := context.WithCancel(c.running)
+	go func() {
+		for sleep(ctx, time.Second) {
+			c.lag.record(lag)
 		}
-		<-child.Done()
-		wantEqual(t, "time until the stop", time.Since(began), 7500*time.Millisecond)
-		wantText(t, lock.Err().Error(), "starved of CPU")
-		log := string(f.state().log)
-		wantText(t, log, "the process is starved of CPU")
-		wantEqual(t, "blames the cluster", strings.Contains(log, "unavailable"), false)
 		c.lag.probing.Store(nil)
-		time.Sleep(5 * time.Second)
-		wantEqual(t, "lag after the starvation", c.lag.current(), 0)
+	}()
+	return cancel
+}
+
+func TestMarginGrowsInAStarvedProcess(t *testing.T) {
+	for lag, want := range map[time.Duration]time.Duration{time.Second: 8500 * time.Millisecond, 6 * time.Second: 8250 * time.Millisecond} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c, began := f.client(Config{}, "a"), time.Now()
+			lock := acquire(t, c, TTL(10*time.Second))
+			child, cancel := context.WithCancel(lock.Context())
+			defer cancel()
+			f.fail(0, "", always)
+			end := starve(c, lag)
+			<-child.Done()
+			wantEqual(t, "time until the stop", time.Since(began), want)
+			wantText(t, lock.Err().Error(), "starved of CPU")
+			log := string(f.state().log)
+			wantText(t, log, "the process is starved of CPU")
+			wantEqual(t, "blames the cluster", strings.Contains(log, "unavailable"), false)
+			end()
+			time.Sleep(15 * time.Second)
+			wantEqual(t, "lag after the starvation", c.lag.current(), 0)
+		})
+	}
+}
+
+func TestStarvedProcessKeepsALockThatItCanRenew(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		const lag = 4 * time.Second
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c, TTL(10*time.Second))
+		starve(c, lag)
+		f.fail(0, "", func(fakeRequest) bool { time.Sleep(lag); return false })
+		time.Sleep(time.Minute)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestStarvedProcessSleepsBeforeItReadsAResponse(t *testing.T) {
+	for lag, want := range map[time.Duration]time.Duration{starvedLag / 2: 0, 800 * time.Millisecond: 100 * time.Millisecond, time.Minute: patienceMin / 2} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c, began := f.client(Config{}, "a"), time.Now()
+			starve(c, lag)
+			wantErr(t, acquire(t, c).Release(), nil)
+			wantEqual(t, "time for an ordinary and an urgent call", time.Since(began), want)
+		})
+	}
+}
+
+func TestAnyAlarmEndsTheDerivedContextsOfAllLocks(t *testing.T) {
+	for punctual := range alarmCount {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a")
+			first := acquire(t, c, TTL(10*time.Second))
+			second := holdUnattended(c, *first.lease.Load())
+			defer second.stopWork(nil)
+			child, cancel := context.WithCancel(second.Context())
+			defer cancel()
+
+			time.Sleep(3100 * time.Millisecond) // A renewal moves the alarms.
+			second.lease.Store(first.lease.Load())
+			f.fail(0, "", always)
+			first.mu.Lock()
+			first.watchdog.Stop()
+			for i, alarm := range first.alarms {
+				if i != punctual {
+					alarm.Stop()
+				}
+			}
+			first.mu.Unlock()
+			time.Sleep(first.lease.Load().deadline.Sub(c.now()) - time.Millisecond)
+			wantErr(t, context.Cause(child), ErrLost)
+		})
+	}
+}
+
+// holdUnattended returns a lock whose own goroutine and timers never get to run.
+func holdUnattended(c *Client, lease lease) *Lock {
+	l := &Lock{client: c, grant: &grant{lease: lease}, stopRenewals: func() {}}
+	l.ctx, l.stopWork = context.WithCancelCause(context.Background())
+	l.lease.Store(&lease)
+	c.locks.Store(l, nil)
+	return l
+}
+
+// The test deadlocks if a check needs a mutex, which preempted work would hold for the whole lag.
+func TestCheckOfAValidLeaseTakesNoMutex(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c)
+		synctest.Wait()
+		lock.mu.Lock()
+		c.transport.router.mu.Lock()
+		err := lock.Context().Err()
+		c.transport.router.mu.Unlock()
+		lock.mu.Unlock()
+		wantErr(t, err, nil)
+		wantErr(t, lock.Release(), nil)
+		for range c.locks.Range {
+			t.Error("the client still watches a released lock")
+		}
 	})
 }
 

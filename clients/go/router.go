@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -22,10 +23,11 @@ type router struct {
 	now           clock
 	newEndpoint   func(origin string) *endpoint
 
+	cluster atomic.Value // a string, which every check of a lock reads without the mutex
+
 	mu sync.Mutex
 	// Each call starts at the first endpoint.
 	endpoints []*endpoint
-	cluster   string
 	votes     map[string]string // the cluster of each configured endpoint
 	members   []string
 	refreshAt time.Time // when the member list is old
@@ -60,9 +62,8 @@ func (r *router) pick(tried []*endpoint) (e *endpoint, count int) {
 
 // clusterID returns the ID of the cluster in use, or "" if it is unknown.
 func (r *router) clusterID() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.cluster
+	id, _ := r.cluster.Load().(string)
+	return id
 }
 
 // replace records that a call began at one endpoint, and was completed by another.
@@ -91,11 +92,11 @@ func (r *router) learn(origin string, header http.Header) (cluster string, ok bo
 	cluster = header.Get("Holdfast-Cluster")
 	if slices.Contains(r.configured, origin) {
 		if cluster == "" { // Some proxies strip the header.
-			return r.cluster, true
+			return r.clusterID(), true
 		}
 		r.vote(origin, cluster)
 	}
-	if cluster != r.cluster {
+	if cluster != r.clusterID() {
 		return "", false
 	}
 	if list := header.Get("Holdfast-Members"); r.followMembers && list != "" && list != r.membersHeader {
@@ -123,8 +124,8 @@ func (r *router) vote(origin, cluster string) {
 			votes++
 		}
 	}
-	if cluster != r.cluster && (r.cluster == "" || votes*2 > len(r.configured)) {
-		r.cluster = cluster
+	if current := r.clusterID(); cluster != current && (current == "" || votes*2 > len(r.configured)) {
+		r.cluster.Store(cluster)
 		r.setMembers("", nil)
 	}
 }

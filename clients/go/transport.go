@@ -150,6 +150,9 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		body, poll = c.body(a.isProbe)
 		req.body, _ = json.Marshal(body) // All bodies are plain structs.
 	}
+	if a.claim.isUrgent {
+		req.readDelay = t.lag.readDelay()
+	}
 
 	route := conn.route
 	late := time.AfterFunc(poll+a.claim.patience, func() {
