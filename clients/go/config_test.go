@@ -57,6 +57,8 @@ func TestInvalidConfig(t *testing.T) {
 		"KeyFunc cannot":            {Endpoints: endpoints, Key: secret, KeyFunc: func(context.Context) (string, error) { return secret, nil }},
 		"an HTTP token":             {Endpoints: endpoints, Headers: Headers{"X-Token: " + secret: ""}},
 		"control character":         {Endpoints: endpoints, Headers: Headers{"X-Token": secret + "\r\nHost: b"}},
+		"must be ASCII":             {Endpoints: endpoints, Headers: Headers{"X-Token": secret + "é"}},
+		"sets accept-encoding":      {Endpoints: endpoints, Headers: Headers{"accept-encoding": "gzip"}},
 		"sets HOST itself":          {Endpoints: endpoints, Headers: Headers{"HOST": secret}},
 		"sets holdfast-api itself":  {Endpoints: endpoints, Headers: Headers{"holdfast-api": secret}},
 		"needs another header":      {Endpoints: endpoints, Key: secret, Headers: Headers{"Authorization": secret}},

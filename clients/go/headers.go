@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 )
 
 // Headers are extra HTTP headers, by name. Their values are treated as secrets: they
@@ -17,8 +16,8 @@ import (
 // client learns from the cluster gets them only over TLS.
 //
 // [New] rejects the headers that the client sets itself: Host, Connection, Upgrade,
-// Content-Length, Content-Type, Transfer-Encoding, those that start with Holdfast-,
-// and Authorization if the client has a key.
+// Content-Length, Content-Type, Transfer-Encoding, Accept-Encoding, those that start with
+// Holdfast-, and Authorization if the client has a key. Values must be printable ASCII.
 type Headers map[string]string
 
 // Format prints the names without their values.
@@ -37,7 +36,7 @@ func (h Headers) redacted() map[string]string {
 
 var (
 	headerNamePattern = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
-	reservedHeaders   = []string{"Host", "Connection", "Upgrade", "Content-Length", "Content-Type", "Transfer-Encoding"}
+	reservedHeaders   = []string{"Host", "Connection", "Upgrade", "Content-Length", "Content-Type", "Transfer-Encoding", "Accept-Encoding"}
 )
 
 // parseHeaders parses the value of HOLDFAST_HEADERS.
@@ -68,8 +67,8 @@ func (h Headers) encode(hasKey bool) (string, error) {
 			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the client sets %s itself", name)
 		case canonical == "Authorization" && hasKey:
 			return "", errors.New("invalid Headers (HOLDFAST_HEADERS): the client sends its key as Authorization, so a gateway needs another header")
-		case strings.ContainsFunc(h[name], unicode.IsControl):
-			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the value of %s contains a control character, such as a line break", name)
+		case strings.ContainsFunc(h[name], func(r rune) bool { return r < ' ' || r > '~' }):
+			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the value of %s must be ASCII without control characters, such as line breaks", name)
 		case header[canonical] != nil:
 			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): %s is given twice", name)
 		}
