@@ -31,7 +31,7 @@ type Config struct {
 	Key, KeyFile string
 	// KeyFunc returns the current key, instead of Key or KeyFile. The client calls
 	// it concurrently and before every request, so it should cache the key, and
-	// refresh it in the background. After an error, the previous key stays in use.
+	// refresh it in the background. If it fails or is slow, the previous key stays in use.
 	KeyFunc func(context.Context) (string, error) `json:"-"`
 	// CAFile names a PEM file with the only CAs to trust, which may be replaced
 	// at any time. The default is HOLDFAST_CA_FILE, or else the system's CAs.
@@ -134,8 +134,11 @@ func parseOrigin(address, defaultScheme string) string {
 
 func isCleartext(origin string) bool { return strings.HasPrefix(origin, "http:") }
 
-// loadKey returns a function that returns the current key, or "". No error contains a key.
-func loadKey(config Config) (func(context.Context) (string, error), error) {
+// A keySource returns the current key, or "". If that takes longer than patience, it
+// returns the previous one. No error contains a key.
+type keySource func(ctx context.Context, patience time.Duration) (string, error)
+
+func loadKey(config Config) (keySource, error) {
 	switch {
 	case config.KeyFunc != nil && (config.Key != "" || config.KeyFile != ""):
 		return nil, errors.New("KeyFunc cannot be combined with Key or KeyFile")
@@ -143,7 +146,7 @@ func loadKey(config Config) (func(context.Context) (string, error), error) {
 		return followKeyFunc(config.KeyFunc, config.Logger), nil
 	case config.Key == "":
 		current, err := followFile("KeyFile (HOLDFAST_KEY_FILE)", config.KeyFile, parseKey, config.Logger)
-		return func(context.Context) (string, error) { return current(), nil }, err
+		return func(context.Context, time.Duration) (string, error) { return current(), nil }, err
 	case config.KeyFile != "":
 		return nil, errors.New("set either Key (HOLDFAST_KEY) or KeyFile (HOLDFAST_KEY_FILE), not both")
 	}
@@ -151,21 +154,39 @@ func loadKey(config Config) (func(context.Context) (string, error), error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid Key (HOLDFAST_KEY): %w", err)
 	}
-	return func(context.Context) (string, error) { return key, nil }, nil
+	return func(context.Context, time.Duration) (string, error) { return key, nil }, nil
 }
 
-// followKeyFunc validates the keys of f, and keeps the last valid one while f fails.
-func followKeyFunc(f func(context.Context) (string, error), log *slog.Logger) func(context.Context) (string, error) {
+// followKeyFunc validates the keys of f, and keeps the last valid one while f fails or is slow.
+func followKeyFunc(f func(context.Context) (string, error), log *slog.Logger) keySource {
 	var last atomic.Pointer[string]
 	var warnings rateLimit
-	return func(ctx context.Context) (string, error) {
-		key, err := f(ctx)
-		if err == nil {
-			key, err = parseKey([]byte(key))
+	return func(ctx context.Context, patience time.Duration) (string, error) {
+		var key string
+		done := make(chan error, 1)
+		go func() {
+			var err error
+			if key, err = f(ctx); err == nil {
+				key, err = parseKey([]byte(key))
+			}
+			if err == nil {
+				last.Store(&key)
+			}
+			done <- err
+		}()
+		if last.Load() == nil {
+			patience = attemptTimeout
 		}
-		if err == nil {
-			last.Store(&key)
-			return key, nil
+		var err error
+		select {
+		case err = <-done:
+			if err == nil {
+				return key, nil
+			}
+		case <-time.After(patience):
+			err = fmt.Errorf("it did not return within %v", patience)
+		case <-ctx.Done():
+			err = ctx.Err()
 		}
 		previous := last.Load()
 		if previous == nil {

@@ -27,7 +27,7 @@ func TestEnvironment(t *testing.T) {
 	wantErr(t, err, nil)
 	defer c.Close()
 	wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), "https://a:443 https://b:7100 https://[::1]:7100")
-	key, _ := c.transport.key(t.Context())
+	key, _ := c.transport.key(t.Context(), time.Second)
 	wantEqual(t, "key", key, "hf_key")
 	wantEqual(t, "headers", c.transport.headers, "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
 	config, _ := Config{KeyFile: "file"}.withDefaults()

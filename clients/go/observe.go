@@ -122,7 +122,7 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 		silence := time.AfterFunc(silenceMax, cancel)
 		defer silence.Stop()
 
-		req, err := t.newRequest(streaming, http.MethodGet, path, "")
+		req, err := t.newRequest(streaming, http.MethodGet, path, "", patienceMax)
 		if err != nil {
 			return
 		}

@@ -94,7 +94,7 @@ type transport struct {
 	router   *router
 	throttle *throttle
 	lag      *lagMeter
-	key      func(context.Context) (string, error)
+	key      keySource
 	headers  string // encoded
 	now      clock
 	log      *slog.Logger
@@ -131,7 +131,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	if t.router.hasReplaced(c.cluster) {
 		return report{attempt: a, err: errClusterReplaced}
 	}
-	req, err := t.newRequest(ctx, c.method, c.path, c.cluster)
+	req, err := t.newRequest(ctx, c.method, c.path, c.cluster, a.claim.patience)
 	if err != nil {
 		return report{attempt: a, err: err}
 	}
@@ -177,8 +177,8 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 }
 
 // newRequest returns a request for a node of the cluster, or of the one in use if that is "".
-func (t *transport) newRequest(ctx context.Context, method, path, cluster string) (request, error) {
-	key, err := t.key(ctx)
+func (t *transport) newRequest(ctx context.Context, method, path, cluster string, patience time.Duration) (request, error) {
+	key, err := t.key(ctx, patience/2)
 	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: t.headers}, err
 }
 
@@ -234,7 +234,8 @@ func (t *transport) explain(ctx context.Context, req request, status int, proble
 	case problem.Code == "wrong_cluster":
 		return errForeign
 	case problem.Code == "unauthenticated":
-		if key, err := t.key(ctx); err == nil && key != req.key {
+		// The previous key is of no use now, so a slow one is worth the wait.
+		if key, err := t.key(ctx, attemptTimeout); err == nil && key != req.key {
 			return errKeyRotated
 		}
 	}

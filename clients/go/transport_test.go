@@ -305,6 +305,37 @@ func TestKeyFunc(t *testing.T) {
 	})
 }
 
+func TestBlockedKeyFuncDoesNotStallRenewals(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var hasReturned atomic.Bool
+		c := f.client(Config{KeyFunc: func(context.Context) (string, error) {
+			if hasReturned.Swap(true) {
+				<-t.Context().Done()
+			}
+			return "hf_key", nil
+		}}, "a")
+		lock := acquire(t, c, TTL(time.Second))
+		time.Sleep(time.Minute)
+		wantErr(t, lock.Release(), nil)
+		wantText(t, string(f.state().log), "it did not return within")
+	})
+}
+
+func TestSlowKeyFuncReplacesADeniedKey(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var key atomic.Value
+		c := f.client(Config{KeyFunc: func(ctx context.Context) (string, error) {
+			sleep(ctx, 3*time.Second)
+			return key.Load().(string), ctx.Err()
+		}}, "a")
+		f.fail(http.StatusUnauthorized, "unauthenticated", func(r fakeRequest) bool { return r.key != "Bearer "+key.Load().(string) })
+		for _, current := range []string{"hf_first", "hf_second"} {
+			key.Store(current)
+			wantErr(t, acquire(t, c).Release(), nil)
+		}
+	})
+}
+
 func TestTLSConfig(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		roots, err := parseCAs([]byte(f.newCertificate("gateway")))
