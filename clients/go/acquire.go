@@ -227,9 +227,10 @@ func (a *acquisition) withdraw() <-chan struct{} {
 	a.mayExist = false
 	c := a.client
 	withdrawal := &call{
-		method:  http.MethodDelete,
-		path:    lockPath(a.name) + "/requests/" + a.body.RequestID,
-		matches: func(r *response) bool { return r.State != "" },
+		method:   http.MethodDelete,
+		path:     lockPath(a.name) + "/requests/" + a.body.RequestID,
+		matches:  func(r *response) bool { return r.State != "" },
+		priority: withdrawing,
 	}
 	c.cleanups.Go(func() {
 		defer close(done)

@@ -64,7 +64,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 	router := newRouter(origins, config, now, func(origin string) *endpoint {
 		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })
 	})
-	c.transport = &transport{router: router, throttle: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
+	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
 	c.open, c.beginClose = context.WithCancelCause(context.Background())
 	c.running, c.endClose = context.WithCancelCause(context.Background())
 	return c, nil

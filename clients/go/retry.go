@@ -107,7 +107,9 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 	go func() {
 		defer a.cancel()
 		sleep(ctx, delay)
-		if !a.claim.isUrgent {
+		if a.call.priority == withdrawing {
+			t.withdrawals.wait(ctx)
+		} else if !a.claim.isUrgent {
 			t.throttle.wait(ctx)
 		}
 		if ctx.Err() == nil {
@@ -165,7 +167,11 @@ func (r *retrier) delayAfter(report report) time.Duration {
 			delay = max(delay, min(pause, time.Until(r.deadline)/4))
 		}
 		r.throttle.pause(max(pause, delay+500*time.Millisecond), report.err)
+		r.withdrawals.pause(delay+500*time.Millisecond, report.err)
 	case pause > 0:
+		if r.call.priority == withdrawing {
+			r.withdrawals.pause(min(pause, patienceMax), report.err)
+		}
 		r.throttle.pause(pause, report.err)
 	case errors.Is(report.err, errSilent):
 		return 0 // The call has waited already.

@@ -35,6 +35,8 @@ const (
 	ordinary priority = iota
 	// An urgent call is about a held lock. It has a reserved connection, and is not throttled.
 	urgent
+	// A withdrawal keeps an abandoned request from blocking a lock. It yields only to urgent calls.
+	withdrawing
 	// A background call has no caller that waits for it, so it retries less often.
 	background
 )
@@ -93,12 +95,14 @@ type grantedLock struct {
 type transport struct {
 	router   *router
 	throttle *throttle
-	lag      *lagMeter
-	key      keySource
-	headers  string // encoded
-	now      clock
-	log      *slog.Logger
-	warnings rateLimit
+	// withdrawals is their own throttle, because a pause of all other calls can outlast them.
+	withdrawals *throttle
+	lag         *lagMeter
+	key         keySource
+	headers     string // encoded
+	now         clock
+	log         *slog.Logger
+	warnings    rateLimit
 }
 
 // An attempt sends a call once.

@@ -204,25 +204,31 @@ func TestShortDeadlineSaysNothingAboutANode(t *testing.T) {
 	})
 }
 
+// limitRate lets five requests a second pass, and counts the others.
+func (f *fakeCluster) limitRate() (rejected *atomic.Int32) {
+	var mu sync.Mutex
+	var next time.Time
+	rejected = new(atomic.Int32)
+	f.fail(http.StatusTooManyRequests, "", func(fakeRequest) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Now().Before(next) {
+			rejected.Add(1)
+			return true
+		}
+		next = time.Now().Add(200 * time.Millisecond)
+		return false
+	})
+	return rejected
+}
+
 func TestWaitersYieldToRenewalsAtARateLimit(t *testing.T) {
 	for _, retryAfter := range []string{"", "1", "30"} {
 		simulate(t, func(t *testing.T, f *fakeCluster) {
 			c := f.client(Config{}, "a")
 			lock := acquire(t, c, TTL(5*time.Second))
-			var mu sync.Mutex
-			var next time.Time
-			var rejected atomic.Int32
 			f.change(func(s *fakeState) { s.retryAfter = retryAfter })
-			f.fail(http.StatusTooManyRequests, "", func(fakeRequest) bool {
-				mu.Lock()
-				defer mu.Unlock()
-				if time.Now().Before(next) {
-					rejected.Add(1)
-					return true
-				}
-				next = time.Now().Add(200 * time.Millisecond)
-				return false
-			})
+			rejected := f.limitRate()
 			f.startWaiters(c, 100)
 			time.Sleep(20 * time.Second)
 			wantErr(t, lock.Err(), nil)
@@ -254,6 +260,35 @@ func TestRetryAfterPausesTheWholeClient(t *testing.T) {
 			wantEqual(t, "pause", time.Since(began).Truncate(time.Second), test.want)
 		})
 	}
+}
+
+func TestWithdrawalDoesNotWaitForAPause(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		f.change(func(s *fakeState) { s.retryAfter = "60" })
+		f.fail(http.StatusTooManyRequests, "", func(fakeRequest) bool { return len(f.received("withdraw")) < 2 })
+		f.startWaiters(c, 1)
+		wantErr(t, c.Close(), nil)
+		wantEqual(t, "withdrawals, of which the first is rejected", len(f.received("withdraw")), 2)
+	})
+}
+
+func TestWithdrawalsYieldToRenewalsAtARateLimit(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c, TTL(2*time.Second))
+		ctx, cancel := context.WithCancel(t.Context())
+		for range 100 {
+			inBackground(func() error { return c.WithLock(ctx, "lock", succeed) })
+		}
+		rejected := f.limitRate()
+		cancel()
+		time.Sleep(20 * time.Second)
+		wantErr(t, lock.Err(), nil)
+		wantEqual(t, "fewer than three rejections per withdrawal", rejected.Load() < 300, true)
+		f.heal()
+		wantErr(t, lock.Release(), nil)
+	})
 }
 
 func TestErrorNamesAProxyThatChangesSlashes(t *testing.T) {
