@@ -78,7 +78,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 // Close never releases a lock whose work may still run. After [Config.Timeout]
 // it leaves the remaining locks to expire, and returns an error. Work must
 // therefore not call Close itself. Calls that the client is still retrying in the
-// background get only a third of that time. Close stops all goroutines of the
+// background get at most a third of that time. Close stops all goroutines of the
 // client, and may be called more than once.
 func (c *Client) Close() error {
 	c.mu.Lock()
@@ -89,7 +89,9 @@ func (c *Client) Close() error {
 	timer := time.AfterFunc(c.timeout, end)
 	c.pending.Wait()
 	isInTime := timer.Stop()
-	timer.Reset(min(c.shutdownTimeout(), c.timeout-time.Since(began)))
+	// If releases have used up the timeout, there is time for one more round of retries.
+	grace := max(c.transport.stalls.begin(c.timeout).remaining(c.timeout), patienceMax)
+	timer.Reset(min(c.shutdownTimeout(), c.timeout-time.Since(began), grace))
 	c.cleanups.Wait()
 	timer.Stop()
 	end()

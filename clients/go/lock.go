@@ -115,8 +115,9 @@ func (l *Lock) Err() error {
 
 // Release releases the lock, and must be called only after the work has ended.
 // It returns a [LostError] if the lock did not protect the work to its end.
-// After [ErrUnavailable], the client keeps trying in the background. Further
-// calls return the same result.
+// After [ErrUnavailable], the client keeps trying in the background. Releases that
+// follow each other in one outage share one [Config.Timeout]. Further calls return
+// the same result.
 //
 // Within [Client.Once], Release only ends the lock's context. The release itself
 // reports the outcome of the run, and so waits until the work has returned.
@@ -355,7 +356,15 @@ func (l *Lock) release() error {
 	if errors.Is(l.stop.err, context.Canceled) && c.open.Err() == nil {
 		timeout = c.shutdownTimeout() // Close usually follows, with a wait of its own.
 	}
+	// The outcome of a run is worth the whole wait, unless the run was told to stop.
+	stall := c.transport.stalls.begin(c.timeout)
+	if l.grant.run == "" || l.stop.err != nil {
+		timeout = min(timeout, stall.remaining(c.timeout))
+	}
 	resp, err := c.callWithin(c.running, timeout, release)
+	if errors.Is(err, ErrUnavailable) {
+		c.transport.stalls.extend(stall)
+	}
 	switch rejection := asAPIError(err); {
 	case err == nil && resp.Repeated && !release.isInDoubt():
 		return l.lose("released", "another client released it")

@@ -372,6 +372,38 @@ func TestShutdownDuringAnOutage(t *testing.T) {
 	})
 }
 
+func TestReleasesInAnOutageShareOneTimeout(t *testing.T) {
+	// holdMany ends each grant in the fake, which has only one lock.
+	holdMany := func(t *testing.T, f *fakeCluster, c *Client, count int) (locks []*Lock) {
+		for range count {
+			f.change(func(s *fakeState) { s.holder = "" })
+			locks = append(locks, acquire(t, c, TTL(time.Hour)))
+		}
+		f.fail(0, "", always)
+		return locks
+	}
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c, began := f.client(Config{}, "a"), time.Now()
+		for _, lock := range holdMany(t, f, c, 70) {
+			wantErr(t, lock.Release(), ErrUnavailable)
+		}
+		wantText(t, fmt.Sprint(c.Close()), "left to expire")
+		wantEqual(t, "time to exit", time.Since(began).Round(time.Second), 18*time.Second)
+	})
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		locks := holdMany(t, f, c, 2)
+		wantErr(t, locks[0].Release(), ErrUnavailable)
+		f.heal()
+		wantErr(t, locks[1].Release(), nil)
+
+		// The next outage has a timeout of its own.
+		lock := holdMany(t, f, c, 1)[0]
+		time.AfterFunc(10*time.Second, f.heal)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
 func TestCloseWaitsForTheWork(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a")

@@ -45,6 +45,7 @@ func (t *transport) do(ctx context.Context, c *call) (*response, error) {
 			if !errors.Is(report.err, errClusterReplaced) {
 				c.unresolved.Add(-1)
 			}
+			t.stalls.end()
 			t.router.replace(first.endpoint, report.endpoint)
 			return report.resp, report.err
 		}

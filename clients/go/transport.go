@@ -97,6 +97,7 @@ type transport struct {
 	throttle *throttle
 	// withdrawals is their own throttle, because a pause of all other calls can outlast them.
 	withdrawals *throttle
+	stalls      stallMeter
 	lag         *lagMeter
 	key         keySource
 	headers     string // encoded
