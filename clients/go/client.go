@@ -133,8 +133,8 @@ func (c *Client) untilClosed(parent context.Context) (context.Context, context.C
 	}
 	stop := context.AfterFunc(c.open, func() { cancel(ErrClosed) })
 	return ctx, func(cause error) {
+		cancel(cause) // This comes first, because stop needs a mutex that all locks share.
 		stop()
-		cancel(cause)
 	}
 }
 

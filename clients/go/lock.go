@@ -19,31 +19,37 @@ type Lock struct {
 	// compares the deadline with the clock, so a stuck or starved goroutine can
 	// lose the lock but cannot hide the loss.
 
-	client *Client // nil for a stub
-	stub   *Stub
-	grant  *grant // mu guards its lease, which only the goroutine changes
-	// lease is a copy of the grant's, for checks without the mutex.
-	lease atomic.Pointer[lease]
+	// A check takes no mutex, and any goroutine can complete it. In a starved process,
+	// a goroutine that is preempted would hold a mutex for seconds.
+
+	client   *Client // nil for a stub
+	stub     *Stub
+	grant    *grant                // only the goroutine uses its lease
+	lease    atomic.Pointer[lease] // a copy of the grant's, for the checks
+	state    atomic.Pointer[lockState]
+	watchdog *time.Timer
+	alarms   [alarmCount]*time.Timer
 
 	ctx          context.Context // the work's, without the clock check
 	stopWork     context.CancelCauseFunc
 	stopRenewals context.CancelFunc
-	onLoss       func(error)   // may be nil
+	onLoss       func(error)   // may be nil, and may be called more than once
 	finished     chan struct{} // closed when the work has ended
 	settled      chan struct{} // closed when releaseErr is set
 	releaseErr   error
 	revision     atomic.Int64 // of the last Proclaim
 
-	mu         sync.Mutex
-	watchdog   *time.Timer
-	alarms     [alarmCount]*time.Timer
-	loss       *LostError
-	isFinished bool
-	isDone     bool       // see MarkDone
-	stop       stopSignal // what the work had been told when it ended
-	outcome    outcome    // what the release reports
+	mu      sync.Mutex
+	isDone  bool       // see MarkDone
+	stop    stopSignal // what the work had been told when it ended
+	outcome outcome    // what the release reports
 
 	hasStoppedItself bool // whether the work of a run has ended its context with Release
+}
+
+type lockState struct {
+	loss       *LostError
+	isFinished bool // whether the work has ended
 }
 
 // hold starts to renew a grant. The lock's context is a child of parent.
@@ -53,16 +59,13 @@ func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Loc
 	renewals, stopRenewals := context.WithCancel(c.running)
 	l.stopRenewals = stopRenewals
 	c.held.Add(1)
-	l.mu.Lock()
-	l.publishLeaseLocked()
-	l.mu.Unlock()
-	c.locks.Store(l, nil)
-	l.watch()
+	l.state.Store(new(lockState))
+	l.startWatching()
 	go func() {
 		defer c.pending.Done()
 		defer c.held.Add(-1)
 		l.keepAlive(renewals)
-		c.locks.Delete(l)
+		l.stopWatching()
 		l.settle()
 	}()
 	return l
@@ -129,8 +132,8 @@ func (l *Lock) Release() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.checkLocked(); l.loss != nil {
-		return l.loss
+	if loss := l.currentLoss(); loss != nil {
+		return loss
 	}
 	// The cause cannot tell, because the release of an enclosing lock has the same one.
 	l.hasStoppedItself = l.hasStoppedItself || l.ctx.Err() == nil
@@ -157,79 +160,89 @@ func (c leaseContext) Err() error {
 
 // check stops the work if it must not continue.
 func (l *Lock) check() {
-	// Work that is preempted with the mutex would block the renewals and the timers.
-	if c := l.client; c != nil && l.remaining(c.now(), c.lag.current()) > 0 &&
-		c.open.Err() == nil && !c.transport.router.hasReplaced(l.grant.cluster) {
-		return
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.checkLocked()
-}
-
-func (l *Lock) currentLoss() *LostError {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.checkLocked()
-	return l.loss
-}
-
-func (l *Lock) checkLocked() {
 	c := l.client
-	switch {
-	case l.loss != nil || l.isFinished || l.stub != nil:
+	switch state := l.state.Load(); {
+	case state.loss != nil:
+		l.announce(state.loss) // The goroutine that found the loss may have been preempted.
+	case state.isFinished || l.stub != nil:
 	case c.transport.router.hasReplaced(l.grant.cluster):
-		l.loseLocked("", errClusterReplaced.Error())
+		l.loseUnlessFinished("", errClusterReplaced.Error())
 	case l.remaining(c.now(), c.lag.current()) > 0:
 		if c.open.Err() != nil {
 			l.stopWork(ErrClosed)
 		}
-	case l.grant.lease.endsAtHoldLimit():
-		l.loseLocked("max_hold", "it reached its maximum hold time")
+	case l.lease.Load().endsAtHoldLimit():
+		l.loseUnlessFinished("max_hold", "it reached its maximum hold time")
 	case c.lag.current() >= starvedLag:
-		l.loseLocked("", "its lease was not renewed in time, while the process was starved of CPU")
+		l.loseUnlessFinished("", "its lease was not renewed in time, while the process was starved of CPU")
 	default:
-		l.loseLocked("", "its lease was not renewed in time")
+		l.loseUnlessFinished("", "its lease was not renewed in time")
 	}
+}
+
+func (l *Lock) currentLoss() *LostError {
+	l.check()
+	return l.state.Load().loss
 }
 
 // lose records a loss, and returns the first one.
 func (l *Lock) lose(endedBy, detail string) *LostError {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.loseLocked(endedBy, detail)
-	return l.loss
+	loss := &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
+	loss = l.update(func(s *lockState) { s.loss = cmp.Or(s.loss, loss) }).loss
+	l.announce(loss)
+	return loss
 }
 
-func (l *Lock) loseLocked(endedBy, detail string) {
-	if l.loss == nil {
-		l.loss = &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
-		l.stopLocked(l.loss)
-		if l.onLoss != nil {
-			l.onLoss(l.loss)
+// loseUnlessFinished records a loss that matters only to work that still runs.
+func (l *Lock) loseUnlessFinished(endedBy, detail string) {
+	state := l.update(func(s *lockState) {
+		if s.loss == nil && !s.isFinished {
+			s.loss = &LostError{Lock: l.grant.name, EndedBy: endedBy, Detail: detail}
+		}
+	})
+	if state.loss != nil {
+		l.announce(state.loss)
+	}
+}
+
+// update changes the state atomically, and returns the new one.
+func (l *Lock) update(change func(*lockState)) lockState {
+	for {
+		old := l.state.Load()
+		next := *old
+		if change(&next); l.state.CompareAndSwap(old, &next) {
+			return next
 		}
 	}
 }
 
-func (l *Lock) stopLocked(cause error) {
-	l.stopWork(cause)
+// announce stops the work and the renewals. It may be called more than once.
+func (l *Lock) announce(loss *LostError) {
+	l.stopWork(loss)
+	if l.onLoss != nil {
+		l.onLoss(loss)
+	}
 	l.stopRenewals()
-	l.stopTimersLocked()
 }
 
 // finish records that the work has ended with workErr, and waits for the release.
 func (l *Lock) finish(workErr error) error {
 	l.mu.Lock()
-	l.checkLocked()
-	isFirst, loss := !l.isFinished, l.loss
+	l.check()
+	isFirst := !l.state.Load().isFinished
+	loss := l.update(func(s *lockState) { s.isFinished = true }).loss
 	if isFirst {
-		if l.isFinished = true; !l.hasStoppedItself {
+		if loss != nil {
+			l.announce(loss) // It may have been found since the check.
+		}
+		if !l.hasStoppedItself {
 			l.stop = stopSignalOf(l.ctx)
 		}
 		if l.grant.run != "" {
-			l.outcome = l.outcomeLocked(workErr)
+			l.outcome = l.outcomeLocked(workErr, loss)
 		}
-		l.stopLocked(ErrReleased)
+		l.stopWork(ErrReleased)
+		l.stopRenewals()
 		close(l.finished)
 	}
 	l.mu.Unlock()
@@ -250,10 +263,10 @@ func (l *Lock) finish(workErr error) error {
 	return l.releaseErr
 }
 
-func (l *Lock) outcomeLocked(workErr error) outcome {
+func (l *Lock) outcomeLocked(workErr error, loss *LostError) outcome {
 	switch {
-	case l.loss != nil:
-		return outcomeOf(l.loss, false)
+	case loss != nil:
+		return outcomeOf(loss, false)
 	case l.isDone:
 		return outcomeOf(nil, false)
 	}
@@ -291,15 +304,13 @@ func (l *Lock) keepAlive(ctx context.Context) {
 func (l *Lock) renew(ctx context.Context) error {
 	c := l.client
 	resp, err := c.callWithin(ctx, l.grant.lease.deadline.Sub(c.now()), l.grant.call("renew", outcome{}))
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	// This check comes first, so that a late response cannot revive the lock.
-	l.checkLocked()
+	l.check()
 	if err == nil {
 		l.grant.lease.extend(resp)
-		l.publishLeaseLocked()
-	} else if rejection := asAPIError(err); rejection.Code == "token_stale" && !l.isFinished {
-		l.loseLocked(rejection.endedBy, rejection.Detail)
+		l.publishLease()
+	} else if rejection := asAPIError(err); rejection.Code == "token_stale" {
+		l.loseUnlessFinished(rejection.endedBy, rejection.Detail)
 	}
 	return err
 }

@@ -122,14 +122,12 @@ func TestAnyAlarmEndsTheDerivedContextsOfAllLocks(t *testing.T) {
 			time.Sleep(3100 * time.Millisecond) // A renewal moves the alarms.
 			second.lease.Store(first.lease.Load())
 			f.fail(0, "", always)
-			first.mu.Lock()
 			first.watchdog.Stop()
 			for i, alarm := range first.alarms {
 				if i != punctual {
 					alarm.Stop()
 				}
 			}
-			first.mu.Unlock()
 			time.Sleep(first.lease.Load().deadline.Sub(c.now()) - time.Millisecond)
 			wantErr(t, context.Cause(child), ErrLost)
 		})
@@ -141,23 +139,28 @@ func holdUnattended(c *Client, lease lease) *Lock {
 	l := &Lock{client: c, grant: &grant{lease: lease}, stopRenewals: func() {}}
 	l.ctx, l.stopWork = context.WithCancelCause(context.Background())
 	l.lease.Store(&lease)
+	l.state.Store(new(lockState))
 	c.locks.Store(l, nil)
 	return l
 }
 
-// The test deadlocks if a check needs a mutex, which preempted work would hold for the whole lag.
-func TestCheckOfAValidLeaseTakesNoMutex(t *testing.T) {
+// The test deadlocks if a check needs a mutex, which a preempted goroutine would hold for the whole lag.
+func TestChecksTakeNoMutex(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a")
 		lock := acquire(t, c)
 		synctest.Wait()
 		lock.mu.Lock()
 		c.transport.router.mu.Lock()
-		err := lock.Context().Err()
+		before := lock.Err()
+		f.change(func(s *fakeState) { s.suspended = time.Minute })
+		c.checkLeases()
+		after := context.Cause(lock.ctx)
 		c.transport.router.mu.Unlock()
 		lock.mu.Unlock()
-		wantErr(t, err, nil)
-		wantErr(t, lock.Release(), nil)
+		wantErr(t, before, nil)
+		wantErr(t, after, ErrLost)
+		wantErr(t, lock.Release(), ErrLost)
 		for range c.locks.Range {
 			t.Error("the client still watches a released lock")
 		}
@@ -183,6 +186,14 @@ func TestLagMeterSeesBusyGoroutines(t *testing.T) {
 	for meter.current() < goroutines*slice {
 		wantEqual(t, "measures in time", sleep(ctx, slice), true)
 	}
+}
+
+func TestCheckCompletesALossThatAPreemptedGoroutineFound(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"))
+		lock.state.Store(&lockState{loss: &LostError{Lock: "lock"}})
+		wantErr(t, lock.Err(), ErrLost)
+	})
 }
 
 func TestSuspensionCounts(t *testing.T) {

@@ -26,5 +26,6 @@ func (s Stub) Lock(ctx context.Context) (lock *Lock, lose func()) {
 	}
 	lock = &Lock{stub: &s, grant: g, stopRenewals: func() {}, finished: make(chan struct{})}
 	lock.ctx, lock.stopWork = context.WithCancelCause(ctx)
+	lock.state.Store(new(lockState))
 	return lock, func() { _ = lock.lose("revoked", "the test has revoked it") }
 }

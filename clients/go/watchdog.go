@@ -5,12 +5,27 @@ import "time"
 // A derived context does not read the clock, so a timer must end it. While goroutines
 // compute, Go's scheduler looks at its timers once per time slice of about 20 ms. The
 // goroutine of the last timer that is due then runs at once. Those of the others join a run
-// queue, where they can wait for seconds. Any single timer can therefore be late, and a timer
-// that sets the next one passes its delay on.
+// queue, where they can wait for seconds. So does a goroutine that is preempted. Any single
+// timer can therefore be late, and one that sets the next passes its delay on.
 //
 // Each lease sets this many alarms in advance, which are spread over its margin. One of
 // them is enough, and it acts for all locks, whose alarms displace each other.
 const alarmCount = 16
+
+func (l *Lock) startWatching() {
+	l.publishLease()
+	l.client.locks.Store(l, nil)
+	l.watchdog = time.AfterFunc(day, l.watch) // The next line sets the time.
+	l.watch()
+}
+
+func (l *Lock) stopWatching() {
+	l.client.locks.Delete(l)
+	l.watchdog.Stop()
+	for _, alarm := range l.alarms {
+		alarm.Stop()
+	}
+}
 
 // remaining returns how long the work may continue without a renewal.
 func (l *Lock) remaining(now time.Time, lag time.Duration) time.Duration {
@@ -18,11 +33,8 @@ func (l *Lock) remaining(now time.Time, lag time.Duration) time.Duration {
 	return lease.remaining(now) - lease.allowance(lag)
 }
 
-// publishLeaseLocked makes the checks and the alarms follow the grant's lease.
-func (l *Lock) publishLeaseLocked() {
-	if l.loss != nil || l.isFinished {
-		return
-	}
+// publishLease makes the checks and the alarms follow the grant's lease.
+func (l *Lock) publishLease() {
 	c, lease := l.client, l.grant.lease
 	l.lease.Store(&lease)
 	now := c.now()
@@ -50,19 +62,8 @@ func (c *Client) checkLeases() {
 // watch checks the lease now and again later. It notices what the alarms cannot foresee:
 // a suspension of the machine, and a growing lag.
 func (l *Lock) watch() {
-	c := l.client
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.checkLocked(); l.loss == nil && !l.isFinished {
-		l.watchdog = time.AfterFunc(min(l.remaining(c.now(), c.lag.current()), clockCheckInterval), l.watch)
+	if c := l.client; l.currentLoss() == nil && !l.state.Load().isFinished {
+		l.watchdog.Reset(min(l.remaining(c.now(), c.lag.current()), clockCheckInterval))
 		c.lag.probe()
-	}
-}
-
-func (l *Lock) stopTimersLocked() {
-	for _, timer := range append(l.alarms[:], l.watchdog) {
-		if timer != nil {
-			timer.Stop()
-		}
 	}
 }

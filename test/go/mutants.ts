@@ -17,9 +17,10 @@ export const mutants: readonly GoMutant[] = [
   mutant(
     'stops its work only when asked',
     'outage longer than the TTL',
-    ['lock.go', '\tl.watch()\n', ''],
+    ['watchdog.go', '\tl.watch()\n', ''],
+    ['watchdog.go', 'l.remaining(now, lag) <= 0', 'false && l.remaining(now, lag) <= 0'],
     ['lock.go', ' && l.currentLoss() == nil {', ' {'],
-    ['lock.go', 'revive the lock.\n\tl.checkLocked()', ''],
+    ['lock.go', 'revive the lock.\n\tl.check()', ''],
   ),
   mutant('has no safety margin', 'safety margin', ['grant.go', 'Sub(now) - l.margin()', 'Sub(now)']),
   mutant('counts a deadline from the arrival of the response', 'late response before an outage', [
@@ -75,8 +76,8 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('gives up a lock when its key is denied', 'renewals with a rejected key', [
     'lock.go',
-    'rejection.Code == "token_stale" &&',
-    'rejection.Code != "" &&',
+    '; rejection.Code == "token_stale" {',
+    '; rejection.Code != "" {',
   ]),
   mutant('does not fail over', 'one of two nodes is down', ['retry.go', 'pick(r.tried)', 'pick(nil)']),
   mutant('abandons a late attempt', 'slow cluster', [
@@ -114,7 +115,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('releases the lock of running work when it closes', 'closed', [
     'lock.go',
-    '\tl.watch()\n',
-    '\tl.watch()\n\tcontext.AfterFunc(c.open, func() { _ = l.finish(nil) })\n',
+    '\tl.startWatching()\n',
+    '\tl.startWatching()\n\tcontext.AfterFunc(c.open, func() { _ = l.finish(nil) })\n',
   ]),
 ]
