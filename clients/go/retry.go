@@ -94,7 +94,12 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 	a := &attempt{call: r.call, isProbe: len(r.failures) > 0 && !r.wasBusy}
 	a.endpoint, r.endpoints = r.router.pick(r.tried)
 	// Old and new connections take turns, because either kind may be the one that fails.
-	a.claim = claim{isUrgent: r.call.priority == urgent, acceptsSuspect: r.failures[a.endpoint.origin].wasNew, patience: r.patience}
+	failure, hasFailed := r.failures[a.endpoint.origin]
+	a.claim = claim{isUrgent: r.call.priority == urgent, acceptsSuspect: failure.wasNew, patience: r.patience}
+	if !hasFailed && r.lag.current() >= starvedLag {
+		// Starvation makes attempts late on healthy connections, and a dial would cost the whole lag.
+		a.claim.acceptsSuspect = true
+	}
 	ctx, a.cancel = context.WithCancel(ctx)
 	r.open = append(r.open, a)
 

@@ -191,6 +191,19 @@ func TestOneSilentRequestReplacesOneConnection(t *testing.T) {
 	})
 }
 
+func TestStarvedProcessPrefersASuspectConnectionToADial(t *testing.T) {
+	for lag, want := range map[time.Duration]int{0: 2, starvedLag: 1} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			c := f.client(Config{}, "a")
+			lock := acquire(t, c)
+			starve(c, lag)
+			c.transport.router.endpoints[0].doubt(route{isPooled: true}, false)
+			wantErr(t, lock.Release(), nil)
+			wantEqual(t, "connections", len(f.state().conns), want)
+		})
+	}
+}
+
 func TestShortDeadlineSaysNothingAboutANode(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")
