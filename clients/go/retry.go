@@ -173,7 +173,7 @@ func (r *retrier) delayAfter(report report) time.Duration {
 			delay = max(delay, min(pause, time.Until(r.deadline)/4))
 		}
 		r.throttle.pause(max(pause, delay+500*time.Millisecond), report.err)
-		r.withdrawals.pause(delay+500*time.Millisecond, report.err)
+		r.withdrawals.pause(min(delay, patienceMax)+500*time.Millisecond, report.err)
 	case pause > 0:
 		if r.call.priority == withdrawing {
 			r.withdrawals.pause(min(pause, patienceMax), report.err)
