@@ -92,7 +92,15 @@ func TestStarvedProcessKeepsALockThatItCanRenew(t *testing.T) {
 		c := f.client(Config{}, "a")
 		lock := acquire(t, c, TTL(10*time.Second))
 		starve(c, lag)
-		f.fail(0, "", func(fakeRequest) bool { time.Sleep(lag); return false })
+		f.change(func(s *fakeState) {
+			s.fault = func(r fakeRequest) (status int, body object, isFaulty bool) {
+				f.change(func(s *fakeState) { status, body = s.execute(r, 0) })
+				time.Sleep(lag) // The response waits for a CPU.
+				return status, body, true
+			}
+		})
+		time.Sleep(1300 * time.Millisecond)
+		wantEqual(t, "renewals, which start an eighth of the TTL early", len(f.received("renew")), 1)
 		time.Sleep(time.Minute)
 		wantErr(t, lock.Release(), nil)
 	})
@@ -412,6 +420,19 @@ func TestReleasesInAnOutageShareOneTimeout(t *testing.T) {
 		lock := holdMany(t, f, c, 1)[0]
 		time.AfterFunc(10*time.Second, f.heal)
 		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestOutcomeOfARunGetsTheWholeTimeout(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		_, err := c.Once(t.Context(), "job", "run", func(context.Context, *Lock) error {
+			f.fail(0, "", always)
+			c.transport.stalls.extend(stall{began: time.Now().Add(-c.timeout)})
+			time.AfterFunc(10*time.Second, f.heal)
+			return nil
+		})
+		wantErr(t, err, nil)
 	})
 }
 

@@ -286,16 +286,20 @@ func TestWithdrawalDoesNotWaitForAPause(t *testing.T) {
 	})
 }
 
-func TestWithdrawalDoesNotWaitForTheRetryOfALongLease(t *testing.T) {
+func TestWithdrawalWaitsBrieflyAfterARejectedRenewal(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a")
 		acquire(t, c, TTL(time.Hour))
 		f.change(func(s *fakeState) { s.retryAfter = "60" })
 		f.fail(http.StatusTooManyRequests, "", func(r fakeRequest) bool { return r.action == "renew" })
 		time.Sleep(15*time.Minute - time.Second)
-		_, err := c.Acquire(t.Context(), "lock", MaxWait(5*time.Second))
-		wantErr(t, err, ErrUnavailable)
-		time.Sleep(5 * time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		_, err := c.Acquire(ctx, "lock")
+		wantErr(t, err, context.DeadlineExceeded)
+		time.Sleep(time.Second)
+		wantEqual(t, "withdrawals right after the rejection", len(f.received("withdraw")), 0)
+		time.Sleep(2 * time.Second)
 		wantEqual(t, "withdrawals", len(f.received("withdraw")), 1)
 	})
 }
