@@ -21,8 +21,9 @@ type Client struct {
 	canRotateKey bool
 	log          *slog.Logger
 	now          clock
-	held         atomic.Int64 // the number of locks
+	held         atomic.Int64 // the number of locks and sessions
 	locks        sync.Map     // has each *Lock as a key
+	groups       sync.Map     // has the group of each *partitioner
 
 	// Close has two phases. The end of open stops all waits and all work. The
 	// end of running also stops renewals, releases and withdrawals.

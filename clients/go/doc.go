@@ -1,11 +1,11 @@
-// Package holdfast provides distributed locks, semaphores, leader election and
-// run-once jobs on a Holdfast cluster.
+// Package holdfast provides distributed locks, semaphores, leader election,
+// scheduled jobs and partitions on a Holdfast cluster.
 //
 // Create one [Client] per process, and run work under a lock with
-// [Client.WithLock], [Client.Lead] or [Client.Once]. The client renews the
-// lock's lease until the work returns. If it cannot, it cancels the work's
-// context before the cluster grants the lock to another holder, and
-// [context.Cause] then matches [ErrLost].
+// [Client.WithLock], [Client.Lead], [Client.Once], [Client.Schedule] or
+// [Client.Partitions]. The client renews the lock's lease until the work returns.
+// If it cannot, it cancels the work's context before the cluster grants the lock
+// to another holder, and [context.Cause] then matches [ErrLost].
 //
 // A process can be paused between checking its context and writing, so only
 // the protected resource can reject the write of a former holder. Send

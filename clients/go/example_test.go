@@ -83,6 +83,34 @@ func ExampleClient_Lead() {
 	log.Print("the campaign has ended: ", err)
 }
 
+func ExampleClient_Schedule() {
+	report := func(ctx context.Context, lock *holdfast.Lock) error {
+		fmt.Println("report for", lock.PlannedAt())
+		return write(ctx, lock.Token())
+	}
+	err := client.Schedule(ctx, "nightly-report", "30 2 * * *", report,
+		holdfast.TimeZone("Europe/Berlin"), holdfast.MaxHold(time.Hour), holdfast.CatchUp(time.Hour),
+		holdfast.OnError(func(err error) {
+			if missed := new(holdfast.MissedError); errors.As(err, &missed) {
+				log.Print("there is no report for ", missed.Runs)
+			}
+			log.Print(err)
+		}))
+	log.Print("the scheduler has ended: ", err)
+}
+
+func ExampleClient_Partitions() {
+	err := client.Partitions(ctx, "orders", holdfast.Count(12), func(ctx context.Context, lock *holdfast.Lock) error {
+		for {
+			fmt.Println("processing a batch of shard", lock.PartitionNumber())
+			if err := write(ctx, lock.Token()); err != nil {
+				return err
+			}
+		}
+	}, holdfast.TTL(10*time.Second))
+	log.Print("the worker has ended: ", err)
+}
+
 func ExampleClient_Observe() {
 	for leader, err := range client.Observe(ctx, "scheduler") {
 		switch {

@@ -59,6 +59,7 @@ type fakeRequest struct {
 	host, apiVersion  string
 	header            http.Header
 	conn              *nodeAddr
+	body              []byte
 	RequestID         string
 	Token             int64
 	TTLMs, PollMs     millis
@@ -152,6 +153,7 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	r.apiVersion, r.header, r.conn = req.Header.Get("Holdfast-Api"), req.Header, conn
 	body, _ := io.ReadAll(req.Body)
 	_ = json.Unmarshal(body, &r)
+	r.body = body
 	if req.Method == http.MethodDelete {
 		r.action, r.RequestID = "withdraw", r.action
 	}

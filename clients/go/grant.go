@@ -16,6 +16,7 @@ type grant struct {
 	readingToken int64
 	run          string // "" unless the grant is for a run
 	attempt      int
+	partition    string // "" unless the grant is for a partition
 	isLeader     bool
 	lease        lease
 }

@@ -123,10 +123,14 @@ func (l *Lock) Err() error {
 // the same result.
 //
 // Within [Client.Once], Release only ends the lock's context. The release itself
-// reports the outcome of the run, and so waits until the work has returned.
+// reports the outcome of the run, and so waits until the work has returned. Within
+// [Client.Partitions], it only returns an error.
 //
 // Release takes no context, because the caller's has often ended by then.
 func (l *Lock) Release() error {
+	if l.grant.partition != "" {
+		return errors.New("holdfast: Release does not apply to a partition, which its worker releases when it moves")
+	}
 	if l.grant.run == "" {
 		return l.finish(nil)
 	}

@@ -30,6 +30,8 @@ func TestRealNode(t *testing.T) {
 	t.Run("runs", func(t *testing.T) { testRuns(t, c) })
 	t.Run("multi-locks", func(t *testing.T) { testMultiLocks(t, c) })
 	t.Run("observer", func(t *testing.T) { testObserver(t, c) })
+	t.Run("schedule", func(t *testing.T) { testSchedule(t, c) })
+	t.Run("partitions", func(t *testing.T) { testPartitions(t, c) })
 	_, err = c.TryAcquire(t.Context(), "payroll/lock")
 	wantErr(t, err, ErrDenied)
 	wantErr(t, c.Close(), nil)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -20,6 +21,9 @@ const (
 	recipeOnce  recipe = "Once"
 	recipeLead  recipe = "Lead"
 
+	recipeSchedule   recipe = "Schedule"
+	recipePartitions recipe = "Partitions"
+
 	day = 24 * time.Hour
 )
 
@@ -29,6 +33,10 @@ type options struct {
 	maxWait     *time.Duration // nil waits until the context ends
 	onError     func(error)
 	retryDenied bool
+
+	schedule      nextRunBody
+	maxPartitions int
+	healthyAfter  time.Duration
 }
 
 type acquireBody struct {
@@ -176,37 +184,45 @@ func encodeValue(v any) (json.RawMessage, error) {
 // RetryDenied says whether [Client.Lead] reports a denial to [OnError] and campaigns
 // again, instead of returning [ErrDenied]. The default is true if the client has a
 // [Config.KeyFile] or [Config.KeyFunc], because a valid key may still arrive.
+// For [Client.Schedule] and [Client.Partitions], the default is always true.
 func RetryDenied(retry bool) Option {
 	return func(o *options) error {
 		o.retryDenied = retry
-		return o.require(recipeLead, "RetryDenied")
+		return o.require(recipeLead, "RetryDenied", recipeSchedule, recipePartitions)
 	}
 }
 
 // OnError makes [Client.Lead] pass the errors after which it campaigns again to
 // f, instead of logging them. The campaign waits until f returns.
+//
+// [Client.Schedule] and [Client.Partitions] pass failed work, lost locks, missed runs
+// and outages to f. They call it with one error at a time, and continue meanwhile.
 func OnError(f func(error)) Option {
 	return func(o *options) error {
 		o.onError = f
-		return o.require(recipeLead, "OnError")
+		return o.require(recipeLead, "OnError", recipeSchedule, recipePartitions)
 	}
 }
 
-// MaxAttempts gives up a run of [Client.Once] after n failed attempts. The
-// default is 3.
+// MaxAttempts gives up a run of [Client.Once] or [Client.Schedule] after n failed
+// attempts. The default is 3.
 func MaxAttempts(n int) Option {
 	return func(o *options) error {
 		o.body.MaxAttempts = n
-		return errors.Join(o.require(recipeOnce, "MaxAttempts"), inRange("MaxAttempts", n, 1, 1000))
+		return errors.Join(o.require(recipeOnce, "MaxAttempts", recipeSchedule), inRange("MaxAttempts", n, 1, 1000))
 	}
 }
 
 // RetryDelay sets the backoff after the first failed attempt at a run of
-// [Client.Once]. It doubles with each further one. The default is 15 seconds.
+// [Client.Once] or [Client.Schedule]. It doubles with each further one. The default
+// is 15 seconds.
+//
+// For [Client.Partitions], it is the delay before work is restarted, which doubles
+// with each failure in a row, up to 32 times. The default is one second.
 func RetryDelay(d time.Duration) Option {
 	return func(o *options) error {
 		o.body.RetryDelay = toMillis(d)
-		return errors.Join(o.require(recipeOnce, "RetryDelay"), inRange("RetryDelay", d, 0, day))
+		return errors.Join(o.require(recipeOnce, "RetryDelay", recipeSchedule, recipePartitions), inRange("RetryDelay", d, 0, day))
 	}
 }
 
@@ -219,11 +235,14 @@ func KeepRun() Option {
 	}
 }
 
-func (o *options) require(r recipe, option string) error {
-	if o.recipe != r {
-		return fmt.Errorf("%s applies only to %s", option, r)
+func (o *options) require(r recipe, option string, others ...recipe) error {
+	if o.recipe == r || slices.Contains(others, o.recipe) {
+		return nil
 	}
-	return nil
+	for _, other := range others {
+		r += " and " + other
+	}
+	return fmt.Errorf("%s applies only to %s", option, r)
 }
 
 func inRange[T int | time.Duration](option string, value, lowest, highest T) error {

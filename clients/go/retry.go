@@ -125,7 +125,8 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 	return a
 }
 
-// record notes that an attempt is late or has failed. It returns a denial if that ends the call.
+// record notes that an attempt is late or has failed. It returns a denial, or the lack of
+// the route at all nodes, if that ends the call.
 func (r *retrier) record(report report) (denial error) {
 	if !report.isOpen {
 		r.open = slices.DeleteFunc(r.open, func(a *attempt) bool { return a == report.attempt })
@@ -135,6 +136,9 @@ func (r *retrier) record(report report) (denial error) {
 	}
 	r.failures[report.endpoint.origin] = report
 	r.warnOfOutage(r.began, r.failures)
+	if r.failures.outdated() >= r.endpoints {
+		return report.err
+	}
 	return r.failures.finalDenial(r.endpoints)
 }
 
@@ -205,6 +209,16 @@ func (f failures) finalDenial(endpoints int) (denial error) {
 		return denial
 	}
 	return nil
+}
+
+// outdated returns how many endpoints lack the route of the call.
+func (f failures) outdated() (count int) {
+	for _, failure := range f {
+		if errors.Is(failure.err, errOutdated) {
+			count++
+		}
+	}
+	return count
 }
 
 func (f failures) String() string {

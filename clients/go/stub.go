@@ -12,6 +12,8 @@ type Stub struct {
 	// Run and Attempt imitate [Client.Once]. With a Run, the default Attempt is 1.
 	Run     string
 	Attempt int
+	// Partition imitates [Client.Partitions].
+	Partition string
 	// OnProclaim receives the values that are passed to [Lock.Proclaim].
 	OnProclaim func(value any)
 }
@@ -20,7 +22,7 @@ type Stub struct {
 // child of ctx. The lock is held until it is released, or until lose is called.
 func (s Stub) Lock(ctx context.Context) (lock *Lock, lose func()) {
 	token := cmp.Or(s.Token, 1)
-	g := &grant{name: s.Name, token: token, readingToken: token, run: s.Run, attempt: s.Attempt, isLeader: true}
+	g := &grant{name: s.Name, token: token, readingToken: token, run: s.Run, attempt: s.Attempt, partition: s.Partition, isLeader: true}
 	if s.Run != "" {
 		g.attempt = cmp.Or(s.Attempt, 1)
 	}

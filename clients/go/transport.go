@@ -47,10 +47,13 @@ type call struct {
 	// body returns the body of an attempt, and how long a node may hold it. It may be nil.
 	body func(isProbe bool) (body any, poll time.Duration)
 	// matches recognizes a successful response. Any other comes from a different server.
+	// It is nil if that response has no content.
 	matches func(*response) bool
 	// cluster is the only cluster in which the call may take effect, or "".
 	cluster  string
 	priority priority
+	// isForWorker says that nodes before release 0.7.0 lack the route.
+	isForWorker bool
 
 	unresolved atomic.Int32 // attempts that were sent, and whose effect is unknown
 }
@@ -58,6 +61,14 @@ type call struct {
 // isInDoubt reports whether an attempt may have taken effect, apart from the one
 // whose response ended the call.
 func (c *call) isInDoubt() bool { return c.unresolved.Load() > 0 }
+
+// accepts decodes a response, and reports whether it is the call's success.
+func (c *call) accepts(status int, resp *response) bool {
+	if c.matches == nil {
+		return status == http.StatusNoContent
+	}
+	return status >= http.StatusOK && status <= http.StatusAccepted && json.Unmarshal(resp.content, resp) == nil && c.matches(resp)
+}
 
 // A response has the fields of all successful responses that the client reads.
 type response struct {
@@ -81,6 +92,7 @@ type response struct {
 		Metadata map[string]json.RawMessage `json:"metadata"`
 	} `json:"holders"`
 
+	content  []byte
 	isQueued bool
 	cluster  string
 	sentAt   time.Time // just before the attempt was sent
@@ -216,10 +228,13 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 		return report{err: errForeign}
 	}
 	resp.cluster, resp.isQueued = cluster, raw.StatusCode == http.StatusAccepted
-	if (raw.StatusCode == http.StatusOK || resp.isQueued) && json.Unmarshal(content, resp) == nil && a.call.matches(resp) {
+	if resp.content = content; a.call.accepts(raw.StatusCode, resp) {
 		return report{resp: resp}
 	}
 	problem := parseProblem(raw.StatusCode, content)
+	if a.call.isForWorker && problem != nil && problem.Code == "not_found" {
+		return report{err: explainNotFound(req.path)}
+	}
 	return report{err: t.explain(ctx, req, raw.StatusCode, problem), retryAfter: retryAfter(raw, problem != nil)}
 }
 

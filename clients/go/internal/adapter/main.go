@@ -17,10 +17,13 @@ import (
 )
 
 type command struct {
-	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value string
-	Endpoints                                                        []string
-	TTLMs, MaxHoldMs                                                 int64
-	Limit                                                            int
+	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value           string
+	Cron, TimeZone                                                             string
+	Endpoints, Names                                                           []string
+	Token, TTLMs, MaxHoldMs                                                    int64
+	Limit, Count                                                               int
+	MaxPartitions, MaxAttempts                                                 *int
+	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
 }
 
 type fields map[string]any
@@ -30,7 +33,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "keyFile"},
+		"features": []string{"endpoints", "keyFile", "schedule", "partitions"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -41,7 +44,7 @@ func main() {
 			log.Fatal(err)
 		}
 		if cmd.Command != "start" {
-			cells[cmd.Cell].obey(cmd.Command)
+			cells[cmd.Cell].obey(cmd)
 			continue
 		}
 		if clients[cmd.Endpoint] == nil {
@@ -55,27 +58,37 @@ func main() {
 			}
 			clients[cmd.Endpoint] = client
 		}
-		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], results: make(chan error, 1)}
+		ctx, stop := context.WithCancel(context.Background())
+		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], stop: stop, results: make(chan error, 1)}
 		cells[cmd.Cell] = c
-		go func() { c.report("settled", fields{"code": codeOf(c.run(context.Background(), cmd))}) }()
+		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
 	}
 }
 
 type cell struct {
 	name    string
 	client  *holdfast.Client
+	stop    context.CancelFunc
 	lock    atomic.Pointer[holdfast.Lock]
 	results chan error // what the work returns
+	works   sync.Map   // by token, a *cell for each running work of a schedule or of partitions
 }
 
-func (c *cell) obey(command string) {
-	switch command {
+func (c *cell) obey(cmd command) {
+	if work, ok := c.works.Load(cmd.Token); ok {
+		c = work.(*cell)
+	} else if cmd.Token != 0 {
+		return
+	}
+	switch cmd.Command {
 	case "check":
-		c.report("checked", fields{"held": c.lock.Load().Err() == nil})
+		c.report("checked", fields{"token": c.lock.Load().Token(), "held": c.lock.Load().Err() == nil})
 	case "return":
 		c.results <- nil
 	case "throw":
 		c.results <- errWorkFailed
+	case "stop":
+		c.stop()
 	case "close":
 		go func() {
 			if err := c.client.Close(); err != nil {
@@ -90,6 +103,10 @@ func (c *cell) run(ctx context.Context, start command) error {
 	opts := []holdfast.Option{holdfast.TTL(time.Duration(start.TTLMs) * time.Millisecond)}
 	if start.MaxHoldMs > 0 {
 		opts = append(opts, holdfast.MaxHold(time.Duration(start.MaxHoldMs)*time.Millisecond))
+	}
+	onError := holdfast.OnError(func(err error) { c.report("error", describe(err)) })
+	if start.Recipe == "schedule" || start.Recipe == "partitions" {
+		return c.runWorker(ctx, start, append(opts, onError))
 	}
 	switch start.Mode {
 	case "shared":
@@ -110,20 +127,56 @@ func (c *cell) run(ctx context.Context, start command) error {
 		_, err := c.client.Once(ctx, start.Lock, "only", c.work, opts...)
 		return err
 	default:
-		onError := holdfast.OnError(func(err error) { c.report("error", fields{"code": codeOf(err)}) })
 		return c.client.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), onError)...)
+	}
+}
+
+func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Option) error {
+	for ms, option := range map[*int]func(time.Duration) holdfast.Option{
+		start.RetryMs: holdfast.RetryDelay, start.HealthyAfterMs: holdfast.HealthyAfter, start.LockDelayMs: holdfast.LockDelay,
+		start.CatchUpMs: holdfast.CatchUp, start.JitterMs: holdfast.Jitter, start.StartDeadlineMs: holdfast.StartDeadline,
+	} {
+		if ms != nil {
+			opts = append(opts, option(time.Duration(*ms)*time.Millisecond))
+		}
+	}
+	if start.MaxPartitions != nil {
+		opts = append(opts, holdfast.MaxPartitions(*start.MaxPartitions))
+	}
+	if start.MaxAttempts != nil {
+		opts = append(opts, holdfast.MaxAttempts(*start.MaxAttempts))
+	}
+	if start.TimeZone != "" {
+		opts = append(opts, holdfast.TimeZone(start.TimeZone))
+	}
+	work := func(ctx context.Context, lock *holdfast.Lock) error {
+		own := &cell{name: c.name, results: make(chan error, 1)}
+		c.works.Store(lock.Token(), own)
+		defer c.works.Delete(lock.Token())
+		return own.work(ctx, lock)
+	}
+	switch {
+	case start.Recipe == "schedule":
+		return c.client.Schedule(ctx, start.Lock, start.Cron, work, opts...)
+	case start.Names != nil:
+		return c.client.Partitions(ctx, start.Lock, holdfast.Names(start.Names...), work, opts...)
+	default:
+		return c.client.Partitions(ctx, start.Lock, holdfast.Count(start.Count), work, opts...)
 	}
 }
 
 func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 	c.lock.Store(lock)
-	c.report("started", fields{"token": lock.Token()})
+	c.report("started", fields{
+		"token": lock.Token(), "partition": lock.Partition(),
+		"run": lock.Run(), "attempt": lock.Attempt(), "plannedAt": lock.PlannedAt().UnixMilli(),
+	})
 	select {
 	case err := <-c.results:
 		return err
 	case <-ctx.Done():
 	}
-	stopped := fields{"code": codeOf(context.Cause(ctx)), "endedBy": nil}
+	stopped := fields{"token": lock.Token(), "code": codeOf(context.Cause(ctx)), "endedBy": nil}
 	if loss := new(holdfast.LostError); errors.As(context.Cause(ctx), &loss) && loss.EndedBy != "" {
 		stopped["endedBy"] = loss.EndedBy
 	}
@@ -134,6 +187,17 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 func (c *cell) report(report string, f fields) {
 	f["cell"], f["report"] = c.name, report
 	write(f)
+}
+
+func describe(err error) fields {
+	f := fields{"code": codeOf(err)}
+	if err != nil {
+		f["message"] = err.Error()
+	}
+	if missed := new(holdfast.MissedError); errors.As(err, &missed) {
+		f["runs"] = missed.Runs
+	}
+	return f
 }
 
 func codeOf(err error) any {
@@ -147,6 +211,10 @@ func codeOf(err error) any {
 		return "closed"
 	case errors.Is(err, errWorkFailed):
 		return "work_failed"
+	case errors.Is(err, holdfast.ErrAttemptsExhausted):
+		return "attempts_exhausted"
+	case errors.As(err, new(*holdfast.MissedError)):
+		return "run_missed"
 	case errors.As(err, &apiErr):
 		return apiErr.Code
 	}
