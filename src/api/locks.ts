@@ -60,7 +60,8 @@ export const LockSearchQuery = Type.Object(
       oneOf(lockKinds, {
         description:
           "`contended`: locks with waiters; `elections`: locks whose holder's metadata begins with the field " +
-          `\`value\`. One page scans at most ${locksScannedMax} locks, so it may be empty and still have a cursor`,
+          '`value`; `campaigns`: also locks whose first waiter has that field. ' +
+          `One page scans at most ${locksScannedMax} locks, so it may be empty and still have a cursor`,
       }),
     ),
   },

@@ -94,8 +94,8 @@ export type RunOutcome = (typeof runOutcomes)[number]
 export const runStates = ['running', 'done', 'failed', 'given_up'] as const
 export type RunState = (typeof runStates)[number]
 
-/** Filters for a lock listing: locks that have waiters, or locks whose holder proclaims an election value. */
-export const lockKinds = ['contended', 'elections'] as const
+/** Filters for a lock listing: locks that have waiters, elections that have a leader, and all elections. */
+export const lockKinds = ['contended', 'elections', 'campaigns'] as const
 export type LockKind = (typeof lockKinds)[number]
 
 /** The resources that a node can run short of. During a shortage it accepts no new work. */

@@ -1,10 +1,11 @@
-// The elections page: lists locks whose holders proclaim a value with `client.elect` or `holdfast elect`.
+// The elections page: lists locks whose holders or candidates proclaim a value with `client.elect` or `holdfast elect`.
 import { html } from './preact.js'
 import { Card, empty, loaded, lockLink, Name, Title } from './components.js'
 import { CopyButton } from './copy-button.js'
 import { number } from './format.js'
 import { heldFor, holderNames } from './holders.js'
 import { pageParams, Pager, Search, useLocks } from './lists.js'
+import { withheldBadge } from './pauses.js'
 import { table } from './table.js'
 
 /** @import { LockSummary } from './responses.d.ts' */
@@ -12,7 +13,7 @@ import { table } from './table.js'
 /** @param {{ query: URLSearchParams }} props */
 export function ElectionsPage({ query }) {
   const { prefix, cursor } = pageParams(query)
-  const live = useLocks({ prefix, cursor, only: 'elections' })
+  const live = useLocks({ prefix, cursor, only: 'campaigns' })
   const none = prefix
     ? empty('No matching elections have a leader.')
     : empty('No elections have a leader.', 'holdfast elect scheduler --value here -- sleep 60')
@@ -26,7 +27,10 @@ export function ElectionsPage({ query }) {
 /** @param {readonly LockSummary[]} locks */
 function electionTable(locks) {
   return table({ label: 'Elections', rows: locks, keyOf: ({ lock }) => lock }, [
-    { title: 'Election', cell: ({ lock }) => lockLink(lock) },
+    {
+      title: 'Election',
+      cell: ({ lock, withheldBy }) => [lockLink(lock), withheldBy && [' ', withheldBadge(withheldBy)]],
+    },
     { title: 'Leader', cell: holderNames },
     { title: 'Value', cell: valueOf },
     { title: 'Leader for', kind: 'number', cell: heldFor },

@@ -14,11 +14,12 @@ export function pageParams(query) {
 
 /**
  * Loads up to `limit` locks. With `only`, the node scans a limited number per call, so a page may take several calls.
- * @param {import('./api.js').Query} query
+ * @param {import('./api.js').Query} wanted
  * @returns {import('./live.js').Live<Locks>}
  */
-export function useLocks(query, limit = pageSize) {
-  const load = async (/** @type {import('./live.js').Read} */ read) => {
+export function useLocks(wanted, limit = pageSize) {
+  /** @type {(read: import('./live.js').Read, query: import('./api.js').Query) => Promise<unknown>} */
+  const load = async (read, query) => {
     const first = await read('v1/locks', { ...query, limit: pageSize })
     if (!query['only']) return first
     let { locks, cursor } = first
@@ -29,7 +30,13 @@ export function useLocks(query, limit = pageSize) {
     }
     return { locks, cursor }
   }
-  return useLive(load, [query])
+  // During a rolling upgrade, a load balancer may route the request to an older release, which rejects `campaigns`.
+  const loadFromAnyNode = (/** @type {import('./live.js').Read} */ read) =>
+    load(read, wanted).catch((failure) => {
+      if (failure.code !== 'invalid_request' || wanted['only'] !== 'campaigns') throw failure
+      return load(read, { ...wanted, only: 'elections' })
+    })
+  return useLive(loadFromAnyNode, [wanted])
 }
 
 /** @param {{ prefix: string | null }} props */

@@ -1,5 +1,6 @@
 // Tests the content of the console's pages in a real browser. pages.release.test.ts adds their layout and controls.
 import t from 'tap'
+import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { findings } from './accessibility.ts'
 import { column, launch, open, sizes, tooWide, visit } from './browser.ts'
@@ -106,4 +107,14 @@ t.test('the overview leaves out the locks that the elections page lists, and no 
   t.same((await column(page, 'Locks', 1)).toSorted(), ['nested', 'shared'])
   await visit(page, pages.elections)
   t.same(await column(page, 'Elections', 1), ['election'])
+})
+
+t.test('a paused election without a leader is listed with its candidates', async (t) => {
+  await call(`${url}/v1/pauses`, { body: { scope: 'web/leader' } })
+  for (const name of ['web-1', 'web-2'])
+    await take(url, 'web/leader', { session: await openSession(url, name), metadata: { value: name } })
+  const page = await open(t, browser, url)
+  await visit(page, { ...pages.elections, place: 'elections?prefix=web/' })
+  const cells = (await page.getByRole('cell').allTextContents()).map((text) => text.trim())
+  t.same(cells, ['web/leader paused', 'none', '', '', '2'])
 })

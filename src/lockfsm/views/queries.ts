@@ -363,13 +363,18 @@ export function isBeforePage(prefix: string, after: LockName | null): (lock: Ord
 const isOfKind: Readonly<Record<LockKind, (state: LockState, lock: Lock) => boolean>> = {
   contended: (state, lock) => lock.queue.length > 0 || multiLockWaitsFor(state, lock).length > 0,
   elections: isElection,
+  campaigns: (state, lock) => isElection(state, lock) || isCandidate(state, lock.queue.first(1)[0] ?? null),
 }
 
 /** An election is a lock whose holder has a top-level `value` in its metadata. */
-export function isElection({ time }: LockState, { holder }: Lock): boolean {
+export function isElection(state: LockState, { holder }: Lock): boolean {
+  return isCandidate(state, holder)
+}
+
+function isCandidate({ time }: LockState, request: Request | null): boolean {
   // The search for the key spares a listing from parsing the metadata of ordinary locks.
-  if (holder?.metadata?.includes('"value":') !== true || hasRequestEnded(holder, time)) return false
-  return Object.hasOwn(JSON.parse(holder.metadata), 'value')
+  if (request?.metadata?.includes('"value":') !== true || hasRequestEnded(request, time)) return false
+  return Object.hasOwn(JSON.parse(request.metadata), 'value')
 }
 
 /** The most locks that one page of a filtered listing scans. */

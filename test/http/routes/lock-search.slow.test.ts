@@ -41,6 +41,15 @@ t.test('elections are locks whose holders proclaim a value', async (t) => {
   t.same(await pages('only=elections'), [['z/leads']])
 })
 
+t.test('campaigns also include the elections that have a candidate but no leader', async (t) => {
+  await post(app, '/v1/pauses', { scope: 'y/' })
+  await acquire(app, 'y/candidate', { ...waiting, metadata: { value: 1 } })
+  await acquire(app, 'y/waiter', { ...waiting, metadata: { values: { value: 1 } } })
+  await acquire(app, 'z/rests', { ...waiting, metadata: { value: 1 } })
+  t.same(await pages('only=campaigns'), [['y/candidate', 'z/leads', 'z/rests']])
+  t.same(await pages('only=elections'), [['z/leads']])
+})
+
 t.test('a page scans a limited number of locks, and the next page continues from there', async (t) => {
   const takeGroup = (_: unknown, group: number): Promise<unknown> =>
     post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
