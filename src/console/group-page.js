@@ -1,12 +1,13 @@
 // The page of one partition group: the partitions that are not running and why, the workers, and the assignment.
 import { html } from './preact.js'
-import { badge, Card, empty, loaded, Name, sessionLink, Title } from './components.js'
+import { Card, empty, loaded, Name, sessionLink, Title } from './components.js'
 import { duration, number, pluralize } from './format.js'
 import { ownerName, withheldUntil } from './holders.js'
 import { useLive } from './live.js'
 import { runningBadge } from './partitions-page.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
+import { healthBadge } from './staleness.js'
 import { collator, table } from './table.js'
 
 /** @import { Tone } from './components.js' */
@@ -106,7 +107,7 @@ function NotRunning({ group, partitions, partitionCount, notRunning, paused = 0,
 /** @param {Partition} partition */
 function stateBadge({ state, actualState = 'unassigned' }) {
   if (actualState === 'running') return pausedBadge(true)
-  return badge(partitionStates[state][0], actualState === 'unassigned' ? state : `${state}, ${actualState}`)
+  return healthBadge(partitionStates[state][0], actualState === 'unassigned' ? state : `${state}, ${actualState}`)
 }
 
 /** @param {Partition} partition */
@@ -132,7 +133,7 @@ function Workers({ workers }) {
         title: 'State',
         kind: 'unlabeled',
         cell: ({ state }) =>
-          badge(workerStates[state][0], state === 'standby' ? 'unhealthy' : state, workerStates[state][1]),
+          healthBadge(workerStates[state][0], state === 'standby' ? 'unhealthy' : state, workerStates[state][1]),
       },
       { title: 'Hung', cell: ({ hung }) => names(hung) },
       {

@@ -2,6 +2,7 @@
 import { html } from './preact.js'
 import { badge, Name } from './components.js'
 import { duration, pluralize } from './format.js'
+import { healthBadge, unlessStale } from './staleness.js'
 
 /** @import { Holder, LockSummary } from './responses.d.ts' */
 
@@ -58,16 +59,16 @@ export function livenessBadge({ alive, silentMs = 0, revoked, neverExpires }) {
   if (neverExpires) return badge('warn', 'never expires', 'This Redis key has no TTL')
   if (alive === undefined) return null
   return alive
-    ? badge('good', 'active', 'The lease was granted or renewed recently')
+    ? healthBadge('good', 'active', 'The lease was granted or renewed recently')
     : badge('bad', `not renewed for ${duration(silentMs)}`, notRenewingHint)
 }
 
 /** @param {Holder} holder */
 export function endText({ expiresInMs, endsInMs = Infinity, neverExpires }) {
   if (neverExpires) return 'never'
-  if (endsInMs <= expiresInMs) return `in ${duration(endsInMs)} at the latest`
+  if (endsInMs <= expiresInMs) return unlessStale(`in ${duration(endsInMs)} at the latest`)
   const latest = endsInMs === Infinity ? '' : `, in ${duration(endsInMs)} at the latest`
-  return `in ${duration(expiresInMs)} unless renewed${latest}`
+  return unlessStale(`in ${duration(expiresInMs)} unless renewed${latest}`)
 }
 
 /** For each reason why a lock is withheld, what its waiters wait for. */

@@ -1,6 +1,7 @@
 // The layout shared by all pages: header, navigation and connection status.
 import { html, useLayoutEffect, useRef } from './preact.js'
 import { linkTo } from './router.js'
+import { isStale } from './staleness.js'
 
 const entries = {
   Cluster: '',
@@ -49,7 +50,7 @@ export function Navigation({ current }) {
 /** @param {import('./live.js').Live<import('./responses.d.ts').Cluster> & { isLive: boolean }} props */
 export function Status({ data, failure, isLive }) {
   if (data === null) return null
-  const isHealthy = failure === null && data.leader !== null
+  const isHealthy = !isStale({ data, failure })
   const status = isHealthy ? (isLive ? 'live' : 'polling') : 'stale'
   return html`<span class=${isHealthy ? 'dot good' : 'dot bad'} title=${statusHints[status]}
     >${data.self} · ${status}</span

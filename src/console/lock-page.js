@@ -13,6 +13,7 @@ import { useLive } from './live.js'
 import { waiterCount } from './locks-page.js'
 import { PauseButton, pausedBadge, PauseNotice } from './pauses.js'
 import { linkTo } from './router.js'
+import { unlessStale } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Caller, Holder, Lock } from './responses.d.ts' */
@@ -66,7 +67,7 @@ function HolderCard({ lock, onAction }) {
     ${definitionList({
       'Held as': holder.redisKey ? 'Redis key' : null,
       Expires: endText(holder),
-      'Last renewed': holder.silentMs === undefined ? null : `${duration(holder.silentMs)} ago`,
+      'Last renewed': holder.silentMs === undefined ? null : unlessStale(`${duration(holder.silentMs)} ago`),
       'Revocation reason': holder.reason === undefined ? null : html`<${Name} text=${holder.reason} />`,
       Identity: holder.identity ?? null,
       Run:

@@ -16,6 +16,7 @@ import { PartitionsPage } from './partitions-page.js'
 import { useRoute } from './router.js'
 import { SessionPage } from './session-page.js'
 import { SessionsPage } from './sessions-page.js'
+import { isStale, Staleness } from './staleness.js'
 import { Account, SignIn } from './sign-in.js'
 
 /** @import { Caller } from './responses.d.ts' */
@@ -90,7 +91,9 @@ function Pages({ caller, account }) {
     <div class="aside"><${Status} ...${cluster} isLive=${isLive} />${account}</div>`
   return html`<${Layout} header=${header} subject=${subject}>
     <${OutageBanner} ...${cluster} />
-    <${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} />
+    <${Staleness.Provider} value=${isStale(cluster)}>
+      <${view} key=${subject} query=${query} cluster=${cluster} caller=${caller} />
+    <//>
   <//>`
 }
 

@@ -4,6 +4,7 @@ import { badge, Card, empty, loaded, lockLink, Title } from './components.js'
 import { number } from './format.js'
 import { pageParams, Pager, Search } from './lists.js'
 import { useLive } from './live.js'
+import { healthBadge } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Groups } from './responses.d.ts' */
@@ -46,7 +47,7 @@ export function runningBadge({ partitionCount, running, notRunning, workerCount,
   if (notRunning === 0 && paused > 0)
     return badge('warn', `${number(paused)} paused${stillRunning > 0 ? `, ${number(stillRunning)} still running` : ''}`)
   if (workerCount === 0) return badge('bad', 'no workers')
-  return notRunning === 0 ? badge('good', 'all running') : badge('bad', `${number(notRunning)} not running`)
+  return notRunning === 0 ? healthBadge('good', 'all running') : badge('bad', `${number(notRunning)} not running`)
 }
 
 /** @param {Groups['groups']} groups */

@@ -1,7 +1,7 @@
 // The parts of Preact and htm that the console uses. A browser cannot resolve package names, so the build bundles this
 // file (scripts/pack/program-bundles.mjs), and a node serves the bundle in its place.
 export { html } from 'htm/preact'
-export { render } from 'preact'
-export { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+export { createContext, render } from 'preact'
+export { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
 
 /** @typedef {import('preact').ComponentChild} View */

@@ -8,6 +8,7 @@ import { copyable } from './copy-button.js'
 import { duration, number, pluralize } from './format.js'
 import { modeNames } from './holders.js'
 import { useLive } from './live.js'
+import { unlessStale } from './staleness.js'
 import { collator, table } from './table.js'
 
 /** @import { Caller, Session } from './responses.d.ts' */
@@ -29,7 +30,7 @@ export function SessionPage({ query, caller }) {
   const show = (/** @type {Session} */ session) => html`
     <${Card}>
       <div class="lead">
-        <p>Expires in <b>${duration(session.expiresInMs)}</b>${session.revoked ? null : ' unless renewed'}</p>
+        <p>${unlessStale(expiryText(session), 'Its expiry is unknown')}</p>
         ${session.revoked ? badge('warn', 'revoked') : null}
         ${
           mayOperate(caller)
@@ -124,4 +125,9 @@ function End({ path, session: { holds, waits } }) {
   return html`<button class="unsafe" title="Unsafe: the client may still be working" onClick=${() => setOpen(true)}>
       End this session</button
     >${isOpen ? dialog : null}`
+}
+
+/** @param {Session} session */
+function expiryText({ expiresInMs, revoked }) {
+  return html`Expires in <b>${duration(expiresInMs)}</b>${revoked ? null : ' unless renewed'}`
 }

@@ -5,6 +5,7 @@ import { copyable } from './copy-button.js'
 import { duration, number } from './format.js'
 import { Pager } from './lists.js'
 import { useLive } from './live.js'
+import { unlessStale } from './staleness.js'
 import { table } from './table.js'
 
 /** @import { Sessions } from './responses.d.ts' */
@@ -34,7 +35,7 @@ function sessionTable(sessions) {
     {
       title: 'Expires',
       hint: 'When the session expires unless it is renewed',
-      cell: ({ expiresInMs, ttlMs }) => [bar(expiresInMs / ttlMs), `in ${duration(expiresInMs)}`],
+      cell: ({ expiresInMs, ttlMs }) => unlessStale([bar(expiresInMs / ttlMs), `in ${duration(expiresInMs)}`]),
     },
     {
       title: 'Locks',

@@ -56,12 +56,17 @@ t.test('without a leader or a reachable node, a page reports the outage and show
   await page.getByRole('link', { name: 'held', exact: true }).click()
   await held.waitFor()
   await page.getByText('somebody acquired the lock').waitFor()
+  const holderText = () => page.locator('.card', { has: held }).textContent()
+  t.notMatch(await holderText(), /active|renewed \d|\d.s ago|unless renewed/, 'the holder may have stopped')
+  t.equal(await page.locator('.lead .badge.good').count(), 0)
   await partition.heal()
   await headless.waitFor({ state: 'detached' })
+  t.match(await holderText(), /active.*unless renewed.* ago/s)
 
   await cluster.stop()
   await page.getByRole('heading', { name: 'n1 is not responding' }).waitFor()
   await held.waitFor()
+  t.notMatch(await holderText(), /active/)
   t.equal(await page.getByRole('link', { name: 'n2' }).getAttribute('href'), `${cluster.endpoints[1]}/#/lock?name=held`)
   t.same(await findings(page), [])
   for (const { place } of Object.values(pages).slice(1)) {
@@ -146,13 +151,17 @@ t.test("a follower shows every member's lag, and the expiring certificate of ano
   t.same(await findings(page), [])
 })
 
-t.test('the console falls back to the plain cluster view if a node rejects `details`', async (t) => {
+t.test('the console falls back if an older node rejects `details` or `campaigns`', async (t) => {
   const cluster = await TestCluster.start({ nodes: 1 })
   t.teardown(() => cluster.stop())
   const page = await open(t, browser, cluster.endpoints[0] ?? '')
   await page.route('**/v1/cluster?*', (route) => route.continue({ url: `${route.request().url()}&unknown=1` }))
   await page.reload()
   await t.resolves(page.getByRole('heading', { name: 'The only member is up' }).waitFor())
+  await take(cluster.endpoints[0] ?? '', 'scheduler', { metadata: { value: 1 } })
+  await page.route(/only=campaigns/, (route) => route.continue({ url: `${route.request().url()}&unknown=1` }))
+  await visit(page, pages.elections)
+  t.same(await column(page, 'Elections', 1), ['scheduler'])
 })
 
 /** Serves the node at `url` under a path prefix, and records the requests for any other path. */

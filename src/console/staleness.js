@@ -1,0 +1,33 @@
+// Hides what a page cannot know while its data is stale. Cluster time stops without a leader, so a holder that has long
+// stopped still looks as if it had just renewed its lease.
+import { createContext, html, useContext } from './preact.js'
+import { badge } from './components.js'
+
+/** @import { View } from './preact.js' */
+
+export const Staleness = createContext(false)
+
+/** Whether the node has no leader or is not responding. @param {import('./live.js').Live<import('./responses.d.ts').Cluster>} cluster */
+export function isStale({ data, failure }) {
+  return failure !== null || data?.leader === null
+}
+
+/** @param {{ fresh: View, stale: View }} props */
+function ByStaleness({ fresh, stale }) {
+  return useContext(Staleness) ? stale : fresh
+}
+
+/**
+ * Shows a time that depends on renewals.
+ * @param {View} fresh
+ * @param {View} [stale]
+ */
+export function unlessStale(fresh, stale = 'unknown') {
+  return html`<${ByStaleness} fresh=${fresh} stale=${stale} />`
+}
+
+/** A badge for the state of a holder or worker, which is never green in stale data. @type {typeof badge} */
+export function healthBadge(tone, text, hint) {
+  const fresh = badge(tone, text, hint)
+  return tone === 'good' ? unlessStale(fresh, badge('plain', 'unknown', `Before the outage: ${text}`)) : fresh
+}
