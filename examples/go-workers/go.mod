@@ -1,0 +1,7 @@
+module holdfast.invalid/examples/go-workers
+
+go 1.25.0
+
+require holdfast.invalid/holdfast v0.0.0
+
+replace holdfast.invalid/holdfast => ../../clients/go
