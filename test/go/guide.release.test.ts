@@ -3,6 +3,7 @@ import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { startPostgres } from '../guards-real/postgres-server.ts'
+import { testExample } from '../examples/run-example.ts'
 import { root } from '../support/compiled.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { build, buildProject, guide, moduleDirectory, run } from './go.ts'
@@ -17,7 +18,15 @@ t.test('the program runs in a project that has installed the client', options, a
   t.equal(await run([await buildProject(t, program)], root, env), 'sending invoices with fencing token 1\n')
 })
 
-t.test('the guard rejects a former holder, and replicas of gocron execute each run once', options, async (t) => {
+testExample(t, 'go-workers', 'berta took over all partitions and the job')
+
+/** The statement with which a guide starts a worker in Go, as a function. */
+function workerIn(page: string): string {
+  const [, statement] = /^```go\n(.*?)^```$/ms.exec(readFileSync(join(root, `docs/guides/${page}.md`), 'utf8')) ?? []
+  return `func ${page}(ctx context.Context, client *holdfast.Client) error {\n${statement}return err\n}`
+}
+
+t.test('the guard rejects a former holder, the workers run, and gocron executes each run once', options, async (t) => {
   const postgres = await startPostgres(t)
   const database = await postgres.connect()
   const guard = /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''
@@ -33,16 +42,22 @@ t.test('the guard rejects a former holder, and replicas of gocron execute each r
     'github.com/go-co-op/gocron/v2',
     'holdfast.invalid/holdfast',
   ]
-  const source = ['package main', ...imports.map((path) => `import "${path}"`), ...functions].join('\n')
-  const built = await build(t, directory, { [join(directory, 'guide.go')]: source.replace('time.Now()', 'now()') })
+  const source = [
+    'package main',
+    ...imports.map((path) => `import "${path}"`),
+    ...functions,
+    workerIn('jobs'),
+    workerIn('partitions'),
+  ].join('\n')
+  const built = await build(t, directory, {
+    [join(directory, 'guide.go')]: source.replace('30 2 * * *', '*/2 * * * * *'),
+  })
   const output = await run([built], root, { ...env, DATABASE_URL: postgres.url })
   t.same(output.trimEnd().split('\n'), [
     'former holder: LK412',
-    'runs with Once: 3',
+    'jobs: context canceled',
+    'partitions: context canceled',
     'runs with the locker: 3',
-    'CRON_TZ=America/New_York 0 7 * * *: skipped 0 of 365',
-    'CRON_TZ=Europe/Berlin 30 13 * * *: skipped 0 of 365',
-    'CRON_TZ=UTC 0 9,17 * * *: skipped 0 of 730',
   ])
   t.same((await database.query('SELECT id FROM shipments ORDER BY id')).rows, [{ id: 1 }, { id: 2 }])
 })

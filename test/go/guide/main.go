@@ -9,9 +9,8 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 	"sync/atomic"
-	"time"
-	_ "time/tzdata"
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
@@ -24,12 +23,9 @@ import (
 func main() {
 	client := must(holdfast.New(holdfast.Config{}))
 	fence(client)
-	fmt.Println("runs with Once:", onThreeReplicas(client, addOnce))
-	fmt.Println("runs with the locker:", onThreeReplicas(client, addLocked))
-	for _, cron := range []string{"CRON_TZ=America/New_York 0 7 * * *", "CRON_TZ=Europe/Berlin 30 13 * * *", "CRON_TZ=UTC 0 9,17 * * *"} {
-		due, skipped := skippedInAYear(client, cron)
-		fmt.Printf("%s: skipped %d of %d\n", cron, skipped, due)
-	}
+	fmt.Println("jobs:", untilLogged(client, jobs, "writing the report for 2"))
+	fmt.Println("partitions:", untilLogged(client, partitions, "processing a batch of shard 11"))
+	fmt.Println("runs with the locker:", onThreeReplicas(client))
 	check(client.Close())
 }
 
@@ -50,67 +46,48 @@ func fence(client *holdfast.Client) {
 	fmt.Println("former holder:", rejection.Code)
 }
 
-// An adder adds a job that calls work if it executes.
-type adder func(s gocron.Scheduler, client *holdfast.Client, name, cron string, work func()) gocron.Job
-
-func addOnce(s gocron.Scheduler, client *holdfast.Client, name, cron string, work func()) gocron.Job {
-	return must(schedule(s, client, "once/"+name, cron, time.Hour, func(context.Context, *holdfast.Lock) error { work(); return nil }))
+// untilLogged runs a worker until its work has logged the text.
+func untilLogged(client *holdfast.Client, worker func(context.Context, *holdfast.Client) error, text string) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	log.SetOutput(logWatcher{text, cancel})
+	return worker(ctx, client)
 }
 
-func addLocked(s gocron.Scheduler, client *holdfast.Client, name, cron string, work func()) gocron.Job {
-	options := []gocron.JobOption{gocron.WithName(name), gocron.WithDistributedJobLocker(locker{client})}
-	return must(s.NewJob(gocron.CronJob(cron, false), gocron.NewTask(work), options...))
+type logWatcher struct {
+	text    string
+	onMatch func()
 }
 
-// The program triggers the jobs itself, and the clock of its schedulers stands still.
-var (
-	start = time.Date(2027, 1, 1, 0, 0, 30, 0, time.UTC)
-	clock atomic.Pointer[time.Time]
-)
+func (w logWatcher) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), w.text) {
+		w.onMatch()
+	}
+	return os.Stderr.Write(line)
+}
 
-// now replaces time.Now in the guide's functions.
-func now() time.Time { return *clock.Load() }
-
+// newScheduler returns a scheduler whose clock stands still, because the program triggers the jobs itself.
 func newScheduler() listened {
-	s := must(gocron.NewScheduler(gocron.WithClock(clockwork.NewFakeClockAt(start))))
+	s := must(gocron.NewScheduler(gocron.WithClock(clockwork.NewFakeClock())))
 	s.Start()
 	return listened{s, make(chan struct{})}
 }
 
-func (l listened) trigger(job gocron.Job, at time.Time) {
-	clock.Store(&at)
-	check(job.RunNow())
-	<-l.done
-}
-
 // onThreeReplicas triggers three short jobs with the same function on one replica
 // after the other, and counts the executions.
-func onThreeReplicas(client *holdfast.Client, add adder) int32 {
+func onThreeReplicas(client *holdfast.Client) int32 {
 	var runs atomic.Int32
-	for replica := range 3 {
+	for range 3 {
 		s := newScheduler()
 		for _, tenant := range []string{"a", "b", "c"} {
-			job := add(s, client, tenant, "0 * * * *", func() { runs.Add(1) })
-			s.trigger(job, must(job.NextRun()).Add(time.Duration(replica)*time.Second))
+			options := []gocron.JobOption{gocron.WithName(tenant), gocron.WithDistributedJobLocker(locker{client})}
+			job := must(s.NewJob(gocron.CronJob("0 * * * *", false), gocron.NewTask(func() { runs.Add(1) }), options...))
+			check(job.RunNow())
+			<-s.done
 		}
 		check(s.Shutdown())
 	}
 	return runs.Load()
-}
-
-// skippedInAYear triggers a job at all its times in one year, and counts the runs that did not execute.
-func skippedInAYear(client *holdfast.Client, cron string) (due, skipped int) {
-	var runs atomic.Int32
-	s := newScheduler()
-	job := addOnce(s, client, cron, cron, func() { runs.Add(1) })
-	for _, at := range must(job.NextRuns(800)) {
-		if at.Before(start.AddDate(1, 0, 0)) {
-			s.trigger(job, at)
-			due++
-		}
-	}
-	check(s.Shutdown())
-	return due, due - int(runs.Load())
 }
 
 // A listened scheduler signals when a job has run, or has found its lock held.
