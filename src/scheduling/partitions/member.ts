@@ -8,7 +8,7 @@ import { currentLimit, idleGuard, noteAssigned, updateGuard } from './overload.t
 import type { OverloadGuard } from './overload.ts'
 import { planOf } from './plan.ts'
 import type { Plan } from './plan.ts'
-import { noRollCall, updateRollCall, watchForUnclaimed } from './roll-call.ts'
+import { neglectingMembers, noRollCall, updateRollCall, watchForUnclaimed } from './roll-call.ts'
 import type { RollCall } from './roll-call.ts'
 
 /** The budgets for each list of names in a member's record, and for all lists. A lock's metadata has 4096 bytes. */
@@ -43,8 +43,19 @@ export interface Observation {
   readonly ttlMs: number
   /** Whether the lock or prefix is known not to be paused. */
   readonly allowsMove: (lock: string) => boolean
-  /** Returns `planOf(group, state)`, if the caller can share that among several members. */
-  readonly sharedPlan?: () => Plan
+  /** Returns `outlookOf(group, state)`, if the caller can share that among several members. */
+  readonly sharedOutlook?: () => Outlook
+}
+
+/** The costly part of a step, which is the same for all members with the same list. */
+export interface Outlook {
+  readonly plan: Plan
+  readonly neglecting: readonly string[]
+}
+
+export function outlookOf(group: Group, state: Snapshot): Outlook {
+  const plan = planOf(group, state)
+  return { plan, neglecting: neglectingMembers(plan, state) }
 }
 
 export interface Step {
@@ -57,17 +68,19 @@ export interface Step {
 
 export function stepMember(before: MemberState, facts: WorkerFacts, observation: Observation): Step {
   const { group, health } = facts
-  const { state, own, now, ttlMs, allowsMove, sharedPlan } = observation
+  const { state, own, now, ttlMs, allowsMove, sharedOutlook } = observation
   const answered = updateRollCall(before.rollCall, state, { ownRound: own.round, now, probationMs: ttlMs })
   const isAdmitted = before.isAdmitted || state.holders.size === 0 || allowsMove(partitionPrefixOf(group.name))
   const limited = updateGuard(before.guard, state, { group, health, now })
   // Plan with the answer, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
   const self = { ...own, round: answered.round, digest: group.digest, maxPartitions: maxPartitionsOf(limited, facts) }
   const isPublished = self.round === own.round && self.digest === own.digest && self.maxPartitions === own.maxPartitions
-  const plan = (isPublished ? sharedPlan?.() : undefined) ?? planOf(group, withMember(state, self))
+  const { plan, neglecting } =
+    (isPublished ? sharedOutlook?.() : undefined) ?? outlookOf(group, withMember(state, self))
   const assigned = plan.get(own.session) ?? []
   const guard = noteAssigned(limited, assigned.length, { health, now })
-  const rollCall = watchForUnclaimed(answered, state, { plan, session: own.session, now })
+  const isNeglected = neglecting.some((session) => session !== own.session)
+  const rollCall = watchForUnclaimed(answered, state, { isNeglected, now })
   const times = [rollCall.closesAt, rollCall.probationEndsAt, rollCall.callsAt, guard.trialEndsAt]
   return { member: { rollCall, guard, isAdmitted }, assigned, wakeAt: Math.min(...times.map((at) => at ?? Infinity)) }
 }

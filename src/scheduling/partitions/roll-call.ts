@@ -65,15 +65,19 @@ export function updateRollCall(before: RollCall, state: Snapshot, { ownRound, no
   return { ...closed, status: 'probation', probationEndsAt: now + probationMs }
 }
 
-/** Calls the roll if another member does not even queue for its partitions. They then go to the members that answer. */
+/** The members that do not even queue for one of their partitions. */
+export function neglectingMembers(plan: Plan, { holders, queues }: Snapshot): readonly string[] {
+  const isUnclaimed = (name: string): boolean => !holders.has(name) && !queues.has(name)
+  return [...plan].flatMap(([session, names]) => (names.some(isUnclaimed) ? session : []))
+}
+
+/** Calls the roll if another member keeps neglecting a partition. Its partitions then go to the members that answer. */
 export function watchForUnclaimed(
   roll: RollCall,
   state: Snapshot,
-  { plan, session, now }: { readonly plan: Plan; readonly session: string; readonly now: number },
+  { isNeglected, now }: { readonly isNeglected: boolean; readonly now: number },
 ): RollCall {
-  const isUnclaimed = (name: string): boolean => !state.holders.has(name) && !state.queues.has(name)
-  if (![...plan].some(([other, names]) => other !== session && names.some(isUnclaimed)))
-    return { ...roll, callsAt: null }
+  if (!isNeglected) return { ...roll, callsAt: null }
   const callsAt = roll.callsAt ?? now + unclaimedMaxMs
   return now < callsAt ? { ...roll, callsAt } : { ...callRoll(roll, state), callsAt: now + unclaimedMaxMs }
 }

@@ -10,9 +10,9 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { asSessionId } from '../../base/ids.ts'
 import type { ClusterTime } from '../../base/ids.ts'
 import { memberLockOf, partitionPrefixOf } from '../../base/partition-groups.ts'
-import type { LockState } from '../../lockfsm/state/state.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { claimsOf } from '../../lockfsm/views/workers.ts'
+import type { ServedReplica } from '../../node/node-interface.ts'
 import { noLeader } from '../core/node-status.ts'
 import { InvalidRequest, isOutage, ProblemError } from '../core/rejections.ts'
 import { waitedTooLong } from '../core/time-slice.ts'
@@ -56,7 +56,7 @@ export const heartbeat = operation({
   body: api.HeartbeatBody,
   responses: { ok: api.Heartbeat },
   errors: ['session_ended', 'session_unknown', 'quota_exceeded', 'disk_low', 'outcome_unknown'],
-  versions: [{ feature: 'session with heartbeats', since: since.revoke }],
+  versions: [{ feature: 'heartbeat', since: since.revoke }],
   compose: async (call) => {
     const { session, count, names } = call.body
     if ((count === undefined) === (names === undefined))
@@ -65,16 +65,16 @@ export const heartbeat = operation({
     if (renewal.requests > sessionRequestsMax)
       throw new InvalidRequest('session', `has more than ${sessionRequestsMax} locks: open one for this worker alone`)
     // This node has applied the renewal, so its table shows every revocation that the renewal does not cover.
-    const renewedAt = tableOf(call).time
+    const renewedAt = replicaOf(call).table.time
     const progress: Progress = { plan: null, fetched: new Set(), errors: [], warnings: [] }
     await withinMs(call, Math.min(planWaitMaxMs, renewal.ttlMs / 12), advance(call, renewal, progress))
     return responseOf(call, { renewal, renewedAt, progress })
   },
 })
 
-function tableOf({ backend: { node } }: Call): LockState {
+function replicaOf({ backend: { node } }: Call): ServedReplica {
   if (node.replica?.hasState !== true) throw new ProblemError(noLeader(node))
-  return node.replica.table
+  return node.replica
 }
 
 /** Waits for `work`, which continues after the time is up. */
@@ -101,9 +101,9 @@ async function advance(call: HeartbeatCall, { ttlMs }: Renewal, progress: Progre
   backend.planningSessions.add(session)
   try {
     const start = async (): Promise<void> => {
-      const table = tableOf(call)
-      const reading = backend.groups.read(table, params.group, names ?? count)
-      progress.plan = planHeartbeat(table, reading, body, ttlMs)
+      const replica = replicaOf(call)
+      const reading = backend.groups.read(replica, params.group, names ?? count)
+      progress.plan = planHeartbeat(replica.table, reading, body, ttlMs)
       await carryOut(call, progress.plan, progress)
     }
     await asRead(call, () => inTimeSlice(call, start))
@@ -183,7 +183,7 @@ function responseOf(
   const { session, leaving = false } = call.body
   const { plan, fetched, errors, warnings } = progress
   const [running, stopped] = [new Set(call.body.running), new Set(call.body.stopped)]
-  const claims = claimsOf(tableOf(call), asSessionId(session), renewedAt)
+  const claims = claimsOf(replicaOf(call).table, asSessionId(session), renewedAt)
   const partitions: Response['partitions'] = []
   for (const [partition, claim] of partitionClaims(claims, partitionPrefixOf(call.params.group))) {
     const { token, isRevoked, attendance } = claim

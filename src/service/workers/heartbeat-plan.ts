@@ -51,7 +51,7 @@ interface Situation {
 }
 
 export function planHeartbeat(table: LockState, reading: GroupReading, report: Report, ttlMs: number): HeartbeatPlan {
-  const { group, state, plan: sharedPlan } = reading
+  const { group, state, outlook: sharedOutlook } = reading
   const { session, leaving = false } = report
   const prefix = partitionPrefixOf(group.name)
   const all = claimsOf(table, asSessionId(session), table.time)
@@ -76,7 +76,7 @@ export function planHeartbeat(table: LockState, reading: GroupReading, report: R
   }
 
   const allowsMove = (lock: string): boolean => whyWithheld(table, asLockName(lock)) !== 'pause'
-  const observation = { state, own, now: table.time, ttlMs, allowsMove, sharedPlan }
+  const observation = { state, own, now: table.time, ttlMs, allowsMove, sharedOutlook }
   const { member, assigned } = stepMember(memberStateOf(membership.metadata), facts, observation)
   const wanted = new Set(assigned)
   // A paused lock gets no new holder, so giving it up would stop its work until the resume.
