@@ -30,6 +30,13 @@ const next = execFileSync(
 )
 assert(Number(next) > token, `${next} after ${token}`)
 
+// The node evaluates cron expressions in a thread, which has a file of its own.
+const schedule = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{"cron": "@daily"}' }
+let decided
+do decided = await (await fetch(`${endpoints[0]}/v1/jobs/nightly/next`, schedule)).json()
+while (decided.code === 'no_leader')
+assert.equal(decided.job, 'nightly', JSON.stringify(decided))
+
 const codes = nodes.map((node) => once(node, 'exit'))
 nodes.forEach((node) => node.kill('SIGTERM'))
 assert.deepEqual(await Promise.all(codes), Array(3).fill([0, null]))

@@ -26,6 +26,8 @@ export interface Burst {
 const callsPerConnection = 250
 /** Each simulated HTTP request takes as much real time as dozens of multiplexed calls. */
 const httpCallsMax = 200
+/** Their first heartbeats request more partitions than a node accepts calls. */
+const groupsMax = 100
 
 /** Changes to the cluster and its identities are not load, and a backup is not JSON. */
 export const loadRoutes = routes.filter(
@@ -66,9 +68,12 @@ export function drawBurst(random: Random, ids: readonly NodeId[]): Burst {
 export async function sendBurst(cluster: SlowCluster, burst: Burst, report: (code: string) => void): Promise<void> {
   const route = loadRoutes.find(({ operation }) => operation.name === burst.operation)
   if (route === undefined) throw new Error(`no route has the operation ${burst.operation}`)
+  const sessions = burst.operation === 'heartbeat' ? await joinGroups(cluster, burst) : []
   await cluster.sleep(burst.afterMs)
   const sent = burst.nodes.flatMap((id, at) => {
-    const calls = Array.from({ length: burst.calls }, (_, n) => callOf(route, burst, at * burst.calls + n))
+    const calls = Array.from({ length: burst.calls }, (_, n) =>
+      callOf(route, { ...burst, sessions }, at * burst.calls + n),
+    )
     if (findRoute(route.method, calls[0]?.path ?? '') === null)
       return calls.slice(0, httpCallsMax).map(async ({ path }) => report(codeOf(await cluster.http(id, path))))
     return Array.from({ length: Math.ceil(calls.length / callsPerConnection) }, () =>
@@ -78,20 +83,40 @@ export async function sendBurst(cluster: SlowCluster, burst: Burst, report: (cod
   await Promise.all(sent)
 }
 
+/** Makes each session the only member of a group, so that its next heartbeat requests as many partitions as it may. */
+function joinGroups(cluster: SlowCluster, { nodes, calls, locks }: Burst): Promise<readonly string[]> {
+  const join = async (id: NodeId, group: number): Promise<string> => {
+    const { session } = Object((await cluster.http(id, '/v1/sessions', { ttlMs: 60_000 })).body)
+    for (let beat = 0; beat < 2; beat++)
+      await cluster.http(id, `/v1/partitions/${group}/heartbeat`, heartbeatOf(session))
+    return session
+  }
+  const groups = [...Array(Math.min(calls, locks, groupsMax)).keys()]
+  return Promise.all(nodes.slice(0, 1).flatMap((id) => groups.map((group) => join(id, group))))
+}
+
+const heartbeatOf = (session: string): object => ({ session, count: limits.heartbeatPartitionsMax })
+
 interface Call {
   readonly method: string
   readonly path: string
   readonly body: object | undefined
 }
 
-function callOf({ method, path, operation: { name } }: Route, { locks, ttlMs }: Burst, n: number): Call {
-  const lock = String(n % locks)
+function callOf(
+  { method, path, operation: { name } }: Route,
+  { locks, ttlMs, sessions }: Burst & { readonly sessions: readonly string[] },
+  n: number,
+): Call {
+  const lock = String(n % (sessions.length || locks))
+  const session = sessions[Number(lock)]
   // The session of the example may be the bystander's.
   const parameters: Readonly<Record<string, string>> = { ...parameterExamples, lock, group: lock, session: 's-999999' }
+  const [example] = Object.values(bodyExamples[name] ?? {})
   return {
     method,
     path: path.replaceAll(/:(\w+)/g, (_, parameter: string) => parameters[parameter] ?? '') + (queries[name] ?? ''),
-    body: heavyBodies[name]?.(lock, ttlMs) ?? Object.values(bodyExamples[name] ?? {})[0],
+    body: session === undefined ? (heavyBodies[name]?.(lock, ttlMs) ?? example) : heartbeatOf(session),
   }
 }
 

@@ -55,6 +55,10 @@ t.test('L5 the leader stays while it starts 15,000 calls that arrive together', 
   t.same(await run(bursts), { ok: 7500, token_stale: 7500 })
 })
 
+t.test('L5 a holder keeps its leases beside heartbeats that request thousands of partitions', async (t) => {
+  t.same(await run([{ operation: 'heartbeat', calls: 300, locks: 100 }]), { ok: 300 })
+})
+
 t.test('every operation can be part of a burst', async (t) => {
   const counts = await run(loadRoutes.map(({ operation }) => ({ operation: operation.name })))
   t.equal(

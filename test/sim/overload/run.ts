@@ -6,6 +6,9 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import { createRandom } from '../../support/random.ts'
 import { SlowCluster } from '../liveness/cluster.ts'
 import { leaderOf } from '../liveness/run.ts'
+import { HeartbeatWorker } from '../workers/heartbeat-worker.ts'
+import type { Work } from '../workers/heartbeat-worker.ts'
+import { Link } from '../workers/link.ts'
 import { drawBurst, sendBurst } from './bursts.ts'
 import type { Burst } from './bursts.ts'
 import { chargeCpuTime } from './cpu-time.ts'
@@ -119,10 +122,15 @@ async function holdLeases(cluster: SlowCluster): Promise<Readonly<Record<string,
   const [direct, balanced] = [cluster.client(), cluster.client({ followLeader: false })]
   const lead = (leads: (signal: AbortSignal) => void): void =>
     void direct.lead('elected', ({ signal }) => (leads(signal), once(signal, 'abort')), { ttlMs }).catch(() => {})
+  const work = (works: (signal: AbortSignal) => void): void => {
+    const run: Work = ({ signal }) => (works(signal), once(signal, 'abort'))
+    void new HeartbeatWorker(cluster, new Link(cluster), { group: 'shards', count: 1, ttlMs, work: run })
+  }
   return {
     lock: (await direct.acquire('held', { ttlMs })).signal,
     'balanced lock': (await balanced.acquire('held too', { ttlMs })).signal,
     session: (await (await direct.session({ ttlMs })).acquire('held in a session')).signal,
     leadership: await new Promise(lead),
+    partition: await new Promise(work),
   }
 }
