@@ -118,4 +118,14 @@ export const mutants: readonly GoMutant[] = [
     '\tl.startWatching()\n',
     '\tl.startWatching()\n\tcontext.AfterFunc(c.open, func() { _ = l.finish(nil) })\n',
   ]),
+  mutant('starts a partition beside its hung work', 'partitions: work hangs', [
+    'heartbeat.go',
+    'lostAt); isRunning {',
+    'lostAt); isRunning && false {',
+  ]),
+  mutant('closes a lost session before its work has returned', 'partitions: release of a lost session', [
+    'heartbeat.go',
+    'if s.works.Wait(); loss == nil',
+    'if loss == nil',
+  ]),
 ]
