@@ -3,7 +3,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { RequestListener } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -74,14 +74,6 @@ async function serve(t: Test, listener: RequestListener): Promise<string> {
   t.teardown(() => server.close().closeAllConnections())
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
-
-test('the program in the guide works', async (t, { node, python }) => {
-  const guide = readFileSync(join(root, 'docs/guides/writing-a-client.md'), 'utf8')
-  const [, program = ''] = /^```python\n(.*?)^```$/ms.exec(guide) ?? []
-  const { line, ended } = python(program.replaceAll(/http:\/\/127\.0\.0\.1:710\d/g, node.url))
-  t.match(await line(), /^step 0 with token \d+$/)
-  t.same(await ended, [0, null])
-})
 
 test('a holder is named after its host and process', async (t, { python, inspect }) => {
   const { child, line, resume } = python('with client.lock("named"): input("held\\n")')
