@@ -100,7 +100,15 @@ export const suites = [
     directory: 'released/',
     budget: 0.3,
     needs: [latestRelease],
-    releaseNeeds: [linux, releases, debian('python3')],
+    releaseNeeds: [
+      linux,
+      releases,
+      debian('python3'),
+      oldestPython,
+      go,
+      debian('gcc'),
+      optional(debianLibraries(['libc6-dev'])),
+    ],
   },
   {
     name: 'package',

@@ -36,6 +36,14 @@ const duties = {
       const body = cell.link.gateway.callsTo('next')[0]?.body
       assert(Math.abs(Number(body?.['now']) - Date.now()) < 600_000, 'the client sends its own time')
       assert.deepEqual(body, { ...body, ...plan })
+      await worker.until(
+        'the next run is announced, so that a long run is not overdue',
+        async () => {
+          const { schedule } = await cell.read<{ schedule: { dueAt: string } }>('jobs')
+          return Date.parse(schedule.dueAt) > Date.now()
+        },
+        500,
+      )
       await worker.leave()
     },
   },
