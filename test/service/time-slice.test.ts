@@ -54,6 +54,15 @@ t.test('L5 an urgent call overtakes those of other connections, but takes none o
   )
 })
 
+t.test('L5 a probe waits for only four renewals of each connection', async (t) => {
+  const { connect, iterate } = start()
+  connect(['slow'], 10)
+  for (let count = 0; count < 3; count++) connect(Array<string>(100).fill('!renewal'), 0)
+  connect(['!probe'])
+  iterate()
+  t.equal(iterate().indexOf('!probe'), 12)
+})
+
 t.test('urgent calls that fill every slice leave a fifth of it to the others', async (t) => {
   const { connect, iterate } = start()
   connect(['slow'], 10)

@@ -11,7 +11,8 @@ const sliceMs = 10
 const acceptingSliceMs = 0.5
 /** Ordinary calls get this part of a slice while urgent calls keep coming. Any caller can send probes, without a key. */
 const ordinaryReserveMs = 2
-const callsPerTurn = 32
+/** A probe or a holder's renewal waits for one turn of every connection that sends a burst of renewals. */
+const callsPerTurn = { urgent: 4, ordinary: 32 }
 
 export const waitedTooLong: ProblemDetails = {
   code: 'overloaded',
@@ -54,7 +55,7 @@ export class TimeSlice {
   #hasServedUrgent = false
   #isReserveDue = false
   /** Set while a waiter has its turn. */
-  #turn: { readonly isUrgent: boolean; calls: number } | null = null
+  #turn: { readonly isUrgent: boolean; readonly callsMax: number; calls: number } | null = null
 
   constructor(loop: EventLoop) {
     this.#loop = loop
@@ -63,7 +64,7 @@ export class TimeSlice {
   /** Whether a call may start now. If it may not, its transport must call `wait`. */
   mayStart(isUrgent: boolean): boolean {
     const turn = this.#turn
-    if (turn !== null && (isUrgent || !turn.isUrgent) && turn.calls < callsPerTurn)
+    if (turn !== null && (isUrgent || !turn.isUrgent) && turn.calls < turn.callsMax)
       return turn.calls++ === 0 || this.#hasTime(isUrgent)
     return this.#urgent.length === 0 && (isUrgent || this.#ordinary.length === 0) && this.#hasTime(isUrgent)
   }
@@ -114,7 +115,7 @@ export class TimeSlice {
     this.#hasServedUrgent ||= isUrgent
     const waitedMs = this.#loop.now() - waiter.since
     this.waits.observe(waitedMs)
-    this.#turn = { isUrgent, calls: 0 }
+    this.#turn = { isUrgent, callsMax: isUrgent ? callsPerTurn.urgent : callsPerTurn.ordinary, calls: 0 }
     waiter.start(!isUrgent && waitedMs >= noLeaderAfterMs)
     this.#turn = null
     this.#loop.afterTicks(this.#startNext)
