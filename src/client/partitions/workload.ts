@@ -2,7 +2,14 @@
 // failing, and which hang. The worker publishes both, so that other members take those partitions.
 //
 // A workload outlives the worker's sessions, because hung work does.
-import { failuresMax, restartDelayMs, standbyMs, suspectMs, trialMs } from '../../scheduling/partitions/health.ts'
+import {
+  failuresMax,
+  provenMs,
+  restartDelayMs,
+  standbyMs,
+  suspectMs,
+  trialMs,
+} from '../../scheduling/partitions/health.ts'
 import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
 import type { Environment } from '../locks/context.ts'
 import { whenLost } from '../locks/lock.ts'
@@ -52,14 +59,15 @@ export class Workload implements Health {
   readonly #running = new Map<string, Promise<void>>()
   /** By partition. They are kept when a partition moves, so that its next stay here is shorter. */
   readonly #streaks = new Map<string, CountedStreak>()
-  #standby: Timer | null = null
+  /** The partitions whose failures make this worker a standby, each with the timer that ends that. */
+  readonly #standbys = new Map<string, Timer>()
 
   constructor(deps: WorkloadDeps) {
     this.#deps = deps
   }
 
   get isHealthy(): boolean {
-    return this.#standby === null && this.hung.size === 0
+    return this.#standbys.size === 0 && this.hung.size === 0
   }
 
   get trialMs(): number {
@@ -77,9 +85,9 @@ export class Workload implements Health {
     )
   }
 
-  /** Cancels the timer that would keep the process alive. */
+  /** Cancels the timers that would keep the process alive. */
   stop(): void {
-    this.#standby?.cancel()
+    for (const timer of this.#standbys.values()) timer.cancel()
   }
 
   /** Works until the partition is given up. Resolves when the work has returned, or as soon as the lock is lost. */
@@ -116,12 +124,11 @@ export class Workload implements Health {
     this.#streaks.set(name, { count, quickCount, lastedMs })
     if (count >= failuresMax) {
       this.failing.set(name, cause)
-      this.#standby?.cancel()
-      this.#standby = environment.setTimer(standbyMs({ count, lastedMs }, policy), () => {
-        this.#standby = null
-        this.failing.clear()
-        onChange()
-      })
+      this.#standbys.get(name)?.cancel()
+      this.#standbys.set(
+        name,
+        environment.setTimer(standbyMs({ count, lastedMs }, policy), () => this.#endStandby(name)),
+      )
       onChange()
     }
     const delayMs = restartDelayMs({ count: quickCount, lastedMs }, policy)
@@ -139,7 +146,7 @@ export class Workload implements Health {
       const recovery = this.#expectRecovery(name)
       const from = environment.clock.now()
       const cause = await this.#workOnce(task, lock)
-      recovery?.cancel()
+      for (const timer of recovery) timer.cancel()
       const lastedMs = elapsedMs({ from, to: environment.clock.now() })
       const hasFailed = !stopper.aborted && (cause !== null || lock.remainingMs() === 0)
       if (!hasFailed) this.#streaks.delete(name)
@@ -151,11 +158,21 @@ export class Workload implements Health {
   }
 
   /** A partition counts as failing until its new attempt has clearly outlasted the one that failed. */
-  #expectRecovery(name: string): Timer | null {
-    if (!this.failing.has(name)) return null
+  #expectRecovery(name: string): readonly Timer[] {
+    if (!this.#standbys.has(name)) return []
     const { environment, policy } = this.#deps
-    const streak = this.#streaks.get(name)
-    return environment.setTimer(streak === undefined ? 0 : suspectMs(streak, policy), () => this.#recover(name))
+    const streak = this.#streaks.get(name) ?? { count: 0, lastedMs: 0 }
+    return [
+      environment.setTimer(suspectMs(streak, policy), () => this.#recover(name)),
+      environment.setTimer(provenMs(streak, policy), () => this.#endStandby(name)),
+    ]
+  }
+
+  #endStandby(name: string): void {
+    this.#standbys.get(name)?.cancel()
+    this.#standbys.delete(name)
+    this.failing.delete(name)
+    this.#deps.onChange()
   }
 
   #recover(name: string): void {

@@ -54,6 +54,11 @@ export function standbyMs(streak: Streak, policy: RetryPolicy): number {
   return policy.retryMs * Math.min(128, 16 * 2 ** (streak.count - failuresMax)) + suspectMs(streak, policy)
 }
 
+/** An attempt that runs this long ends the standby that its partition has caused, so a group recovers soon after an outage. */
+export function provenMs(streak: Streak, policy: RetryPolicy): number {
+  return 8 * policy.retryMs + suspectMs(streak, policy)
+}
+
 export function trialMs(streaks: Iterable<Streak>, policy: RetryPolicy): number {
   return policy.delayMaxMs + failuresMax * Math.max(0, ...Array.from(streaks, (streak) => suspectMs(streak, policy)))
 }
@@ -71,12 +76,14 @@ export interface WorkReport {
 }
 
 export function healthOf({ failures, hung, heldMs }: WorkReport, policy: RetryPolicy): Health {
-  const recent = failures.filter((each) => each.count >= failuresMax && each.agoMs < standbyMs(each, policy))
+  const attemptMs = (failure: WorkReport['failures'][number]): number =>
+    Math.min(heldMs(failure.partition) ?? -Infinity, failure.agoMs - restartDelayMs(failure, policy))
+  const recent = failures.filter(
+    (each) =>
+      each.count >= failuresMax && each.agoMs < standbyMs(each, policy) && attemptMs(each) < provenMs(each, policy),
+  )
   // A partition counts as failing until its new attempt has clearly outlasted the one that failed.
-  const failing = recent.filter((each) => {
-    const attemptMs = Math.min(heldMs(each.partition) ?? -Infinity, each.agoMs - restartDelayMs(each, policy))
-    return attemptMs < suspectMs(each, policy)
-  })
+  const failing = recent.filter((each) => attemptMs(each) < suspectMs(each, policy))
   return {
     isHealthy: recent.length === 0 && hung.length === 0,
     // The order of the report must not change the member's record.

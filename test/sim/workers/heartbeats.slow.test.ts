@@ -263,6 +263,26 @@ t.test('a healthy worker takes two shares from several bad hosts at once, and th
   t.ok((await group.timeUntil(() => a.partitions.length === 12)) < 10_000)
 })
 
+for (const kind of ['join', 'joinNode'] as const)
+  t.test(`a standby ends early when its failing partitions have run for eight seconds again (${kind})`, async (t) => {
+    const group = await start(t)
+    let failures = 0
+    const work: Work = (held) =>
+      held.partition.toString() === '0' && failures++ < 5 ? Promise.reject(new Error('no broker')) : untilAborted(held)
+    const setup = { count: 4, ttlMs: 60_000 }
+    const a = group[kind]('a', { work, ...setup })
+    // The fifth failure calls for a standby of 64 s, and the next attempt starts 16 s after it.
+    await group.timeUntil(() => failures === 6)
+    const status = async () => {
+      const { locks } = Object(await group.call('/v1/locks?prefix=orders/workers/'))
+      return locks[0].holders[0].metadata.status
+    }
+    await group.pass(7000)
+    t.equal(await status(), 'standby')
+    await group.pass(2500)
+    t.same([await status(), a.partitions.length], ['active', 4])
+  })
+
 t.test('a join stops no paused partition', async (t) => {
   for (const scope of ['orders/partitions/', 'orders/partitions/3']) {
     const group = await start(t)
