@@ -59,19 +59,20 @@ func main() {
 			clients[cmd.Endpoint] = client
 		}
 		ctx, stop := context.WithCancel(context.Background())
-		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], stop: stop, results: make(chan error, 1)}
+		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1)}
 		cells[cmd.Cell] = c
 		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
 	}
 }
 
 type cell struct {
-	name    string
-	client  *holdfast.Client
-	stop    context.CancelFunc
-	lock    atomic.Pointer[holdfast.Lock]
-	results chan error // what the work returns
-	works   sync.Map   // by token, a *cell for each running work of a schedule or of partitions
+	name     string
+	isWorker bool
+	client   *holdfast.Client
+	stop     context.CancelFunc
+	lock     atomic.Pointer[holdfast.Lock]
+	results  chan error // what the work returns
+	works    sync.Map   // by token, a *cell for each running work of a schedule or of partitions
 }
 
 func (c *cell) obey(cmd command) {
@@ -105,7 +106,7 @@ func (c *cell) run(ctx context.Context, start command) error {
 		opts = append(opts, holdfast.MaxHold(time.Duration(start.MaxHoldMs)*time.Millisecond))
 	}
 	onError := holdfast.OnError(func(err error) { c.report("error", describe(err)) })
-	if start.Recipe == "schedule" || start.Recipe == "partitions" {
+	if c.isWorker {
 		return c.runWorker(ctx, start, append(opts, onError))
 	}
 	switch start.Mode {
@@ -150,7 +151,7 @@ func (c *cell) runWorker(ctx context.Context, start command, opts []holdfast.Opt
 		opts = append(opts, holdfast.TimeZone(start.TimeZone))
 	}
 	work := func(ctx context.Context, lock *holdfast.Lock) error {
-		own := &cell{name: c.name, results: make(chan error, 1)}
+		own := &cell{name: c.name, isWorker: true, results: make(chan error, 1)}
 		c.works.Store(lock.Token(), own)
 		defer c.works.Delete(lock.Token())
 		return own.work(ctx, lock)
@@ -185,6 +186,11 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 }
 
 func (c *cell) report(report string, f fields) {
+	// Only the reports of a worker have these fields.
+	if !c.isWorker && report != "started" {
+		delete(f, "token")
+		delete(f, "message")
+	}
 	f["cell"], f["report"] = c.name, report
 	write(f)
 }
