@@ -13,6 +13,8 @@ t.setTimeout(300_000)
 const [workerCount, count, ttlMs] = [200, 1000, 10_000]
 const cluster = await ProcessCluster.start(t, 3)
 const urls = cluster.nodes.map(({ url }) => url)
+/** Load may make a caller wait. */
+const retryOn = ['no_leader', 'outcome_unknown', 'overloaded']
 const urlFor = (n: number): string => urls[n % urls.length] ?? ''
 const state = { isOver: false, heartbeats: 0, starts: 0, lapses: 0 }
 const running = Array.from({ length: workerCount }, (): number[] => [])
@@ -75,7 +77,7 @@ t.test(
     const ask = async (): Promise<void> => {
       for (let cron = expressions.pop(); cron !== undefined; cron = expressions.pop()) {
         const body = { cron, timeZone: 'Europe/Berlin' }
-        const { status } = await callCluster(`${urlFor(0)}/v1/jobs/job-${expressions.length}/next`, { body })
+        const { status } = await callCluster(`${urlFor(0)}/v1/jobs/job-${expressions.length}/next`, { body, retryOn })
         statuses.set(status, (statuses.get(status) ?? 0) + 1)
       }
     }
