@@ -61,6 +61,11 @@ export class TimeSlice {
     this.#loop = loop
   }
 
+  /** The monotonic clock of the event loop. */
+  now(): number {
+    return this.#loop.now()
+  }
+
   /** Whether a call may start now. If it may not, its transport must call `wait`. */
   mayStart(isUrgent: boolean): boolean {
     const turn = this.#turn

@@ -61,6 +61,7 @@ export const heartbeat = operation({
     const { session, count, names } = call.body
     if ((count === undefined) === (names === undefined))
       throw new InvalidRequest('count', 'send either `count` or `names`')
+    const startedAt = call.backend.slice.now()
     const renewal = await relay<Renewal>(call, renewSession, { params: { session }, body: {} })
     if (renewal.requests > sessionRequestsMax)
       throw new InvalidRequest('session', `has more than ${sessionRequestsMax} locks: open one for this worker alone`)
@@ -68,7 +69,10 @@ export const heartbeat = operation({
     const renewedAt = replicaOf(call).table.time
     const progress: Progress = { plan: null, fetched: new Set(), errors: [], warnings: [] }
     await withinMs(call, Math.min(planWaitMaxMs, renewal.ttlMs / 12), advance(call, renewal, progress))
-    return responseOf(call, { renewal, renewedAt, progress })
+    const response = responseOf(call, { renewal, renewedAt, progress })
+    // The lease runs from the start of this heartbeat, so a slow one must not postpone the next (L5).
+    const tookMs = Math.floor(call.backend.slice.now() - startedAt)
+    return { ...response, askInMs: Math.max(0, response.askInMs - tookMs) }
   },
 })
 

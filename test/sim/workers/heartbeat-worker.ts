@@ -100,7 +100,7 @@ export class HeartbeatWorker {
     const hasWork = (): boolean => [...grants.values()].some(({ hasReturned }) => !hasReturned)
     for (let stopAt = firstStopAt; this.#state === 'running' || (this.#state === 'leaving' && hasWork());) {
       const body = this.#bodyOf(session, grants)
-      const reply = await this.link.call<Response>({ path, body }, this.#timeoutMs)
+      const reply = await this.link.hedge<Response>({ path, body }, this.#timeoutMs, stopAt)
       if (this.#now >= stopAt || reply?.body.code === 'session_ended') return void this.reports.push('session lost')
       if (reply === null) continue
       if (reply.status !== 200) {

@@ -42,6 +42,17 @@ t.test('workers of both kinds balance with the fewest moves, before the upgrade 
   t.same([group.violations, a.reports, d.reports], [[], [], []])
 })
 
+t.test('L5 a slow heartbeat does not postpone the next one', async (t) => {
+  const group = await start(t, { nodes: 3 })
+  const worker = group.join('a', { count: 1 })
+  await group.untilBalanced([worker], 1)
+  await group.pass(5000)
+  for (const id of group.cluster.ids) group.cluster.inject(id, { kind: 'disk', writeMs: 300 })
+  const sent = worker.link.sent.length
+  await group.pass(20_000)
+  t.equal(worker.link.sent.length - sent, 20)
+})
+
 t.test('a settled worker writes only one renewal per second', async (t) => {
   const group = await start(t)
   const workers = ['a', 'b'].map((owner) => group.join(owner, { count: 4 }))

@@ -50,6 +50,23 @@ export class Link {
     return null
   }
 
+  /** Makes another attempt at the next node every `overdueMs`, beside the earlier ones. Returns null at the time `until`. */
+  async hedge<Body>(call: SentCall, overdueMs: number, until: number): Promise<Reply<Body> | null> {
+    const { time } = this.#cluster
+    const alarm = new Alarm(this.#cluster)
+    const replies: Reply<Body>[] = []
+    while (replies.length === 0 && time.now() < until) {
+      const position = this.#position
+      void this.call<Body>(call, until - time.now()).then((reply) => {
+        if (reply !== null) replies.push(reply)
+        alarm.ring()
+      })
+      await alarm.sleep(Math.min(overdueMs, until - time.now()))
+      if (replies.length === 0) this.#position = position + 1
+    }
+    return replies[0] ?? null
+  }
+
   /** Hands a call to a node, as the network may do at any later time. */
   deliver({ path, body, method }: SentCall): Promise<ExchangeResponse | null> {
     const { ids } = this.#cluster
