@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
@@ -73,6 +74,7 @@ type retrier struct {
 	began, deadline time.Time // the deadline is zero if there is none
 	patience        time.Duration
 	reports         chan report
+	isSettled       atomic.Bool // whether a definite report is on its way
 
 	open      []*attempt // oldest first
 	failures  failures
@@ -91,7 +93,7 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 		r.open[1].cancel()
 		r.open = slices.Delete(r.open, 1, 2)
 	}
-	a := &attempt{call: r.call, isProbe: len(r.failures) > 0 && !r.wasBusy}
+	a := &attempt{call: r.call, isProbe: len(r.failures) > 0 && !r.wasBusy, isSettled: &r.isSettled}
 	a.endpoint, r.endpoints = r.router.pick(r.tried)
 	// Old and new connections take turns, because either kind may be the one that fails.
 	failure, hasFailed := r.failures[a.endpoint.origin]
@@ -100,14 +102,19 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 		// Starvation makes attempts late on healthy connections, and a dial would cost the whole lag.
 		a.claim.acceptsSuspect = true
 	}
+	callEnded := ctx.Done()
 	ctx, a.cancel = context.WithCancel(ctx)
 	r.open = append(r.open, a)
 
 	t, reports := r.transport, r.reports
 	tell := func(report report) {
+		abandoned := ctx.Done()
+		if report.isDefinite() {
+			abandoned = callEnded // The other attempts rely on its arrival.
+		}
 		select {
 		case reports <- report:
-		case <-ctx.Done():
+		case <-abandoned:
 		}
 	}
 	go func() {

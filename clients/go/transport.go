@@ -125,6 +125,8 @@ type attempt struct {
 	claim    claim
 	isProbe  bool // it follows a failure, so a node should respond soon
 	cancel   context.CancelFunc
+
+	isSettled *atomic.Bool // the retrier's
 }
 
 // A report says how an attempt has ended, or that it is late.
@@ -156,6 +158,12 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	if err != nil {
 		return report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, err), wasNew: true}
 	}
+	// The connection may come from the attempt that is ending the call. An abandoned request would close it.
+	if a.isSettled.Load() {
+		e.put(conn, true)
+		<-ctx.Done()
+		return report{attempt: a, err: errSilent}
+	}
 	// If the call ends after this check, it sees the count. Otherwise nothing is sent.
 	if c.unresolved.Add(1); ctx.Err() != nil {
 		e.put(conn, true)
@@ -185,6 +193,9 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	isLimited := r.retryAfter > 0 && errors.Is(r.err, errGateway) && !a.claim.isUrgent
 	if !r.isDefinite() && !isLimited && !errors.Is(r.err, errSilent) {
 		e.doubt(route, !errors.Is(r.err, errStale))
+	}
+	if r.isDefinite() {
+		a.isSettled.Store(true)
 	}
 	e.put(conn, r.isDefinite())
 	if hadNoEffect(r.err) {

@@ -135,6 +135,20 @@ func TestRenewalsKeepTheOnlyConnection(t *testing.T) {
 	}
 }
 
+func TestLateRenewalKeepsTheOnlyConnection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"), TTL(6*time.Second))
+		f.failToConnect("dial", hang)
+		f.fail(0, "", func(fakeRequest) bool {
+			time.Sleep(time.Second) // The next attempt is waiting for a connection by then.
+			return false
+		})
+		time.Sleep(20*time.Minute + 1200*time.Millisecond) // Each renewal is a race.
+		wantErr(t, lock.Err(), nil)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
 func TestRenewalReturnsToAnOldConnection(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		lock := acquire(t, f.client(Config{}, "a"))
