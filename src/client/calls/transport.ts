@@ -47,6 +47,8 @@ export class Transport {
   readonly #onHint: (hint: RenewalHint) => void
   /** The multiplexed connection, which is open or still opening. */
   #connection: MuxConnection | null = null
+  /** The same, and the replaced ones that have not been retired. */
+  readonly #connections = new Set<MuxConnection>()
   /** The access key with which the connection was opened. */
   #key: string | null = null
   /** When an upgrade last failed; null unless the transport has fallen back to plain HTTP. */
@@ -91,7 +93,7 @@ export class Transport {
   }
 
   close(): void {
-    this.#connection?.destroy()
+    for (const connection of this.#connections) connection.destroy()
   }
 
   #sendPlain(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
@@ -120,12 +122,12 @@ export class Transport {
     probe()
   }
 
-  /** Reports whether the endpoint responds to plain HTTP. If it does, `retryUpgrade` returns how long to delay the report. */
-  #probe(endpoint: string, retryUpgrade: (tookMs: number) => number, report: (hasResponded: boolean) => void): void {
+  /** Calls `retryUpgrade` if a node responds to plain HTTP. Otherwise it reports whether anything has responded. */
+  #probe(endpoint: string, retryUpgrade: (tookMs: number) => void, report: (hasResponded: boolean) => void): void {
     const { clock } = this.#time
     const from = clock.now()
     exchangeOverHttp({ endpoint, method: 'GET', path: probePath, timeoutMs: openMs }, this.#address, this.#time).then(
-      () => this.#time.setTimer(retryUpgrade(elapsedMs({ from, to: clock.now() })), () => report(true)),
+      () => retryUpgrade(elapsedMs({ from, to: clock.now() })),
       // A proxy may respond with its own page, or hang up. A slow node does neither.
       ({ kind, wasStale }: ExchangeError) => report(kind === 'bad_answer' || (kind === 'lost' && !wasStale)),
     )
@@ -171,19 +173,21 @@ export class Transport {
     const upgrade = this.#requestUpgrade()
     let [isOpening, isProbing] = [true, false]
     let drainTimer: Timer | null = null
+    let graceTimer: Timer | null = null
     const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())
-    const retryUpgrade = (probeMs: number): number => {
+    const endProbe = (hasResponded: boolean): void => {
+      isProbing = false
+      if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
+      else if (isOpening && this.#onSilent(connection)) drainTimer = this.#time.setTimer(fallbackMs, drainIfReplaced)
+      if (drainTimer === null) drainIfReplaced()
+    }
+    const retryUpgrade = (probeMs: number): void => {
       if (isOpening) this.#connection ??= this.#open(endpoint)
-      return probeGraceMs + (connection.hasLateCalls ? 0 : probeMs)
+      graceTimer = this.#time.setTimer(probeGraceMs + (connection.hasLateCalls ? 0 : probeMs), () => endProbe(true))
     }
     const probe = (): void => {
       isProbing = true
-      this.#probe(endpoint, retryUpgrade, (hasResponded) => {
-        isProbing = false
-        if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
-        else if (isOpening && this.#onSilent(connection)) drainTimer = this.#time.setTimer(fallbackMs, drainIfReplaced)
-        if (drainTimer === null) drainIfReplaced()
-      })
+      this.#probe(endpoint, retryUpgrade, endProbe)
     }
     const stalled = (): void => this.#onStalled(connection, { upgrade, probe })
     const connection: MuxConnection = new MuxConnection(this.#time, {
@@ -199,10 +203,13 @@ export class Transport {
       closed: () => {
         openTimer.cancel()
         drainTimer?.cancel()
+        graceTimer?.cancel()
+        this.#connections.delete(connection)
         decline()
         if (this.#connection === connection) this.#connection = null
       },
     })
+    this.#connections.add(connection)
     const decline = (): void => {
       if (!isOpening) return
       isOpening = false
@@ -216,9 +223,7 @@ export class Transport {
       if (!isProbing) connection.failLongPolls(notOpened)
       if (upgrade.socket instanceof Socket) upgrade.socket.unref()
     })
-    upgrade.on('upgrade', (_response: IncomingMessage, socket: Duplex, first: Buffer) =>
-      connection.attach(socket, first),
-    )
+    upgrade.on('upgrade', (_: IncomingMessage, socket: Duplex, first: Buffer) => connection.attach(socket, first))
     upgrade.on('response', (response: IncomingMessage) => {
       // Drain the response, so that its keep-alive connection can be reused.
       response.resume()
@@ -228,10 +233,7 @@ export class Transport {
       if (!isOpening) return
       if (wasEstablished(upgrade.socket)) return decline()
       isOpening = false
-      for (const { callbacks } of connection.takeUnsentCalls()) {
-        const message = describeNetworkError(error)
-        callbacks.fail(new ExchangeError('refused', message, { mayBeDone: false, cause: error }))
-      }
+      refuseUnsentCalls(connection, error)
       connection.retire()
     })
     return connection
@@ -251,6 +253,11 @@ export class Transport {
     request.end()
     return request
   }
+}
+
+function refuseUnsentCalls(connection: MuxConnection, cause: Error): void {
+  for (const { callbacks } of connection.takeUnsentCalls())
+    callbacks.fail(new ExchangeError('refused', describeNetworkError(cause), { mayBeDone: false, cause }))
 }
 
 /**

@@ -171,6 +171,26 @@ t.test('an upgrade without a response is replaced by a new one after ten seconds
   t.equal(upgrades.length, 3)
 })
 
+t.test('closing the transports after a probe closes both upgrades, and leaves no timer', async (t) => {
+  const upgrades: Socket[] = []
+  const server = await startHostileServer(t, (socket) => {
+    const isUpgrade = server.requests.at(-1)?.startsWith('GET /v1/calls') === true
+    if (isUpgrade) upgrades.push(socket)
+    socket.write(isUpgrade ? switched : http())
+  })
+  const exchange = start(t)
+  const closing = new AbortController()
+  const call = exchange(server.url, { signal: closing.signal })
+  await until('the upgrade has arrived', async () => upgrades.length > 0)
+  await exchange.time.pass(openMs)
+  await until('the second upgrade has arrived', async () => upgrades.length > 1)
+  closing.abort()
+  await t.rejects(call, { name, message: 'aborted' })
+  exchange.transports.close()
+  await until('both upgrades are closed', async () => upgrades.every(({ closed }) => closed))
+  await until('no timer is left', async () => exchange.time.pendingTimers === 0)
+})
+
 t.test('an upgrade without a response does not keep the process alive', async (t) => {
   const server = await startHostileServer(t, (socket) => {
     if (server.requests.at(-1)?.startsWith('GET /v1/calls') !== true) socket.write(http())
