@@ -194,6 +194,28 @@ print(*map(holdfast._transport._pause, ["3", formatdate(1007, usegmt=True), "864
   t.same(await startPython(t, source, {}).rest(), ['3 7.0 30.0 0.25 0.25 0.25 0.25 0.25'])
 })
 
+t.test('a withdrawal gets one attempt during the pause that a gateway has asked for', async (t) => {
+  const methods: unknown[] = []
+  const node = await serve(t, (response) => {
+    methods.push(response.req.method)
+    response.writeHead(429, { 'retry-after': '30' }).end()
+  })
+  const lines = await node.run(`
+pause, rejections = holdfast._transport._pause, threading.Semaphore(0)
+holdfast._transport._pause = lambda value: (rejections.release(), pause(value))[1]
+client, began = holdfast.Client(timeout=600), holdfast.now()
+def acquire():
+    with contextlib.suppress(holdfast.ClientClosed): client.acquire("a")
+threading.Thread(target=acquire, daemon=True).start()
+rejections.acquire()
+while not any(pool.resume_at > began for pool in client._process.transport.router.pools.values()): time.sleep(0.01)
+threading.Thread(target=client.close, daemon=True).start()
+print(rejections.acquire(timeout=50), holdfast.now() == began)
+os._exit(0)`)
+  t.same(lines, ['True True'])
+  t.same(methods, ['POST', 'DELETE'])
+})
+
 t.test('a lane admits 32 calls at once, 96 more after half of their time, and then none', async (t) => {
   const source = `
 from holdfast._connections import Cancellation

@@ -481,7 +481,7 @@ class Request:
         if not self._may_exist:
             return
         self._may_exist = False
-        call = Call("DELETE", f"{self.path}/requests/{self._id}")
+        call = Call("DELETE", f"{self.path}/requests/{self._id}", is_withdrawal=True)
         try:
             self._transport.call(call, until=now() + self._timeout, cancellation=ProcessCancellation(self._pid))
         except HoldfastError as error:

@@ -70,6 +70,8 @@ class Call:
     cluster: str | None = None
     # Set for an urgent call. Calls in different lanes never wait for each other.
     lane: LaneName | None = None
+    # An abandoned request may block a lock, so the first attempt to withdraw it does not wait for a pause to end.
+    is_withdrawal: bool = False
     # For a call that older nodes do not know: the release that introduced it.
     since: str | None = None
     # The number of attempts that were sent, and may therefore have taken effect.
@@ -111,7 +113,8 @@ class Transport:
             contextlib.closing(_Exchange(self, call, cancellation)) as exchange,
         ):
             while True:
-                pool = self._urgent_pool(failures) if call.lane else self._unpaused_pool(until, cancellation)
+                pause_until = began if call.is_withdrawal and not failures else until
+                pool = self._urgent_pool(failures) if call.lane else self._unpaused_pool(pause_until, cancellation)
                 rounds = failures // len(self.router.pools)
                 # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
                 patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
