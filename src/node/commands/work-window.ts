@@ -13,6 +13,8 @@ const queueApplyMsMax = 200
 const sizeMin = entryCostMax
 /** A nearly empty queue says little about how much more would fit. */
 const growthMax = 4
+/** Scaling alone would leave the queue to the node that filled it first, so each window also gets this part of a queue. */
+const equalShare = 1 / 24
 
 /** A command on its way through the log. */
 export interface Flight {
@@ -27,13 +29,17 @@ export class WorkWindow {
   size = sizeMin
   /** Everything that this node has applied, in full queues. */
   progress = 0
+  /** The work of a full queue, at the speed of the latest entries. */
+  #queueWork = 0
   /** When the size is outdated, if no further command is applied. */
   #validUntil = -Infinity
   /** The last command of this node that was applied since `advance`. */
   #latest: Readonly<Flight> | null = null
 
   entriesApplied({ work, tookMs }: { readonly work: number; readonly tookMs: number }): void {
-    this.progress += Math.max(work / queueWorkMax, tookMs / queueApplyMsMax)
+    const queues = Math.max(work / queueWorkMax, tookMs / queueApplyMsMax)
+    this.progress += queues
+    if (work > 0) this.#queueWork = work / queues
   }
 
   commandApplied(command: Readonly<Flight>): void {
@@ -45,7 +51,7 @@ export class WorkWindow {
     if (this.#latest !== null) {
       const { sentAt, progressAtSend, workInFlight } = this.#latest
       const fullness = Math.max(this.progress - progressAtSend, 1 / growthMax)
-      this.size = Math.max(sizeMin, Math.round(workInFlight / fullness))
+      this.size = Math.max(sizeMin, Math.round(workInFlight / fullness + equalShare * this.#queueWork))
       this.#validUntil = now + (now - sentAt)
       this.#latest = null
     }

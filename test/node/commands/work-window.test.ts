@@ -67,21 +67,21 @@ t.test("L5 another identity has a reserve beside one identity's burst, but a log
 })
 
 t.test('L5 the window grows to a full queue, however slow a commit is', async (t) => {
-  for (const ms of [1, 2000]) t.same(sendRounds(flooded(), [ms, ms, ms, ms]), [1000, 4000, 12_000, 12_000])
+  for (const ms of [1, 2000]) t.same(sendRounds(flooded(), [ms, ms, ms, ms]), [1000, 4500, 12_500, 12_500])
 })
 
 t.test('L5 the nodes share the queue', async (t) => {
-  t.same(sendRounds(flooded(), [100, 100, 100], { nodes: 5 }), [1000, 2400, 2400])
+  t.same(sendRounds(flooded(), [100, 100, 100], { nodes: 5 }), [1000, 2900, 2900])
 })
 
 t.test('L5 a slow CPU gets a shorter queue, but the window never closes', async (t) => {
-  t.same(sendRounds(flooded(), [100, 100, 100, 100], { unitMs: 0.04 }), [1000, 4000, 5000, 5000])
+  t.same(sendRounds(flooded(), [100, 100, 100, 100], { unitMs: 0.04 }), [1000, 4250, 5250, 5250])
   t.same(sendRounds(flooded(), [100, 100], { unitMs: 1 }), [1000, 1000])
 })
 
 t.test('L5 a window that has grown is small again after a pause', async (t) => {
   const harness = new OutboxHarness()
-  for (let count = 0; count < 100; count++) harness.submit(multiLock)
+  for (let count = 0; count < 110; count++) harness.submit(multiLock)
   sendRounds(harness, [100, 100, 101])
   for (let count = 0; count < 100; count++) harness.submit(multiLock)
   t.same(sendRounds(harness, [0]), [1000])

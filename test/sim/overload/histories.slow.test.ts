@@ -2,6 +2,7 @@
 import t from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName } from '../../../src/base/ids.ts'
+import type { NodeId } from '../../../src/base/ids.ts'
 import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import { SharedServers } from '../calls/servers.ts'
 import { SlowCluster } from '../liveness/cluster.ts'
@@ -99,6 +100,31 @@ for (const [where, at, roundTripMs, writeMs, unbounded] of [
     await cluster.time.advance(4000)
     t.ok(work / 4 >= unbounded, `${work / 4} per second`)
   })
+
+t.test('L5 a node that has filled the queue first makes room for the others', async (t) => {
+  const cluster = await SlowCluster.start({ nodes: 3, seed: 1, servers })
+  t.teardown(() => cluster.stop())
+  const leader = leaderOf(cluster)
+  for (const id of cluster.ids) cluster.inject(id, { kind: 'disk', writeMs: 50 })
+  let served: NodeId[] = []
+  for (const id of [leader, ...cluster.ids.filter((each) => each !== leader)]) {
+    const respond = ({ kind }: CommandResult): boolean => {
+      if (kind === 'outcome') served.push(id)
+      call()
+      return true
+    }
+    const call = (): void => void cluster.replicaOf(id)?.call({ command, waitMs: 0, respond })
+    for (let callers = 0; callers < 40; callers++) call()
+    await cluster.time.advance(333)
+  }
+  await cluster.time.advance(4000)
+  served = []
+  await cluster.time.advance(3000)
+  for (const id of cluster.ids) {
+    const share = served.filter((each) => each === id).length / served.length
+    t.ok(share > 1 / 8, `${id} gets ${share}`)
+  }
+})
 
 t.test('a node whose window is full because it has lost its quorum reports no_leader', async (t) => {
   const cluster = await SlowCluster.start({ nodes: 3, seed: 1, servers })
