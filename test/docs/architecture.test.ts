@@ -14,7 +14,7 @@ t.test('every function on the request path exists in the file that ARCHITECTURE.
   t.same(
     named.filter(
       ({ file, name }) =>
-        !new RegExp(`^(export function|function|  (get )?)\\s*${name}\\b[(<]`, 'm').test(source(file)),
+        !new RegExp(`^((export )?(async )?function|  (get )?)\\s*${name}\\b[(<]`, 'm').test(source(file)),
     ),
     [],
   )
