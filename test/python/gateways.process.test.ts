@@ -1,4 +1,5 @@
 // Tests the Python client's extra headers, and its errors behind a gateway that changes paths.
+import type { Socket } from 'node:net'
 import t from 'tap'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { startHeaderGateway } from '../support/proxies/header-gateway.ts'
@@ -50,4 +51,27 @@ t.test('the error names a proxy that decodes the slash in a name', async (t) => 
   })
   t.same(await program.rest(), ['HoldfastError not_found'])
   t.match(program.log(), /a proxy or gateway may have decoded the %2F/)
+})
+
+t.test('a worker leaves a connection that a load balancer has routed to an older node', async (t) => {
+  const seen = new Set<Socket>()
+  let older = new Set<Socket>()
+  const gateway = await startHeaderGateway(t, url, (path, from) => {
+    seen.add(from)
+    return older.has(from) ? path.replace('/heartbeat', '/unknown') : path
+  })
+  const source = `
+errors = []
+with holdfast.Client(timeout=600, ttl=600) as client:
+    running = client.partitions("balanced", 1, lambda lock: lock.lost.wait(), on_error=errors.append)
+    print("joined"), input()
+    while not errors: time.sleep(0.01)
+    stop_at = running._worker._session.stop_at
+    while running._worker._session.stop_at == stop_at: time.sleep(0.01)
+    print(errors[0].code)`
+  const program = startPython(t, source, { env: { HOLDFAST_ENDPOINTS: gateway.url } })
+  t.equal(await program.line(), 'joined')
+  older = new Set(seen)
+  program.resume()
+  t.same(await program.rest(), ['not_found'])
 })

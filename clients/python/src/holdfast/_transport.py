@@ -35,7 +35,7 @@ _RESPONSE_BYTES_MAX = 16 << 20
 _HEDGE_POLL = 0.1
 # Two open attempts are read in turns, because `select` cannot tell a response from other TLS records.
 _HEDGE_TURN = 0.02
-# A node that responds with 5xx or a denial may be cut off from the quorum or have an old access file, and a new
+# A node that fails a call may be cut off from the quorum, or have an old access file or an older release, and a new
 # connection may reach another. Younger connections are reused, so that an election does not cause a storm of them.
 _RECONNECT_AFTER = 1.0
 # A leader election takes about a second, and is not worth a warning.
@@ -121,7 +121,7 @@ class Transport:
                 self._check_issuer(call)
                 response = exchange.attempt(pool, patience)
                 self._check_issuer(call)
-                if response and call.since and response.body.get("code") == "not_found":
+                if response and _is_outdated(call, response.body):
                     exchange.skip_outdated(response)
                 elif response:
                     if not _is_denial(response.body):
@@ -355,7 +355,7 @@ class _Exchange:
         else:
             # The connection of a grant is kept for its renewals.
             pool.put_back(connection, reserved=self._is_urgent or ("validForMs" in body and not pool.has_reserve))
-        is_suspect = reply.status >= 500 or _is_denial(body)
+        is_suspect = reply.status >= 500 or _is_denial(body) or _is_outdated(self._call, body)
         if is_suspect and (now() - connection.opened_at > _RECONNECT_AFTER or reply.will_close):
             pool.avoid(connection, reserved=self._is_urgent)
         if reply.status >= 500:
@@ -393,6 +393,10 @@ def _pause(retry_after: str) -> float:
         )
         return min(max(asked, _PAUSE_DEFAULT), _PAUSE_MAX)
     return _PAUSE_DEFAULT
+
+
+def _is_outdated(call: Call, body: Json) -> bool:
+    return call.since is not None and body.get("code") == "not_found"
 
 
 def _is_denial(body: Json) -> bool:
