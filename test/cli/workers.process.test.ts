@@ -80,6 +80,9 @@ t.test('bad input fails at once, with a message that names it', async (t) => {
       /--time-zone: must be the name of a time/,
     ],
     [['work', 'x', '--', 'true'], 112, /-n COUNT or --names/],
+    [['work', 'x', '--names', 'eu,', 'us', '--', 'true'], 112, /no other argument, before --.*--names eu,us/],
+    [['work', 'x', '12', '--', 'true'], 112, /-n COUNT or --names/],
+    [['schedule', 'x', '0 2 * *', '--', 'true'], 112, /required\. Nothing was started/],
     [['work', 'x', '-n', '2', '--', 'no-such-program'], 127, /command not found/],
   ] as const
   for (const [args, code, err] of cases) t.match(await holdfast(t, args, here), { code, err })

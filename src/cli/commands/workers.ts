@@ -169,8 +169,7 @@ async function schedule(
   flags: ScheduleFlags,
 ): Promise<number> {
   const { output } = cluster
-  const dashes = process.argv.indexOf('--')
-  if (dashes !== -1 && words.length !== process.argv.length - dashes - 1)
+  if (isMiscounted(words))
     throw new Failure(
       'usage',
       "expected a name and a cron expression in quotes before --, as in: holdfast schedule NAME '0 2 * * *' -- ls. Nothing was started",
@@ -208,6 +207,11 @@ async function work(cluster: Cluster, group: string, words: readonly string[], f
   const list = flags.names ?? flags.count
   if (list === undefined)
     throw new Failure('usage', 'give the partitions with -n COUNT or --names A,B. Nothing was started')
+  if (isMiscounted(words))
+    throw new Failure(
+      'usage',
+      'expected a group, and no other argument, before --, as in: holdfast work GROUP --names eu,us -- ls. Nothing was started',
+    )
   const { client, runner, options } = await openService(cluster, words, flags)
   const execute = (lock: ClientLock, partition: string): Promise<unknown> =>
     runner.execute({ lock, subject: `partition ${partition}`, variables: { HOLDFAST_PARTITION: partition } })
@@ -224,6 +228,12 @@ async function work(cluster: Cluster, group: string, words: readonly string[], f
   if (!options.signal.aborted)
     throw new Failure('refused', `left the group ${printable(group)} because of the error above`)
   return code
+}
+
+/** Whether there are too many or too few arguments before the `--`. */
+function isMiscounted(words: readonly string[]): boolean {
+  const dashes = process.argv.indexOf('--')
+  return dashes !== -1 && words.length !== process.argv.length - dashes - 1
 }
 
 async function openService(cluster: Cluster, words: readonly string[], flags: ServiceFlags) {
@@ -257,6 +267,6 @@ function withFlagNames<Result>(start: () => Result): Result {
   } catch (error) {
     if (!isHoldfastError(error) || error.code !== 'invalid_option') throw error
     const text = descriptionOf(error).replace(/^[\w.]+(?=:)/, (option) => flagNames[option] ?? option)
-    throw new Failure('usage', `${printable(text)}. Nothing was started`, { cause: error })
+    throw new Failure('usage', `${printable(text.replace(/\.$/, ''))}. Nothing was started`, { cause: error })
   }
 }
