@@ -37,6 +37,11 @@ void t.test('bad input raises from the call, and names its cause', async (t) => 
     ['schedule("bad", 5, print)', /^TypeError cron must be a string/],
     ['schedule("bad", "@daily", print, timezone="UTC")', /^TypeError unexpected option 'timezone'.*time_zone/],
     ['schedule("bad", "@daily", print, jitter=-1)', /^ValueError jitter must be/],
+    ['schedule("bad", "@daily", print, time_zone=1)', /^TypeError time_zone must be a name .* or a ZoneInfo/],
+    ['schedule("bad", "@daily", print, max_attempts=0)', /^ValueError max_attempts must be .* 1 to 1000, not 0/],
+    ['schedule("bad", "@daily", print, max_attempts="3")', /^ValueError max_attempts must be .*, not '3'/],
+    ['schedule("bad", "@daily", print, owner="x" * 257)', /^ValueError owner must be .* 256 characters/],
+    ['schedule("bad", "@daily", print, metadata={"a": "x" * 4096})', /^ValueError metadata is limited to 4 KiB/],
     ['schedule("bad", "@daily", asyncio.sleep)', /^TypeError .*AsyncClient/],
     ['partitions("bad", "eu", print)', /^TypeError partitions must be a count or a list/],
     ['partitions("bad", [1, 2], print)', /^TypeError the name of a partition/],
@@ -149,6 +154,59 @@ with report(), client.schedule("interrupted", "@yearly", lambda lock: events.put
   t.same(await program.rest(), ['1 1 0:00:00 False', 'KeyboardInterrupt'])
   t.match(await operator.runs('finished'), [{ state: 'done' }])
   t.match(await operator.runs('interrupted'), [{ failures: [{ counted: false }] }])
+})
+
+void t.test('the time zone can be a ZoneInfo', async (t) => {
+  const program = blocking(
+    t,
+    `
+import zoneinfo
+zone = zoneinfo.ZoneInfo("Asia/Tokyo")
+with client.schedule("zoned", "@yearly", lambda lock: events.put(lock.planned_at), time_zone=zone, **yearly):
+    print(events.get().strftime("%m-%d %H:%M"))`,
+  )
+  t.same(await program.rest(), ['12-31 15:00'])
+})
+
+void t.test('work that exits or is canceled by itself uses up its attempts, and is not repeated forever', async (t) => {
+  const program = asynchronous(
+    t,
+    `
+async def attempts(schedule):
+    errors = []
+    schedule(errors.append)
+    while len(errors) < 3: await asyncio.sleep(0.01)
+    print(*(type(error).__name__ for error in errors), errors[0])
+async def canceled(lock):
+    (subtask := asyncio.create_task(asyncio.sleep(600))).cancel()
+    await subtask
+options = yearly | {"max_attempts": 2}
+with holdfast.Client(**settings) as other:
+    await attempts(lambda report: other.schedule("exits", "@yearly", lambda lock: sys.exit(0), on_error=report, **options))
+await attempts(lambda report: events.put(asyncio.create_task(client.schedule("cancels", "@yearly", canceled, on_error=report, **options))))`,
+  )
+  t.match(await program.rest(), [
+    /^RuntimeError RuntimeError RunMissed the work ended with SystemExit\(0\).*standalone_mode=False/,
+    /^RuntimeError RuntimeError RunMissed the work ended with CancelledError/,
+  ])
+})
+
+void t.test('the end of asyncio.run interrupts a run, and does not use up an attempt', async (t) => {
+  const program = startPython(
+    t,
+    `${shared}
+async def main():
+    started = asyncio.Event()
+    async def work(lock):
+        started.set()
+        await asyncio.Event().wait()
+    main.task = asyncio.create_task(holdfast.AsyncClient(**settings).schedule("ended", "@yearly", work, **yearly))
+    await started.wait()
+asyncio.run(main())`,
+    { env },
+  )
+  t.same([await program.rest(), program.log()], [[], ''])
+  t.match(await operator.runs('ended'), [{ failures: [{ counted: false }] }])
 })
 
 for (const [version, python] of Object.entries(pythons)) {

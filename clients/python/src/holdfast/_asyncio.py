@@ -19,7 +19,7 @@ from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import ErrorHandler, Leader, leader_in, leaders
-from ._errors import HoldfastError, LockBusy
+from ._errors import ClientClosed, HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -42,6 +42,7 @@ from ._worker import Worker, WorkRequest
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+_SHUTDOWN_WAIT = 0.25
 _STOP_MESSAGE = "the work under a Holdfast lock must stop"
 
 
@@ -243,9 +244,23 @@ class AsyncClient(BaseClient):
         # The event loop keeps only weak references to its tasks.
         tasks: dict[asyncio.Task[None], WorkRequest] = {}
 
-        async def execute(request: WorkRequest) -> None:
-            async with self._hold(request, request.delay) as lock:
+        async def attempt(request: WorkRequest, lock: AsyncLock) -> None:
+            try:
                 await _execute(work, lock)
+            except asyncio.CancelledError as error:
+                # A shutdown that cancels all tasks closes the worker a moment later.
+                await _wait_for(request, request.is_stopped, _SHUTDOWN_WAIT)
+                request.fail_unless_stopped(error)
+                raise
+
+        async def execute(request: WorkRequest) -> None:
+            try:
+                async with self._hold(request, request.delay) as lock:
+                    await attempt(request, lock)
+            except ClientClosed:
+                # The end of `asyncio.run` would log it as unhandled.
+                if not request.was_stopped():
+                    raise
 
         def start(request: WorkRequest) -> None:
             tasks[task := loop.create_task(execute(request), name=request.name)] = request

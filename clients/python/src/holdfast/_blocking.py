@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import inspect
 import math
@@ -250,7 +251,12 @@ class Client(BaseClient):
         def execute(request: WorkRequest) -> None:
             try:
                 with self._hold(request, request.delay) as lock:
-                    completed(work(lock))
+                    try:
+                        completed(work(lock))
+                    except (SystemExit, KeyboardInterrupt, asyncio.CancelledError) as error:
+                        # Signal handlers run in the main thread, so this is not a shutdown.
+                        request.fail_unless_stopped(error)
+                        raise
             except BaseException as error:
                 worker.end_work(request, error)
             else:

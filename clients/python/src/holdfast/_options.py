@@ -5,10 +5,13 @@ import json
 import math
 from collections.abc import Iterable, Mapping
 from datetime import date, datetime
-from typing import Any, TypedDict, cast
+from typing import TYPE_CHECKING, Any, TypedDict, cast
 
 from ._clock import Duration, seconds
 from ._transport import Json, lock_path
+
+if TYPE_CHECKING:
+    from zoneinfo import ZoneInfo
 
 _TEN_YEARS = 3650 * 86_400
 _PARTITIONS_MAX = 1000
@@ -56,8 +59,8 @@ class RunOptions(HoldOptions, total=False):
 class ScheduleOptions(RunOptions, total=False):
     """The options of `schedule`."""
 
-    time_zone: str
-    """The IANA name of the cron expression's time zone. Default: UTC."""
+    time_zone: "str | ZoneInfo"
+    """The cron expression's time zone, or its IANA name. Default: UTC."""
     catch_up: Duration | None
     """A starting scheduler executes the latest run if that was due within this time."""
     jitter: Duration | None
@@ -130,17 +133,32 @@ def schedule_fields(cron: str, options: ScheduleOptions) -> tuple[Json, Json]:
     if not isinstance(cron, str):
         raise TypeError(f"cron must be a string such as '30 2 * * *', not {cron!r}")
     _check_names(options, ScheduleOptions)
+    _check_run_options(options)
+    zone = options.get("time_zone")
+    if not isinstance(zone := getattr(zone, "key", None) or zone, str | None):
+        raise TypeError(f"time_zone must be a name such as 'Europe/Berlin', or a ZoneInfo, not {zone!r}")
     plan = _fields(
         {},
         HoldOptions,
         cron=cron,
-        timeZone=options.get("time_zone"),
+        timeZone=zone,
         catchUpMs=_milliseconds("catch_up", options.get("catch_up"), maximum=_TEN_YEARS),
         jitterMs=_milliseconds("jitter", options.get("jitter"), maximum=_TEN_YEARS),
         startDeadlineMs=_milliseconds("start_deadline", options.get("start_deadline"), minimum=1, maximum=_TEN_YEARS),
     )
     run = cast(RunOptions, {name: value for name, value in options.items() if name in RunOptions.__annotations__})
     return plan, {name: value for name, value in run_fields("", run).items() if name != "once"}
+
+
+def _check_run_options(options: RunOptions) -> None:
+    """Rejects at the start of a schedule what a node would reject only when the first run is due."""
+    attempts, owner = options.get("max_attempts"), options.get("owner")
+    if attempts is not None and (type(attempts) is not int or not 1 <= attempts <= 1000):
+        raise ValueError(f"max_attempts must be an integer from 1 to 1000, not {attempts!r}")
+    if owner is not None and (not isinstance(owner, str) or len(owner) > 256):
+        raise ValueError(f"owner must be a string of at most 256 characters, not {owner!r}")
+    if len(_compact(dict(options.get("metadata") or {})).encode()) > 4096:
+        raise ValueError("metadata is limited to 4 KiB of JSON")
 
 
 def partition_fields(partitions: int | Iterable[str], options: PartitionOptions) -> Json:
@@ -196,8 +214,12 @@ def _milliseconds(option: str, duration: Duration | None, **limits: float) -> in
 
 def _snapshot(fields: Json) -> Json:
     """Copies the fields, so that every retry sends the same ones. A value that is not JSON raises here."""
-    text = json.dumps(fields, allow_nan=False, ensure_ascii=False, separators=(",", ":"))
+    text = _compact(fields)
     # The node enforces the exact limits, but may close the connection on a much larger body without saying why.
     if len(text.encode()) > 16_384:
         raise ValueError("the options are too large: metadata and value are limited to 4 KiB, and owner to 256 bytes")
     return dict(json.loads(text))
+
+
+def _compact(fields: Json) -> str:
+    return json.dumps(fields, allow_nan=False, ensure_ascii=False, separators=(",", ":"))

@@ -35,6 +35,18 @@ class WorkRequest(Request):
     def was_stopped(self) -> bool:
         return self.is_closing or self._loss is not None
 
+    def fail_unless_stopped(self, error: BaseException) -> None:
+        """Turns an exit that the work chose itself into a failure.
+
+        It would otherwise interrupt a run, which uses no attempt, and the scheduler would repeat it without a limit.
+        """
+        if not self.is_stopped():
+            is_success = isinstance(error, SystemExit) and not error.code
+            advice = (
+                ": return from it instead, and call a Click command with standalone_mode=False" if is_success else ""
+            )
+            raise RuntimeError(f"the work ended with {error!r}{advice}") from error
+
 
 class Worker(Request):
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
