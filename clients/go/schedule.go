@@ -36,7 +36,7 @@ func (c *Client) Schedule(ctx context.Context, job, cron string, work Work, opts
 		return err
 	}
 	w.schedule.Cron = cron
-	return w.run(ctx, (&scheduler{worker: w}).serve)
+	return w.run(ctx, (&scheduler{worker: w, startedAt: c.now()}).serve)
 }
 
 // PlannedAt returns the scheduled time of a run of [Client.Schedule], in UTC. It
@@ -76,6 +76,7 @@ type nextRunBody struct {
 	Jitter        millis  `json:"jitterMs,omitzero"`
 	StartDeadline millis  `json:"startDeadlineMs,omitzero"`
 	Now           int64   `json:"now"`
+	Uptime        millis  `json:"uptimeMs,omitzero"`
 	Cursor        string  `json:"cursor,omitzero"`
 	IsStopping    bool    `json:"stopping,omitzero"`
 }
@@ -91,7 +92,8 @@ type nextRun struct {
 // reporting the runs that it displaces.
 type scheduler struct {
 	*worker
-	request *runRequest // the latest, or nil
+	startedAt time.Time
+	request   *runRequest // the latest, or nil
 }
 
 // A runRequest ends with its work, or when the work loses its lock.
@@ -135,7 +137,7 @@ func (s *scheduler) ask(ctx context.Context, timeout time.Duration) (next nextRu
 	body := s.schedule
 	ask := &call{path: "/v1/jobs/" + url.PathEscape(s.name) + "/next", isForWorker: true, body: func(bool) (any, time.Duration) {
 		attempt := body
-		attempt.Now = time.Now().UnixMilli()
+		attempt.Now, attempt.Uptime = time.Now().UnixMilli(), toMillis(s.client.now().Sub(s.startedAt))
 		return attempt, 0
 	}}
 	next, resp, err := post(ctx, s.client, timeout, ask, func(r nextRun) bool { return r.Cursor != "" })

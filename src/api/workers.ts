@@ -29,6 +29,11 @@ export const NextRunBody = Type.Object(
         description: "the client's Unix time in milliseconds; default: the node's",
       }),
     ),
+    uptimeMs: Type.Optional(
+      duration(
+        'time since the scheduler started, so that it accounts for the runs before its first response; default 0',
+      ),
+    ),
     cursor: Type.Optional(Type.String({ maxLength: 4096, description: '`cursor` of the previous response' })),
     stopping: flag("true in the scheduler's last call, which reports the runs that it leaves behind"),
   },

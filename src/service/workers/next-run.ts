@@ -58,12 +58,13 @@ function decideNext(question: Question): Answer {
   const { timetable, warnings } = scheduleOf(subject)
   const known = question.cursor === undefined ? null : decodeCursor(question.cursor, subject)
   if (typeof known === 'string') throw new InvalidRequest('cursor', known)
+  // The first call of a scheduler can succeed long after its start, as when all hosts boot together.
+  const startedAt = known?.startedAt ?? Math.max(0, now - (question.uptimeMs ?? 0))
   const fault =
-    known === null ? whyUnusable(timetable, { from: Math.max(0, now - (catchUpMs ?? 0)), isCron: true }) : null
+    known === null ? whyUnusable(timetable, { from: Math.max(0, startedAt - (catchUpMs ?? 0)), isCron: true }) : null
   if (fault !== null) throw new InvalidRequest('cron', fault)
 
   const startOf = (planned: number): number => planned + jitterOf(timetable, job, { planned, jitterMs })
-  const startedAt = known?.startedAt ?? now
   const plan: Plan = { timetable, startOf, startedAt, catchUpMs, startDeadlineMs, namedMax: limits.missedRunsMax }
   const before = known === null ? initialProgress(plan) : withRequestClosed(known, history)
   const decision = decide(plan, before, { now, history, isStopping: question.stopping === true })

@@ -46,6 +46,7 @@ const subjects = [
       'partitions: work keeps failing',
       'partitions: older node',
       'schedule: grant of a superseded run',
+      'schedule: start during an outage',
     ),
   },
   {

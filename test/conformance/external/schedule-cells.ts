@@ -112,6 +112,22 @@ const duties = {
     },
   },
 
+  'start during an outage': {
+    async play(cell) {
+      const { gateway } = cell.link
+      gateway.intercept = () => problem(503, 'no_leader')
+      const worker = Worker.start(cell, often)
+      await worker.until('the scheduler calls', () => gateway.callsTo('next').length > 0)
+      const due = Math.ceil((Date.now() + 500) / periodMs) * periodMs
+      await reach(performance.now() + due + periodMs - Date.now())
+      gateway.intercept = () => undefined
+      await worker.until('it reports the run that was due before its first response', () =>
+        worker.all('error').some(({ runs }) => runs?.some((run) => Date.parse(run) === due)),
+      )
+      await worker.leave()
+    },
+  },
+
   // Cluster time stops during an outage, so the cluster can grant a run whose wait has ended by the client's clock.
   'grant of a superseded run': {
     async play(cell) {

@@ -46,6 +46,19 @@ t.test('a scheduler is told when to ask again, what to request, and what it has 
   t.match(missed, [{ reason: 'late', isAbridged: true, runs: { length: 10 }, message }])
 })
 
+t.test('a scheduler that starts during an outage is responsible for the runs since its start', async (t) => {
+  const at = schedulerOf('booted', { cron: '0 * * * *' })
+  const missed = [{ reason: 'late', runs: ['2020-01-01T01:00:00Z'] }]
+  t.match(await at('2020-01-01T02:10:00Z', { uptimeMs: 75 * 60_000 }), { run: '2020-01-01T02:00:00Z', missed })
+  t.match(await at('2020-01-01T02:10:01Z', { uptimeMs: 9e9 }), { missed: { length: 0 } }, 'the cursor prevails')
+
+  const later = schedulerOf('booted-later', { cron: '0 * * * *' })
+  t.match(await later('2020-01-01T02:10:00Z', { uptimeMs: 9 * 60_000 }), { run: null, missed: { length: 0 } })
+  const before1970 = schedulerOf('booted-never', { cron: '@yearly' })
+  await before1970('1970-01-01T00:00:01Z', { uptimeMs: 9e9 })
+  t.match(await before1970('1970-01-01T00:00:02Z'), { cursor: String })
+})
+
 t.test('a stopping scheduler reports the run that it leaves behind, and requests nothing', async (t) => {
   const at = schedulerOf('left', { cron: '0 * * * *' })
   await at('2020-01-01T00:59:00Z')

@@ -37,7 +37,7 @@ class RunRequest(WorkRequest):
 class Scheduler(Worker):
     def __init__(self, transport: Transport, name: str, fields: Json, *, plan: Json, timeout: float) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
-        self._plan = plan
+        self._plan, self._started_at = plan, now()
         self._current: RunRequest | None = None
         self._repeat_at = -math.inf
 
@@ -68,7 +68,9 @@ class Scheduler(Worker):
 
     def _ask(self, cancellation: Cancellation, timeout: float, **more: object) -> Response:
         def body(_poll: float) -> Json:
-            return self._plan | more | {"now": int(time.time() * 1000)}
+            return (
+                self._plan | more | {"now": int(time.time() * 1000), "uptimeMs": int((now() - self._started_at) * 1000)}
+            )
 
         path = f"{self.path.replace('/locks/', '/jobs/', 1)}/next"
         call = Call("POST", path, body, {"job": self.name}, since="0.7.0")
