@@ -183,11 +183,16 @@ async def canceled(lock):
 options = yearly | {"max_attempts": 2}
 with holdfast.Client(**settings) as other:
     await attempts(lambda report: other.schedule("exits", "@yearly", lambda lock: sys.exit(0), on_error=report, **options))
-await attempts(lambda report: events.put(asyncio.create_task(client.schedule("cancels", "@yearly", canceled, on_error=report, **options))))`,
+for name, work in ("cancels", canceled), ("closed-async", lambda lock: other.inspect("x")):
+    await attempts(lambda report: events.put(asyncio.create_task(client.schedule(name, "@yearly", work, on_error=report, **options))))
+with holdfast.Client(**settings) as third:
+    await attempts(lambda report: third.schedule("closed", "@yearly", lambda lock: other.inspect("x"), on_error=report, **options))`,
   )
   t.match(await program.rest(), [
     /^RuntimeError RuntimeError RunMissed the work ended with SystemExit\(0\).*standalone_mode=False/,
     /^RuntimeError RuntimeError RunMissed the work ended with CancelledError/,
+    /^RuntimeError RuntimeError RunMissed the work ended with ClientClosed/,
+    /^RuntimeError RuntimeError RunMissed the work ended with ClientClosed/,
   ])
 })
 

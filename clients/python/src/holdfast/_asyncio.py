@@ -247,7 +247,7 @@ class AsyncClient(BaseClient):
         async def attempt(request: WorkRequest, lock: AsyncLock) -> None:
             try:
                 await _execute(work, lock)
-            except asyncio.CancelledError as error:
+            except (asyncio.CancelledError, ClientClosed) as error:
                 # A shutdown that cancels all tasks closes the worker a moment later.
                 await _wait_for(request, request.is_stopped, _SHUTDOWN_WAIT)
                 request.fail_unless_stopped(error)

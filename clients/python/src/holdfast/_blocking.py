@@ -16,7 +16,7 @@ from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import ErrorHandler, Leader, leader_in, leaders
-from ._errors import HoldfastError, LockBusy
+from ._errors import ClientClosed, HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -253,9 +253,10 @@ class Client(BaseClient):
                 with self._hold(request, request.delay) as lock:
                     try:
                         completed(work(lock))
-                    except (SystemExit, KeyboardInterrupt, asyncio.CancelledError) as error:
-                        # Signal handlers run in the main thread, so this is not a shutdown.
-                        request.fail_unless_stopped(error)
+                    except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
+                        # Signal handlers run in the main thread, so only closing this client is a shutdown.
+                        if not self._is_closed:
+                            request.fail_unless_stopped(error)
                         raise
             except BaseException as error:
                 worker.end_work(request, error)
