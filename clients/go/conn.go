@@ -112,6 +112,7 @@ type conn struct {
 	route
 
 	isReusable bool // whether the last response was read to its end
+	wasUsed    bool // whether it has carried a request
 	idleTimer  *time.Timer
 }
 
@@ -127,7 +128,7 @@ func (c *conn) close() { c.socket.Close() }
 // roundTrip sends a request, and passes the response to read. Unless read returns
 // an error, it must consume the whole body. The end of ctx closes the connection.
 func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Response) error) (err error) {
-	c.isReusable = false
+	c.isReusable, c.wasUsed = false, true
 	stop := context.AfterFunc(ctx, c.close)
 	defer func() {
 		if !stop() {

@@ -12,7 +12,10 @@ import (
 const (
 	// idleTimeout frees connections, which count toward the identity's quota.
 	idleTimeout = 90 * time.Second
-	idleMax     = 256
+	// A node writes an error to a connection that has had no request for a minute. The
+	// next call would take that error for its response.
+	unusedTimeout = 20 * time.Second
+	idleMax       = 256
 	// dialsMax limits the concurrent handshakes of a lane. A burst of calls then
 	// shares the connections that exist, instead of swamping the node with new ones.
 	dialsMax = 64
@@ -168,7 +171,11 @@ func (e *endpoint) put(c *conn, hasWorked bool) {
 	default:
 		e.suspect = slices.Insert(e.suspect, 0, c)
 	}
-	c.idleTimer = time.AfterFunc(idleTimeout, func() { e.expire(c) })
+	timeout := unusedTimeout
+	if c.wasUsed {
+		timeout = idleTimeout
+	}
+	c.idleTimer = time.AfterFunc(timeout, func() { e.expire(c) })
 	if len(e.trusted)+len(e.suspect) > idleMax {
 		if len(e.suspect) > 0 {
 			take(&e.suspect, 0).close()

@@ -470,6 +470,19 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	})
 }
 
+func TestUnusedConnectionIsClosedBeforeTheNodeRejectsIt(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.failToConnect("dial", func(ctx context.Context) error { sleep(ctx, time.Second); return ctx.Err() })
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		wantErr(t, f.client(Config{}, "a").WithLock(ctx, "lock", succeed), context.DeadlineExceeded)
+		time.Sleep(10 * time.Second)
+		wantErr(t, f.state().conns[0].SetDeadline(time.Time{}), nil)
+		time.Sleep(40 * time.Second)
+		wantErr(t, f.state().conns[0].SetDeadline(time.Time{}), io.ErrClosedPipe)
+	})
+}
+
 func TestInformationalResponsesAreSkipped(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		f.change(func(s *fakeState) { s.sendsHints = true })
