@@ -14,16 +14,15 @@ import (
 
 // A Client takes locks on one cluster. It is safe for concurrent use.
 type Client struct {
-	transport    *transport
-	lag          *lagMeter
-	owner        string
-	timeout      time.Duration
-	canRotateKey bool
-	log          *slog.Logger
-	now          clock
-	held         atomic.Int64 // the number of locks and sessions
-	locks        sync.Map     // has each *Lock as a key
-	groups       sync.Map     // has the group of each *partitioner
+	transport *transport
+	lag       *lagMeter
+	owner     string
+	timeout   time.Duration
+	log       *slog.Logger
+	now       clock
+	held      atomic.Int64 // the number of locks and sessions
+	locks     sync.Map     // has each *Lock as a key
+	groups    sync.Map     // has the group of each *partitioner
 
 	// Close has two phases. The end of open stops all waits and all work. The
 	// end of running also stops renewals, releases and withdrawals.
@@ -55,12 +54,11 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}
 	c := &Client{
-		lag:          &lagMeter{log: config.Logger},
-		owner:        config.Owner,
-		timeout:      config.Timeout,
-		canRotateKey: config.KeyFile != "" || config.KeyFunc != nil,
-		log:          config.Logger,
-		now:          now,
+		lag:     &lagMeter{log: config.Logger},
+		owner:   config.Owner,
+		timeout: config.Timeout,
+		log:     config.Logger,
+		now:     now,
 	}
 	router := newRouter(origins, config, now, func(origin string) *endpoint {
 		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })

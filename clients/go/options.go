@@ -182,9 +182,9 @@ func encodeValue(v any) (json.RawMessage, error) {
 }
 
 // RetryDenied says whether [Client.Lead] reports a denial to [OnError] and campaigns
-// again, instead of returning [ErrDenied]. The default is true if the client has a
-// [Config.KeyFile] or [Config.KeyFunc], because a valid key may still arrive.
-// For [Client.Schedule] and [Client.Partitions], the default is always true.
+// again, instead of returning [ErrDenied]. Set it if a valid key may still arrive
+// through [Config.KeyFile] or [Config.KeyFunc]. The default is false for Lead, and
+// true for [Client.Schedule] and [Client.Partitions].
 func RetryDenied(retry bool) Option {
 	return func(o *options) error {
 		o.retryDenied = retry

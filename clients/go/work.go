@@ -73,9 +73,9 @@ func (c *Client) Once(ctx context.Context, job, run string, work Work, opts ...O
 //
 // Lead returns nil when the work returns nil while leading. Otherwise it returns
 // the cause of ctx, [ErrClosed], or an error that another campaign would not
-// fix. That includes [ErrDenied], unless [RetryDenied] applies.
+// fix. That includes [ErrDenied], unless [RetryDenied] is set.
 func (c *Client) Lead(ctx context.Context, name string, work Work, opts ...Option) error {
-	o := options{recipe: recipeLead, retryDenied: c.canRotateKey}
+	o := options{recipe: recipeLead}
 	// The cluster recognizes an election by its value.
 	if err := o.apply(append([]Option{Value(nil)}, opts...)); err != nil {
 		return err

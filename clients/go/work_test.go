@@ -111,16 +111,15 @@ func TestErrorsMatchAContextAndItsCause(t *testing.T) {
 	})
 }
 
-func TestStandbyOutlastsADenial(t *testing.T) {
+func TestStandbyOutlastsADenialOnlyOnRequest(t *testing.T) {
 	file := writeFile(t, filepath.Join(t.TempDir(), "key"), "hf_key")
 	tests := []struct {
 		config Config
 		opts   []Option
 		want   error
 	}{
-		{Config{KeyFile: file}, nil, nil},
-		{Config{KeyFunc: func(context.Context) (string, error) { return "hf_key", nil }}, nil, nil},
-		{Config{KeyFile: file}, []Option{RetryDenied(false)}, ErrDenied},
+		{Config{KeyFile: file}, nil, ErrDenied},
+		{Config{KeyFile: file}, []Option{RetryDenied(true)}, nil},
 		{Config{Key: "hf_key"}, nil, ErrDenied},
 		{Config{Key: "hf_key"}, []Option{RetryDenied(true)}, nil},
 	}

@@ -101,11 +101,7 @@ export const mutants: readonly GoMutant[] = [
     'poll+3*a.claim.patience',
   ]),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', ['retry.go', 't.throttle.wait(ctx)', '']),
-  mutant('ends a campaign despite its key file', 'key that arrives late', [
-    'work.go',
-    ', retryDenied: c.canRotateKey',
-    '',
-  ]),
+  mutant('ends a campaign despite RetryDenied', 'key that arrives late', ['work.go', 'o.retryDenied && ', 'false && ']),
   mutant('leaves a lost lock to expire', 'release of a lost lock', ['lock.go', 'isFirst && loss', 'false && loss']),
   mutant('keeps its locks in a new cluster', 'replaced cluster', ['grant.go', 'cluster: resp.cluster,', '']),
   mutant('names no cluster in its requests', 'release in a replaced cluster', [

@@ -173,11 +173,13 @@ t.test('after one silent learned member, the client returns to the node that it 
   )
 })
 
-t.test('without a key file, a campaign outlasts a denial only with retry_denied', async (t) => {
+t.test('a campaign outlasts a denial only with retry_denied, even with a key file', async (t) => {
+  const file = join(temporaryDirectory(t), 'key')
+  writeFileSync(file, 'hf_key')
   const node = await serve(t, (response) => reject(response, 403, 'forbidden'))
   const lines = await node.run(`
-client = holdfast.Client(timeout=600)
-with report(): client.lead("a", print)
+client = holdfast.Client(key_file="${file}", timeout=600)
+with report(): client.lead("a", print, on_error=sys.exit)
 codes = []
 def on_error(error):
     codes.append(error.code)

@@ -64,6 +64,8 @@ class Cell:
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
+        if self.recipe == "lead" and "keyFile" in start:
+            self.options["retry_denied"] = True
         # The latest lock and the end of its work. Those of a worker are found by their token.
         self.locks, self.ends = {}, {}
         if self.recipe in self.workers:

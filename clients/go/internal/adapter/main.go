@@ -128,7 +128,7 @@ func (c *cell) run(ctx context.Context, start command) error {
 		_, err := c.client.Once(ctx, start.Lock, "only", c.work, opts...)
 		return err
 	default:
-		return c.client.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), onError)...)
+		return c.client.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), holdfast.RetryDenied(start.KeyFile != ""), onError)...)
 	}
 }
 

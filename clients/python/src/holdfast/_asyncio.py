@@ -18,7 +18,7 @@ from ._blocks import AsyncBlock, AsyncLockBlock
 from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
-from ._election import ErrorHandler, Leader, leader_in, leaders
+from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
@@ -172,12 +172,12 @@ class AsyncClient(BaseClient):
         *,
         value: object = None,
         on_error: ErrorHandler | None = None,
-        retry_denied: bool | None = None,
+        retry_denied: bool = False,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
         reject_generator(work)
-        fields, campaign = election_fields(value, options), self._campaign(on_error, retry_denied)
+        fields, campaign = election_fields(value, options), Campaign(on_error, retry_denied=retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
             try:

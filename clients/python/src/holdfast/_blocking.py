@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration, now
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
-from ._election import ErrorHandler, Leader, leader_in, leaders
+from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
@@ -171,17 +171,17 @@ class Client(BaseClient):
         *,
         value: object = None,
         on_error: ErrorHandler | None = None,
-        retry_denied: bool | None = None,
+        retry_denied: bool = False,
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and calls `work` whenever this client becomes the leader.
 
         After a lost leadership it campaigns again. So it does if the work raises, after passing the exception to
         `on_error` or logging it. It returns when the work returns while leading, or when the client is closed.
-        It raises AccessDenied unless `retry_denied` is true, which is the default with a key file.
+        It raises AccessDenied unless `retry_denied` is true. Set that if a valid key may still reach the key file.
         """
         reject_generator(work)
-        fields, campaign = election_fields(value, options), self._campaign(on_error, retry_denied)
+        fields, campaign = election_fields(value, options), Campaign(on_error, retry_denied=retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
             try:

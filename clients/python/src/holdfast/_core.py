@@ -13,7 +13,6 @@ from typing import Any, Generic, Literal, TypeVar
 from ._blocks import decorated_locks
 from ._clock import Duration, now, seconds
 from ._connections import Cancellation
-from ._election import Campaign, ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
 from ._options import (
@@ -135,9 +134,6 @@ class BaseClient:
 
     def _defaults(self) -> Json:
         return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
-
-    def _campaign(self, on_error: ErrorHandler | None, retry_denied: bool | None) -> Campaign:
-        return Campaign(on_error, retry_denied=self._credentials.has_key_file if retry_denied is None else retry_denied)
 
     def _start(self, request: Request, *, holder: object, delay: float = 0) -> None:
         process = self._process

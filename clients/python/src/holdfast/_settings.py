@@ -81,7 +81,6 @@ class Credentials:
             _File("ca_file (HOLDFAST_CA_FILE)", ca_file, _CERTIFICATE, "PEM certificates") if ca_file else None
         )
         self._headers = _extra_headers(headers, has_key=bool(key or key_file))
-        self.has_key_file = self._key_file is not None
 
     def headers(self) -> dict[str, str]:
         key = self._key_file.read() if self._key_file else self._key
