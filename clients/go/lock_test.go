@@ -421,6 +421,17 @@ func TestReleasesInAnOutageShareOneTimeout(t *testing.T) {
 		time.AfterFunc(10*time.Second, f.heal)
 		wantErr(t, lock.Release(), nil)
 	})
+	// A release after a pause gets a real try, however many have failed before.
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		locks := holdMany(t, f, c, 13)
+		for _, lock := range locks[:12] {
+			wantErr(t, lock.Release(), ErrUnavailable)
+		}
+		time.Sleep(500 * time.Millisecond)
+		f.fail(0, "", func(fakeRequest) bool { time.Sleep(50 * time.Millisecond); return false })
+		wantErr(t, locks[12].Release(), nil)
+	})
 }
 
 func TestOutcomeOfARunGetsTheWholeTimeout(t *testing.T) {

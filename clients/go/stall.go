@@ -31,7 +31,8 @@ func (m *stallMeter) extend(s stall) { m.current.Store(&stall{s.began, time.Now(
 func (m *stallMeter) end() { m.current.Store(nil) }
 
 // remaining returns how long the next release may wait. After the timeout it still gets
-// a try, in case the outage has just ended. Those tries take less than a second in total.
+// a try, in case the outage has just ended. Tries in a row take less than a second in
+// total, so each also gets the time that has passed since the previous one, up to a second.
 func (s stall) remaining(timeout time.Duration) time.Duration {
-	return max(timeout-time.Since(s.began), time.Second>>s.releases)
+	return max(timeout-time.Since(s.began), time.Second>>s.releases, min(time.Since(s.ended), time.Second))
 }
