@@ -47,10 +47,12 @@ func New(config Config) (*Client, error) {
 func newClient(config Config, now clock, network network) (*Client, error) {
 	config, defaultsErr := config.withDefaults()
 	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","), config.TLS != nil)
-	key, keyErr := loadKey(config)
+	running, endClose := context.WithCancelCause(context.Background())
+	key, keyErr := loadKey(running, config)
 	tlsConfig, tlsErr := loadTLS(config)
 	headers, headersErr := config.Headers.encode(config.hasKey())
 	if err := cmp.Or(defaultsErr, endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
+		endClose(nil)
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}
 	c := &Client{
@@ -65,7 +67,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
 	c.open, c.beginClose = context.WithCancelCause(context.Background())
-	c.running, c.endClose = context.WithCancelCause(context.Background())
+	c.running, c.endClose = running, endClose
 	return c, nil
 }
 

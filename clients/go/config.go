@@ -30,8 +30,9 @@ type Config struct {
 	// HOLDFAST_KEY and HOLDFAST_KEY_FILE.
 	Key, KeyFile string
 	// KeyFunc returns the current key, instead of Key or KeyFile. The client calls
-	// it concurrently and before every request, so it should cache the key, and
-	// refresh it in the background. If it fails or is slow, the previous key stays in use.
+	// it before every request, so it should cache the key. If it fails or is slow, the
+	// previous key stays in use. Concurrent requests share a call, but a slow call can
+	// overlap the next. Its context ends after 20 seconds.
 	KeyFunc func(context.Context) (string, error) `json:"-"`
 	// CAFile names a PEM file with the only CAs to trust, which may be replaced
 	// at any time. The default is HOLDFAST_CA_FILE, or else the system's CAs.
@@ -138,12 +139,12 @@ func isCleartext(origin string) bool { return strings.HasPrefix(origin, "http:")
 // returns the previous one. No error contains a key.
 type keySource func(ctx context.Context, patience time.Duration) (string, error)
 
-func loadKey(config Config) (keySource, error) {
+func loadKey(running context.Context, config Config) (keySource, error) {
 	switch {
 	case config.KeyFunc != nil && (config.Key != "" || config.KeyFile != ""):
 		return nil, errors.New("KeyFunc cannot be combined with Key or KeyFile")
 	case config.KeyFunc != nil:
-		return followKeyFunc(config.KeyFunc, config.Logger), nil
+		return (&keyFetcher{fetch: config.KeyFunc, running: running, log: config.Logger}).key, nil
 	case config.Key == "":
 		current, err := followFile("KeyFile (HOLDFAST_KEY_FILE)", config.KeyFile, parseKey, config.Logger)
 		return func(context.Context, time.Duration) (string, error) { return current(), nil }, err
@@ -155,49 +156,6 @@ func loadKey(config Config) (keySource, error) {
 		return nil, fmt.Errorf("invalid Key (HOLDFAST_KEY): %w", err)
 	}
 	return func(context.Context, time.Duration) (string, error) { return key, nil }, nil
-}
-
-// followKeyFunc validates the keys of f, and keeps the last valid one while f fails or is slow.
-func followKeyFunc(f func(context.Context) (string, error), log *slog.Logger) keySource {
-	var last atomic.Pointer[string]
-	var warnings rateLimit
-	return func(ctx context.Context, patience time.Duration) (string, error) {
-		var key string
-		done := make(chan error, 1)
-		go func() {
-			var err error
-			if key, err = f(ctx); err == nil {
-				key, err = parseKey([]byte(key))
-			}
-			if err == nil {
-				last.Store(&key)
-			}
-			done <- err
-		}()
-		if last.Load() == nil {
-			patience = attemptTimeout
-		}
-		var err error
-		select {
-		case err = <-done:
-			if err == nil {
-				return key, nil
-			}
-		case <-time.After(patience):
-			err = fmt.Errorf("it did not return within %v", patience)
-		case <-ctx.Done():
-			err = ctx.Err()
-		}
-		previous := last.Load()
-		if previous == nil {
-			// The error is not wrapped, because it must not pass for a response.
-			return "", errors.New("KeyFunc returned no valid key: " + err.Error())
-		}
-		if ctx.Err() == nil && warnings.allow() {
-			log.Warn("holdfast: KeyFunc returned no valid key, so the previous one stays in use", "error", err)
-		}
-		return *previous, nil
-	}
 }
 
 // loadTLS returns a function that returns the configuration for a new connection.

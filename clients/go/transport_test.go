@@ -401,6 +401,64 @@ func TestBlockedKeyFuncDoesNotStallRenewals(t *testing.T) {
 	})
 }
 
+func TestRequestsShareAHungCallOfKeyFunc(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var key atomic.Value
+		var hung atomic.Int32
+		c := f.client(Config{KeyFunc: func(context.Context) (string, error) {
+			current := key.Load().(string)
+			if current == "" {
+				hung.Add(1)
+				<-t.Context().Done()
+			}
+			return current, nil
+		}}, "a")
+		key.Store("hf_first")
+		lock := acquire(t, c, TTL(time.Second))
+		key.Store("")
+		time.Sleep(5 * time.Minute)
+		wantEqual(t, "fewer than 40 hung calls for 1,200 renewals", hung.Load() < 40, true)
+
+		key.Store("hf_second")
+		time.Sleep(attemptTimeout)
+		wantErr(t, lock.Release(), nil)
+		wantEqual(t, "key", f.received("release")[0].key, "Bearer hf_second")
+	})
+}
+
+func TestOneHungCallOfKeyFuncDoesNotHideANewKey(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var calls atomic.Int32
+		lock := acquire(t, f.client(Config{KeyFunc: func(ctx context.Context) (string, error) {
+			switch calls.Add(1) {
+			case 1:
+				return "hf_first", nil
+			case 2:
+				return "", hang(ctx)
+			}
+			return "hf_second", nil
+		}}, "a"), TTL(5*time.Second))
+		f.fail(http.StatusUnauthorized, "unauthenticated", func(r fakeRequest) bool { return r.key != "Bearer hf_second" })
+		time.Sleep(time.Minute)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
+func TestSlowKeyFuncFinishesAfterItsRequest(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var key atomic.Value
+		key.Store("hf_first")
+		lock := acquire(t, f.client(Config{KeyFunc: func(ctx context.Context) (string, error) {
+			sleep(ctx, 3*time.Second)
+			return key.Load().(string), ctx.Err()
+		}}, "a"))
+		key.Store("hf_second")
+		time.Sleep(time.Minute)
+		wantErr(t, lock.Release(), nil)
+		wantEqual(t, "key", f.received("release")[0].key, "Bearer hf_second")
+	})
+}
+
 func TestSlowKeyFuncReplacesADeniedKey(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		var key atomic.Value
