@@ -16,6 +16,7 @@ t.setTimeout(300_000)
 t.jobs = 3
 
 const succeed = (response: ServerResponse) => response.end(JSON.stringify({ lock: 'a', holders: [] }))
+const succeedAndClose = (response: ServerResponse) => succeed(response.setHeader('connection', 'close'))
 const reject = (response: ServerResponse, status: number, code: string) =>
   response.writeHead(status).end(JSON.stringify({ type: `urn:holdfast:error:${code}`, code }))
 
@@ -86,7 +87,7 @@ t.test('an overloaded cluster gets at most one new connection per second from a 
 
 t.test('after silence, the client uses the next address of a DNS name', async (t) => {
   const hung = await serve(t, () => {})
-  const healthy = await serve(t, (response) => succeed(response.setHeader('connection', 'close')))
+  const healthy = await serve(t, succeedAndClose)
   const lines = await hung.run(`
 import socket
 resolve = socket.getaddrinfo
@@ -96,6 +97,23 @@ client = holdfast.Client(timeout=600)
 print(client.leader("a"), client.leader("a"))`)
   t.same(lines, ['None None'])
   t.equal(hung.sockets.length, 1)
+})
+
+t.test('the last addresses of a DNS name stay in use while lookups fail or hang, until one succeeds', async (t) => {
+  const [first, second] = [await serve(t, succeedAndClose), await serve(t, succeedAndClose)]
+  const lines = await first.run(`
+import socket
+resolve, may_return = socket.getaddrinfo, threading.Event()
+def fail(*_, **__): raise socket.gaierror(socket.EAI_AGAIN, "no DNS")
+def hang(host, _, **named): return may_return.wait() and resolve(host, ${second.port}, **named)
+ports = []
+on_connect(lambda _, port: ports.append(port))
+client = holdfast.Client(timeout=1)
+for socket.getaddrinfo in resolve, fail, hang, hang: client.leader("a")
+print(*ports, threading.active_count())
+may_return.set()
+while ports[-1] != ${second.port}: client.leader("a")`)
+  t.same(lines, [`${`${first.port} `.repeat(4)}2`])
 })
 
 t.test('a denied call is retried only if its key was rotated meanwhile', async (t) => {

@@ -19,7 +19,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any, cast
 
 from ._clock import now
-from ._errors import ClientClosed
+from ._errors import ClientClosed, logger
 from ._settings import Credentials, Endpoint
 
 _IDLE_CONNECTIONS_MAX = 8
@@ -147,6 +147,9 @@ class Pool:
         self._idle: list[Connection] = []
         self._reserved: list[Connection] = []
         self._close_idle = weakref.finalize(self, _close_all, self._idle, self._reserved)
+        # The family of each address from the last successful lookup.
+        self._families: dict[object, int] = {}
+        self._lookup: threading.Thread | None = None
         # When each address of the host last failed.
         self._address_failures: dict[object, float] = {}
 
@@ -161,8 +164,7 @@ class Pool:
 
     def connect(self, timeout: float) -> Connection:
         """Opens a connection, and prefers the address that has gone longest without a failure."""
-        found = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
-        families = {address: family for family, *_, address in found}
+        families = self._resolve(patience=timeout / 4)
         with self._mutex:
             self._address_failures = {address: self._address_failures.get(address, -math.inf) for address in families}
             addresses = sorted(families, key=self._address_failures.__getitem__)
@@ -195,6 +197,34 @@ class Pool:
         """Closes the idle connections. Later calls still work, but do not keep theirs."""
         with self._mutex:
             self._close_idle()
+
+    def _resolve(self, *, patience: float) -> dict[object, int]:
+        """Returns the previous addresses if the lookup fails or is slow. A late result serves the next connection."""
+
+        def look_up() -> None:
+            try:
+                found = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
+                self._families = {address: family for family, *_, address in found}
+            except OSError as error:
+                if not self._families:
+                    raise
+                logger.debug("the lookup of %s failed, so its last addresses stay in use: %s", self.endpoint, error)
+
+        if not self._families:
+            look_up()
+            return self._families
+        # A lookup has no timeout, and can take longer than a lease.
+        if (lookup := self._lookup) is None or not lookup.is_alive():
+            lookup = threading.Thread(target=look_up, name=f"holdfast {self.endpoint}", daemon=True)
+            try:
+                lookup.start()
+            except RuntimeError:
+                # The process has run out of threads, or is exiting.
+                look_up()
+                return self._families
+            self._lookup = lookup
+        lookup.join(patience)
+        return self._families
 
     def _open(self, family: int, address: Any, timeout: float) -> socket.socket:
         with contextlib.ExitStack() as cleanup:
