@@ -5,6 +5,7 @@
 import { writeSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { AccessFileError } from './access/access-file.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
@@ -30,7 +31,7 @@ import { defaultRaftOptions } from './raft/options.ts'
 import type { RedisServer } from './redis/server.ts'
 import { ConfigError, exposureWarning, isLoopback, readConfig } from './server/config.ts'
 import type { Config } from './server/config.ts'
-import { deletionBehind, handleDeletion, rejectMarker } from './server/deleted-data.ts'
+import { deletionBehind, handleDeletion, rejectMarker, waitUntilQuiet } from './server/deleted-data.ts'
 import type { Deletion } from './server/deleted-data.ts'
 import { exitCodes } from './server/exit-codes.ts'
 import type { ExitReason } from './server/exit-codes.ts'
@@ -106,6 +107,7 @@ interface Process {
 let running: Process | null = null
 let stoppingSince = -Infinity
 let safeStop: SafeStop | null = null
+let exiting: Promise<never> | null = null
 
 export function start(): void {
   if (process.argv.includes('--help') || process.argv.includes('-h')) return void process.stdout.write(`${usage()}\n`)
@@ -340,7 +342,7 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
 function observerOf(database: 'log' | 'state', config: Config, log: Log): DirectoryObserver {
   return {
     otherFiles: database === 'log' ? [join(config.dataDirectory, 'founding')] : [],
-    deleted: (finding) => exitAfterDeletion(config, log, { database, finding }),
+    deleted: (finding) => (exiting ??= exitAfterSignals(config, log, { database, finding })),
     warn: (message) => log.warn(message),
   }
 }
@@ -458,16 +460,29 @@ function stopNode({ log, node, server, redis, wire }: Process): void {
 
 function exitAfterFailure(config: Config, log: Log, failure: Failure): never {
   const deletion = deletionBehind(config, failure)
-  return deletion === null ? exitWithFailure(failure) : exitAfterDeletion(config, log, deletion)
+  if (deletion === null) exitWithFailure(failure)
+  // After a failure, the event loop must not run again, and so no signal handler can. Without a handler, a request to stop
+  // ends the process during the wait, before it leaves a marker.
+  for (const signal of ['SIGTERM', 'SIGINT']) process.removeAllListeners(signal)
+  log.error(deletion.finding)
+  waitUntilQuiet(config.dataDirectory)
+  exitAfterDeletion(config, deletion)
 }
 
-function exitAfterDeletion(config: Config, log: Log, deletion: Deletion): never {
+/**
+ * A script may ask the node to stop right after the deletion, and Node.js handles that signal only in the next complete
+ * turn of the event loop. The damaged database confirms no write in that turn.
+ */
+async function exitAfterSignals(config: Config, log: Log, deletion: Deletion): Promise<never> {
   log.error(deletion.finding)
-  const isStopping = stoppingSince > -Infinity || safeStop !== null
-  // No handler can run while the node waits for the deletion to finish. Without one, a request to stop ends the process
-  // during that wait, before it leaves a marker.
-  for (const signal of ['SIGTERM', 'SIGINT']) process.removeAllListeners(signal)
-  exitWithFailure(handleDeletion(config, deletion, { isStopping }))
+  waitUntilQuiet(config.dataDirectory)
+  await setImmediate()
+  await setImmediate()
+  exitAfterDeletion(config, deletion)
+}
+
+function exitAfterDeletion(config: Config, deletion: Deletion): never {
+  exitWithFailure(handleDeletion(config, deletion, { isStopping: stoppingSince > -Infinity || safeStop !== null }))
 }
 
 function exitWithFailure({ code, message, advice }: Failure): never {

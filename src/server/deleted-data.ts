@@ -24,15 +24,16 @@ const lostWritesAdvice =
   'an empty directory and --join, and it logs how to replace the member. If not, recover from quorum loss: a new ' +
   'cluster would issue fencing token 1 again.'
 
-/** A node that was asked to stop leaves no marker, because scripts reset a node by stopping it and deleting its data. */
+/**
+ * Call `waitUntilQuiet` first. A node that was asked to stop leaves no marker, because scripts reset a node by stopping it
+ * and deleting its data.
+ */
 export function handleDeletion(
   config: NodeConfig,
   { database, finding }: Deletion,
   { isStopping }: { readonly isStopping: boolean },
 ): Failure {
   const directory = config.dataDirectory
-  // A recursive deletion may begin with the state, and would also remove the marker.
-  waitUntilQuiet(directory)
   const message = `${finding} while the node was running`
   if (database === 'state' && ['founding', 'log/CURRENT'].every((name) => existsSync(join(directory, name)))) {
     const advice =
@@ -96,7 +97,8 @@ function leaveMarker({ id, dataDirectory }: NodeConfig): string {
   }
 }
 
-function waitUntilQuiet(directory: string): void {
+/** A recursive deletion may begin with the state, and would also remove the marker. */
+export function waitUntilQuiet(directory: string): void {
   for (let before = Infinity, now = countFiles(directory); now < before; before = now, now = countFiles(directory))
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, quietMs)
 }

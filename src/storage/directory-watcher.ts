@@ -21,8 +21,8 @@ export interface DirectoryObserver {
   /** Files outside the directory that must remain once they exist. */
   readonly otherFiles?: readonly string[]
   readonly pollMs?: number
-  /** A file that the database needs is gone. This must end the process. */
-  deleted(finding: string): void
+  /** A file that the database needs is gone. This must end the process. A result that is a promise is awaited. */
+  deleted(finding: string): unknown
   warn(message: string): void
 }
 
@@ -44,6 +44,7 @@ export class DirectoryWatcher {
   #synced: Stats
   #pinned: { readonly path: string; readonly stats: Stats } | null = null
   #isWarned = false
+  #hasLoss = false
   readonly #tickTimer: NodeJS.Timeout | undefined
   readonly #pollTimer: NodeJS.Timeout | undefined
   #polling = Promise.resolve()
@@ -85,7 +86,7 @@ export class DirectoryWatcher {
     }
     // The path shows whether the directory was replaced. A directory that was moved is found only through its handle.
     const stats = statSync(this.#directory, { throwIfNoEntry: false }) ?? fstatSync(this.#handle.fd)
-    if (stats.mtimeMs === this.#synced.mtimeMs && isSameFile(stats, this.#synced)) return
+    if (!this.#hasLoss && stats.mtimeMs === this.#synced.mtimeMs && isSameFile(stats, this.#synced)) return
     await this.#verify()
     // If the check could not be completed, the next write repeats it.
     const isChecked = !this.#isWarned
@@ -111,7 +112,8 @@ export class DirectoryWatcher {
     // A listing is not atomic, and can miss both the old and the new log file of a rotation. A loss shows in two.
     const loss = (await this.#findLoss()) === null ? null : await this.#findLoss()
     if (loss === null) return
-    this.#observer?.deleted(loss)
+    this.#hasLoss = true
+    await this.#observer?.deleted(loss)
     throw damaged(this.#directory, loss)
   }
 

@@ -58,3 +58,15 @@ t.test('a node that was asked to stop leaves nothing in place of its deleted dat
   await node.exited()
   t.notOk(existsSync(parent))
 })
+
+t.test('a request to stop counts even if it arrives just as the node notices the deletion', async (t) => {
+  const signalAtFinding = `const write = process.stdout.write.bind(process.stdout)
+    process.stdout.write = (text) => (/ was deleted/.test(text) && process.kill(process.pid, 'SIGTERM'), write(text))`
+  const { NODE_OPTIONS = '' } = process.env
+  process.env['NODE_OPTIONS'] = `${NODE_OPTIONS} --import=data:text/javascript,${encodeURIComponent(signalAtFinding)}`
+  t.teardown(() => void (process.env['NODE_OPTIONS'] = NODE_OPTIONS))
+  const { node, parent, write } = await startAndDelete(t)
+  node.signal('SIGCONT')
+  t.not((await write().catch(() => null))?.status, 200)
+  t.same([await node.exited(), existsSync(parent)], [exitCodes.damaged.code, false])
+})

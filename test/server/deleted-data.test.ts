@@ -7,7 +7,6 @@ import { readConfig } from '../../src/server/config.ts'
 
 const deletion = { database: 'log', finding: 'the log was deleted' } as const
 const configOf = (data: string) => readConfig(['--id', 'n1', '--members', 'n1=127.0.0.1:7201', '--data', data], {})
-t.beforeEach((t) => void t.capture(Atomics, 'wait', () => 'timed-out'))
 
 t.test('a node that is stopping leaves no marker', async (t) => {
   const data = join(t.testdir(), 'data')

@@ -130,6 +130,18 @@ void t.test('a log whose directory was moved warns, and keeps writing', async (t
   await store.close()
 })
 
+void t.test('no write is confirmed once a loss is known, although the mtime has not changed', async (t) => {
+  const { observer, reported } = observe()
+  const { directory, store } = await openLog(t, { observer })
+  utimesSync(directory, 0, 0)
+  await fillLog(store, { from: 11, to: 11 })
+  rmSync(join(directory, 'CURRENT'))
+  utimesSync(directory, 0, 0)
+  await reported
+  await t.rejects(fillLog(store, { from: 12, to: 12 }), { name: 'DamagedError' })
+  await store.close()
+})
+
 void t.test('rotations, compactions, a symbolic link, a backup and unneeded files are no loss', async (t) => {
   const observer = { pollMs: 5, deleted: (finding: string) => t.fail(finding), warn: () => {} }
   const { directory, store } = await openLog(t, { writeBufferBytes: 64 * 1024, observer })
