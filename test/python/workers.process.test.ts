@@ -272,6 +272,30 @@ print(await client.partitions("blocked", 1, work, on_error=on_error, retry_delay
   t.match(await operator.inspect('blocked/partitions/0'), free)
 })
 
+void t.test('work that has timed out is restarted only after its thread has ended', async (t) => {
+  const program = asynchronous(
+    t,
+    `
+holdfast._request._WITHDRAWAL_GRACE = 0
+def write(lock):
+    lock.check()
+    events.put("began")
+    input()
+    events.put("ended")
+async def work(lock):
+    if not events.empty():
+        print(events.qsize())
+        return await client.close()
+    writing = asyncio.create_task(asyncio.to_thread(write, lock))
+    while events.empty(): await asyncio.sleep(0.01)
+    await asyncio.wait_for(writing, 0.001)
+await client.partitions("restart", 1, work, on_error=id, retry_delay=0.01)`,
+  )
+  await program.logged(/the release of lock 'restart\/partitions\/0' waits for/)
+  program.resume()
+  t.same(await program.rest(), ['2'])
+})
+
 void t.test('a canceled worker keeps a partition until the thread of its work has ended', async (t) => {
   const program = asynchronous(
     t,

@@ -22,11 +22,14 @@ _HUNG_AFTER = 0.5
 # How long the worker waits for the work of a lost session before it joins again.
 _DRAIN_MAX = 3.0
 _FAILURES_MAX = 100
+_PREDECESSOR_CHECK_INTERVAL = 0.05
 
 
 class PartitionRequest(WorkRequest):
     """One call of a partition's work. Its thread makes no calls, because the heartbeats renew and release the grant."""
 
+    # The previous call under the same token, which may have left work in a thread.
+    predecessor: WorkRequest | None = None
     began_at: float | None = None
     is_moving = False
 
@@ -68,7 +71,9 @@ class PartitionRequest(WorkRequest):
             self._deadline = min(self._deadline, now())
 
     def _acquire(self) -> None:
-        self.began_at = now()
+        while self.predecessor is not None and not self.predecessor.is_done() and not self.is_finished():
+            self._finishing.sleep(_PREDECESSOR_CHECK_INTERVAL)
+        self.predecessor, self.began_at = None, now()
         self._notify()
 
     def _keep_alive(self) -> None:
@@ -216,7 +221,7 @@ class PartitionWorker(Worker):
             delay *= 1 if lasted > 32 * delay else 2 ** min(count - 1, 5)
             self._wake()
         successor = self._claim(partition, request.token, request._deadline)
-        successor.delay = delay
+        successor.delay, successor.predecessor = delay, request
         self._start_work(successor)
 
     def _count_failure(self, partition: str, cause: str, *, lasted: float) -> int:
