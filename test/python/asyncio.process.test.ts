@@ -229,6 +229,21 @@ with report():
   )
 
   testOnce(
+    'a block does no work for each function that was queued before it',
+    `
+import concurrent.futures, tracemalloc
+async with client.lock(name): pass
+with concurrent.futures.ThreadPoolExecutor(1) as pool:
+    gate = threading.Event()
+    for _ in range(10_000): pool.submit(gate.wait)
+    tracemalloc.start()
+    async with client.lock(name): print(tracemalloc.get_traced_memory()[1])
+    tracemalloc.stop()
+    gate.set()`,
+    async (t, program) => void t.ok(Number(await program.rest()) < 200_000, 'the peak of the allocated bytes'),
+  )
+
+  testOnce(
     'a process pool still works after a block with delegates_work=False',
     `
 import concurrent.futures, multiprocessing

@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import functools
 import gc
+import itertools
 import sys
 import threading
 import traceback
@@ -38,8 +39,9 @@ _UNKNOWN = (None,)
 _blocks: ContextVar[Marks] = ContextVar("holdfast_blocks")
 # For each thread that runs a wrapped function, the marks of the context that started the function.
 _origins: dict[threading.Thread, Marks] = {}
-# The unfinished functions of all executors, each with the marks of the context that submitted it.
-_submitted: dict[Future[Any], Marks] = {}
+# The unfinished functions of all executors, each with a serial number and the marks of the context that submitted it.
+_submitted: dict[Future[Any], tuple[int, Marks]] = {}
+_serials = itertools.count()
 
 
 def trace_context() -> None:
@@ -62,7 +64,7 @@ class BlockThreads:
         self._users: weakref.WeakKeyDictionary[threading.Thread, Stack] = weakref.WeakKeyDictionary()
         # The frames whose end the release waits for.
         self._awaited: dict[threading.Thread, FrameType] = {}
-        self._earlier_futures = weakref.WeakSet(_submitted.copy())
+        self._serial = next(_serials)
         self._queued: list[Future[Any]] = []
         self._users_only = False
         self._delegates_work = delegates_work
@@ -89,8 +91,8 @@ class BlockThreads:
         self._users_only = users_only
         # These are listed before the threads, so that a function that starts meanwhile is found in one of the two.
         submitted = {} if users_only else _submitted.copy()
-        waiting = (each for each in submitted if not each.running() and each not in self._earlier_futures)
-        self._queued = [each for each in waiting if self._may_own(submitted[each])]
+        later = (each for each, (serial, marks) in submitted.items() if serial > self._serial and self._may_own(marks))
+        self._queued = [each for each in later if not each.running()]
         threads = {thread for thread in _application_threads() if thread in self._users or not users_only}
         self._awaited = {each: own for each, stack in _stacks(threads).items() if (own := self._own_frame(each, stack))}
         return bool(self._awaited or self._queued)
@@ -134,7 +136,7 @@ def _record_submissions() -> None:
     @functools.wraps(submit)
     def submit_recorded(*args: Any, **kwargs: Any) -> Future[Any]:
         future = submit(*args, **kwargs)
-        _submitted[future] = _blocks.get(_UNKNOWN)
+        _submitted[future] = next(_serials), _blocks.get(_UNKNOWN)
         future.add_done_callback(_submitted.pop)
         return future
 
