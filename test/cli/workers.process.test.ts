@@ -71,6 +71,21 @@ t.test(
   },
 )
 
+t.test('SIGHUP stops a worker, but with --forward-reload it reloads a server behind a wrapper', async (t) => {
+  const server = `trap 'echo server reloaded' HUP; echo begun; while :; do sleep 600 & wait; done`
+  const wrapper = ['sh', '-c', 'trap : HUP; sh -c "$0" & while :; do wait; done', server]
+  const plain = start(t, ['work', 'plain', '-n', '1', '--', ...wrapper], here)
+  const forwarding = start(t, ['work', 'forwarding', '-n', '1', '--forward-reload', '--', ...wrapper], here)
+  for (const worker of [plain, forwarding]) {
+    await worker.waitForOutput('begun')
+    worker.signal('SIGHUP')
+  }
+  t.match(await plain.ended, { signal: 'SIGHUP', out: 'begun\n' })
+  await forwarding.waitForOutput('server reloaded')
+  forwarding.signal('SIGTERM')
+  t.match(await forwarding.ended, { signal: 'SIGTERM' })
+})
+
 t.test('bad input fails at once, with a message that names it', async (t) => {
   const cases = [
     [['schedule', 'x', '0', '2', '*', '*', '*', '--', 'true'], 112, /cron expression in quotes/],

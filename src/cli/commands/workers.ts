@@ -158,8 +158,9 @@ after its command has exited, or has been killed at the end of --grace.
 
 const commonDetails = `
 SIGINT, SIGTERM, SIGHUP and SIGQUIT stop holdfast: its commands get SIGTERM, and
-SIGKILL after --grace. SIGUSR1 and SIGUSR2 are forwarded. See \`holdfast run
---help\` for lost locks, the other environment variables and the exit codes.`
+SIGKILL after --grace. SIGUSR1 and SIGUSR2 are forwarded, as is SIGHUP with
+--forward-reload. See \`holdfast run --help\` for lost locks, the other
+environment variables and the exit codes.`
 
 async function schedule(
   cluster: Cluster,
@@ -238,7 +239,7 @@ function isMiscounted(words: readonly string[]): boolean {
 
 async function openService(cluster: Cluster, words: readonly string[], flags: ServiceFlags) {
   const { output } = cluster
-  const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup }))
+  const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup || flags.forwardReload }))
   const { ttl: ttlMs, maxHold: maxHoldMs, grace: graceMs, linger: lingerMs, forwardReload: forwardsReload } = flags
   const command = commandAfterDashes(words)
   // A command that cannot be started or supervised must fail now, and not at its first run.
