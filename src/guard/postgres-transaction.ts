@@ -111,7 +111,9 @@ async function withPooledConnection<Client extends PostgresQueries, Result>(
   } catch (error) {
     // As `pool.query` does, close the connection after an error. A ROLLBACK that timed out leaves the transaction open.
     await release(true)
-    if (!wasStarved) throw error
+    // TypeORM and pg-promise report only that the connection is gone.
+    const hasIdledOut = hasWorkSucceeded && errorWithState(idleTimeoutState, session.end) !== null
+    if (!wasStarved) throw hasIdledOut ? session.end : error
     if (hasWorkSucceeded)
       throw Object.assign(new Error(exhaustedPoolText, { cause: error }), { code: idleTimeoutState })
     // The work has failed with an error of its own, which its caller may depend on.

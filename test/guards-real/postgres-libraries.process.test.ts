@@ -137,6 +137,13 @@ for (const [name, given] of Object.entries(smallPools)) {
     t.same(await stored(), [2])
   })
 
+  t.test(`work that returns after its idle timeout gets the server's reason from ${name}`, async (t) => {
+    const paused = guardedTransaction(given, { resource: name, token: 36, idleMs: 50 }, async (_client) => {
+      await postgresTokens(admin).admit({ resource: name, token: 37 })
+    })
+    await t.rejects(paused, { code: '25P03' })
+  })
+
   t.test(`work without a parameter can use ${name} as its connection, and gets one warning`, async (t) => {
     const warnings = t.capture(process, 'emitWarning')
     const by = (token: number, work: () => Promise<unknown>) =>
