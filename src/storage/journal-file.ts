@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path'
 import { classifyFileError, damaged } from './damage.ts'
 import { syncDirectory } from './durable-file.ts'
 import { blockBytes, emptyJournal, JournalRing, type JournalWrite, readRecords } from './journal-format.ts'
-import { exists } from './level-directory.ts'
 
 const fileBytes = 256 * blockBytes
 
@@ -32,16 +31,12 @@ export class JournalFile {
   }
 
   /**
-   * Creates the journal or erases it, so LevelDB must have synced all its batches. A crash leaves either no journal or
-   * one whose sectors are all valid.
+   * Creates the journal or replaces it atomically, so LevelDB must have synced all its batches. The old file is never
+   * overwritten, because a copy of the directory that was made with hard links shares it, and needs its batches.
    */
   static async openEmpty(path: string): Promise<JournalFile> {
-    if (await exists(path)) {
-      await writeEmpty(path, 'r+')
-    } else {
-      await writeEmpty(`${path}.new`, 'w')
-      await rename(`${path}.new`, path)
-    }
+    await writeEmpty(`${path}.new`)
+    await rename(`${path}.new`, path)
     await syncDirectory(dirname(path))
     return new JournalFile(path, await open(path, constants.O_WRONLY | constants.O_DSYNC))
   }
@@ -61,9 +56,9 @@ export class JournalFile {
   }
 }
 
-async function writeEmpty(path: string, flags: 'r+' | 'w'): Promise<void> {
+async function writeEmpty(path: string): Promise<void> {
   const bytes = emptyJournal(fileBytes)
-  await using file = await open(path, flags)
+  await using file = await open(path, 'w')
   // After one large write, Linux would cache the file in large folios, which make each later write slower.
   for (let at = 0; at < fileBytes; at += blockBytes)
     checkWritten(path, { bytesWritten: writeSync(file.fd, bytes, at, blockBytes, at), length: blockBytes })

@@ -89,8 +89,8 @@ export function emptyJournal(fileBytes: number): Buffer {
 /**
  * Returns the values of each complete batch after the first `stored` ones, which LevelDB has. Throws DamagedError.
  *
- * The journal must be erased before its next write. That write reuses the number of a torn batch, and the sectors of two
- * torn attempts could combine into a record that was never written.
+ * The journal must be replaced before its next write. That write reuses the number of a torn batch, and the sectors of
+ * two torn attempts could combine into a record that was never written.
  */
 export function readRecords(where: string, file: Buffer, stored: number): Buffer[][] {
   const sectorsOf = new Map<number, Buffer[]>()

@@ -49,21 +49,6 @@ t.test('S3 every subset of the sectors of a write leaves the earlier batches, an
   }
 })
 
-t.test('S3 a power cut while the journal is erased never completes a torn batch, and is no damage', async (t) => {
-  const { file: before, ring } = secondRound()
-  const after = withRecord(before, ring, 6, 'x'.repeat(1900))
-  const empty = emptyJournal(fileBytes)
-  const found = new Set<string>()
-  for (const written of subsetsOf(changedSectors(before, after).slice(0, 5))) {
-    const crashed = torn({ before, after }, written)
-    const stored = 3 + readRecords('the journal', crashed, 3).length
-    // Sectors 0 and 24 hold the data of batches 5 and 4.
-    for (const erased of subsetsOf([0, 24 * sectorBytes, ...written]))
-      found.add(textsOf(torn({ before: crashed, after: empty }, erased), stored))
-  }
-  t.same([...found], [''])
-})
-
 t.test('a record that LevelDB may lack is never overwritten, and a record does not wrap around', async (t) => {
   const { file, ring } = secondRound()
   t.equal(ring.place(6, [Buffer.alloc(2 * blockBytes)]), null, 'three blocks, of which two are free')

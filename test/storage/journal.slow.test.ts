@@ -1,5 +1,5 @@
 // The log store with its journal, on real files: crashes, also during recovery, damage, and failing or slow transfers.
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Level } from 'level'
@@ -120,7 +120,6 @@ t.test('a crashed journal', async (t) => {
   })
 
   await t.test('S3 keeps its batches through a second power cut at any step of the recovery', async (t) => {
-    const random = createRandom('second power cut')
     const handles = await fileHandles()
     const { sync } = handles
     for (const written of [sectors, sectors.slice(1)]) {
@@ -132,7 +131,7 @@ t.test('a crashed journal', async (t) => {
         let isRecovering = true
         await interceptLevel(t, (write, isSynced) => {
           if (!isRecovering) return write()
-          t.ok(isSynced && readFileSync(journalIn(crashed)).equals(journal), 'LevelDB syncs before the erasure')
+          t.ok(isSynced && readFileSync(journalIn(crashed)).equals(journal), 'LevelDB syncs before the replacement')
           crash()
           return write()
         })
@@ -145,9 +144,8 @@ t.test('a crashed journal', async (t) => {
         isRecovering = false
         t.equal(last, written === sectors ? 300 : 299)
         for (const again of crashes) {
-          const erased = readFileSync(journalIn(again))
-          const some = changedSectors(journal, erased).filter(() => random.chance(0.5))
-          writeFileSync(journalIn(again), torn({ before: journal, after: erased }, some))
+          const unsynced = `${journalIn(again)}.new`
+          if (existsSync(unsynced)) overwrite(unsynced, (bytes) => bytes.fill(0, 5000))
           t.equal(await lastIndexOf(again), last)
         }
         t.ok(crashes.length >= 5)
@@ -201,6 +199,16 @@ t.test('S3 two torn attempts at one batch do not combine', async (t) => {
     await reopened.close()
   }
   t.equal(await lastIndexOf(directory), 1)
+})
+
+t.test('S3 opening a copy that was made with hard links leaves the original its batches', async (t) => {
+  const { directory: live, store } = await journaledLog(t, 5)
+  const crashed = copyOf(live, 'crashed')
+  await store.close()
+  const linked = join(temporaryDirectory(t), 'log')
+  mkdirSync(linked)
+  for (const name of readdirSync(crashed)) linkSync(join(crashed, name), join(linked, name))
+  t.same([await lastIndexOf(linked), await lastIndexOf(crashed)], [5, 5])
 })
 
 t.test('a counter file from before the journal does not hide its batches', async (t) => {

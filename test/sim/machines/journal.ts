@@ -1,5 +1,5 @@
 // The journal of a simulated disk. The memory disk decides which batches are durable. This journal receives the same
-// batches as sectors, from the production code, and crashes tear its writes and its erasure. At each start, the
+// batches as sectors, from the production code, and crashes tear its writes. At each start, the
 // production recovery must then return exactly the durable batches that the simulated LevelDB lacks.
 import { assert } from '../../../src/base/assert.ts'
 import type { ClusterVersion, Index } from '../../../src/base/ids.ts'
@@ -41,13 +41,10 @@ export class SimJournal {
     this.#random = random
   }
 
-  /** Recovers and erases the journal. Power cuts may interrupt that any number of times. Throws DamagedError. */
+  /** Recovers and replaces the journal. A power cut in between makes the next start read it again. Throws DamagedError. */
   recover(): void {
     this.#replay()
-    while (this.#random.chance(0.3)) {
-      this.#writeSectors({ offset: 0, bytes: empty }, () => this.#random.chance(0.5))
-      this.#replay()
-    }
+    if (this.#random.chance(0.3)) this.#replay()
     empty.copy(this.#file)
     this.#ring = new JournalRing(fileBytes)
   }
