@@ -3,9 +3,10 @@
 //
 // Every sector has its own checksum and position, from the creation of the file on. A power cut leaves each sector old
 // or new, and both are valid. So an invalid sector is always damage, even if it is all zeros, and a torn write is a
-// last record of which some sectors are older.
+// last record of which some sectors are older. The checksum also covers the disk's id, or the journal of another member
+// could pass for one without new batches.
 import { crc32 } from 'node:zlib'
-import { asClusterVersion, type ClusterVersion } from '../base/ids.ts'
+import { asClusterVersion, type ClusterVersion, type DiskId } from '../base/ids.ts'
 import { damaged } from './damage.ts'
 import { readUint64, writeUint64 } from './log-record.ts'
 import type { LogBatch } from './log-store.ts'
@@ -40,13 +41,15 @@ export interface JournalWrite {
 /** Places records in a journal that starts empty, and never overwrites one that LevelDB may lack. */
 export class JournalRing {
   readonly #fileBytes: number
+  readonly #diskId: DiskId
   readonly #buffer = Buffer.alloc(recordBytesMax)
   /** The records between these positions are needed. Positions keep growing when the offset wraps around. */
   #start = 0
   #end = 0
 
-  constructor(fileBytes: number) {
+  constructor(fileBytes: number, diskId: DiskId) {
     this.#fileBytes = fileBytes
+    this.#diskId = diskId
   }
 
   /** The position after the last record. */
@@ -75,14 +78,14 @@ export class JournalRing {
     let at = 0
     for (const value of values) at += 4 + value.copy(body, body.writeUInt32BE(value.length, at))
     const write = { offset: position % this.#fileBytes, bytes: this.#buffer.subarray(0, size).fill(0) }
-    sealSectors(write, batch, body)
+    sealSectors(write, this.#diskId, batch, body)
     return write
   }
 }
 
-export function emptyJournal(fileBytes: number): Buffer {
+export function emptyJournal(fileBytes: number, diskId: DiskId): Buffer {
   const bytes = Buffer.alloc(fileBytes)
-  sealSectors({ offset: 0, bytes }, 0, Buffer.alloc(0))
+  sealSectors({ offset: 0, bytes }, diskId, 0, Buffer.alloc(0))
   return bytes
 }
 
@@ -92,12 +95,16 @@ export function emptyJournal(fileBytes: number): Buffer {
  * The journal must be replaced before its next write. That write reuses the number of a torn batch, and the sectors of
  * two torn attempts could combine into a record that was never written.
  */
-export function readRecords(where: string, file: Buffer, stored: number): Buffer[][] {
+export function readRecords(where: string, file: Buffer, diskId: DiskId, stored: number): Buffer[][] {
+  const seed = crc32(diskId)
   const sectorsOf = new Map<number, Buffer[]>()
   for (let offset = 0; offset < file.length; offset += sectorBytes) {
     const sector = file.subarray(offset, offset + sectorBytes)
-    if (sector.readUInt32BE(0) !== crc32(sector.subarray(offsetAt)) || sector.readUInt32BE(offsetAt) !== offset)
-      throw damaged(where, `its sector ${offset / sectorBytes} has a wrong checksum or position`)
+    if (sector.readUInt32BE(0) !== crc32(sector.subarray(offsetAt), seed) || sector.readUInt32BE(offsetAt) !== offset)
+      throw damaged(
+        where,
+        `its sector ${offset / sectorBytes} has a wrong checksum or position, or is from another node`,
+      )
     const batch = readUint64(sector, batchAt)
     if (batch > stored) sectorsOf.set(batch, [...(sectorsOf.get(batch) ?? []), sector])
   }
@@ -125,7 +132,8 @@ function bodyOf(sectors: readonly Buffer[]): Buffer | null {
 }
 
 /** `bytes` must be zeroed. */
-function sealSectors({ offset, bytes }: JournalWrite, batch: number, body: Buffer): void {
+function sealSectors({ offset, bytes }: JournalWrite, diskId: DiskId, batch: number, body: Buffer): void {
+  const seed = crc32(diskId)
   for (let at = 0, part = 0; at < bytes.length; at += sectorBytes, part++) {
     bytes.writeUInt32BE(offset + at, at + offsetAt)
     writeUint64(bytes, batch, at + batchAt)
@@ -133,7 +141,7 @@ function sealSectors({ offset, bytes }: JournalWrite, batch: number, body: Buffe
     bytes.writeUInt32BE(part, at + partAt)
     const from = part * dataBytes
     if (from < body.length) body.copy(bytes, at + dataAt, from, from + dataBytes)
-    bytes.writeUInt32BE(crc32(bytes.subarray(at + offsetAt, at + sectorBytes)), at)
+    bytes.writeUInt32BE(crc32(bytes.subarray(at + offsetAt, at + sectorBytes), seed), at)
   }
 }
 

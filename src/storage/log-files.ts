@@ -5,13 +5,14 @@
 // other half. Any other batch waits for that transfer, and takes the remaining journaled batches with it.
 import { asError, assert } from '../base/assert.ts'
 import { asIndex, type Index } from '../base/ids.ts'
+import { damaged } from './damage.ts'
 import type { DirectoryWatcher } from './directory-watcher.ts'
 import { JournalFile, journalPath, readJournal } from './journal-file.ts'
 import { journalSince } from './journal-format.ts'
 import { type Database, exists } from './level-directory.ts'
 import { decodeHardState, entryKey, hardStateKey, indexOfValue, peersKey } from './log-record.ts'
 import { type EntryRange, readEntries, type VerifiedEntry, verifyNextEntry } from './read-log.ts'
-import { type EncodedRecords, putRecords, type SingletonRecords } from './singleton-records.ts'
+import { decodeMeta, type EncodedRecords, putRecords, type SingletonRecords } from './singleton-records.ts'
 import { readSingletonRecords } from './verify-log.ts'
 import { storeWriteCounter, type WriteCounter } from './write-counter.ts'
 
@@ -33,8 +34,10 @@ export async function replayJournal(directory: string, database: Database, count
   const path = journalPath(directory)
   // The counter file may be an old copy, so a journal is read even if that file does not require one.
   if (counter.needsJournal !== true && !(await exists(path))) return
-  const { hardState: last } = await readSingletonRecords(directory, database)
-  const batches = await readJournal(path, last === null ? 0 : decodeHardState(directory, last).batches)
+  const { meta, hardState: last } = await readSingletonRecords(directory, database)
+  if (meta === null || last === null) throw damaged(directory, 'the batches before those of its journal are lost')
+  const { diskId } = decodeMeta(directory, meta).meta
+  const batches = await readJournal(path, diskId, decodeHardState(directory, last).batches)
   if (batches.length === 0) return
   const replayed = database.batch()
   for (const [hardState, peers, ...entries] of batches) {
@@ -78,8 +81,10 @@ export class LogFiles {
   /** Starts an empty journal if the cluster version allows one. The counter file requires it before its first write. */
   async startJournal(): Promise<void> {
     if (this.#journal !== null || this.#records.version < journalSince) return
+    const { meta } = this.#records
+    assert(meta !== null, 'the cluster version is stored in the meta record')
     const path = journalPath(this.#directory)
-    this.#journal = await JournalFile.openEmpty(path)
+    this.#journal = await JournalFile.openEmpty(path, meta.diskId)
     this.#watcher.pin(path, await this.#journal.stat())
     await this.storeCounter()
   }

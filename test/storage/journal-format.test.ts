@@ -2,9 +2,11 @@
 import t from 'tap'
 import { assert } from '../../src/base/assert.ts'
 import { blockBytes, emptyJournal, JournalRing, readRecords, sectorBytes } from '../../src/storage/journal-format.ts'
+import { someMeta } from './builders.ts'
 import { changedSectors, subsetsOf, torn } from './journal-builders.ts'
 
 const fileBytes = 4 * blockBytes
+const { diskId } = someMeta
 
 function withRecord(file: Buffer, ring: JournalRing, batch: number, text: string): Buffer {
   const write = ring.place(batch, [Buffer.from(text)])
@@ -15,13 +17,13 @@ function withRecord(file: Buffer, ring: JournalRing, batch: number, text: string
 }
 
 function textsOf(file: Buffer, stored: number): string {
-  return readRecords('the journal', file, stored).join()
+  return readRecords('the journal', file, diskId, stored).join()
 }
 
 /** A journal in its second round. LevelDB has three batches, and batches 4 and 5 are only here. */
 function secondRound(): { file: Buffer; ring: JournalRing } {
-  const ring = new JournalRing(fileBytes)
-  let file = emptyJournal(fileBytes)
+  const ring = new JournalRing(fileBytes, diskId)
+  let file = emptyJournal(fileBytes, diskId)
   for (let batch = 1; batch <= 5; batch++) {
     file = withRecord(file, ring, batch, `b${batch}`)
     if (batch === 3) ring.release(ring.end)
@@ -54,7 +56,7 @@ t.test('a record that LevelDB may lack is never overwritten, and a record does n
   t.equal(ring.place(6, [Buffer.alloc(2 * blockBytes)]), null, 'three blocks, of which two are free')
   const full = withRecord(file, ring, 6, 'x'.repeat(blockBytes))
   t.equal(ring.place(7, [Buffer.alloc(1)]), null)
-  t.equal(readRecords('the journal', full, 3).length, 3)
+  t.equal(readRecords('the journal', full, diskId, 3).length, 3)
   ring.release(ring.end)
   t.equal(ring.place(7, [Buffer.alloc(blockBytes)])?.offset, 0, 'one block was left at the end')
 })

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { Level } from 'level'
 import t from 'tap'
 import type { Test } from 'tap'
-import { asClusterVersion, asIndex } from '../../src/base/ids.ts'
+import { asClusterVersion, asDiskId, asIndex } from '../../src/base/ids.ts'
 import { journalSince } from '../../src/storage/journal-format.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
@@ -13,7 +13,17 @@ import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { createRandom, type Random } from '../support/random.ts'
 import { runCount } from '../support/run-count.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { chainAt, comparable, read, readWhole, someEntry, someHardState, somePeer, write } from './builders.ts'
+import {
+  chainAt,
+  comparable,
+  read,
+  readWhole,
+  someEntry,
+  someHardState,
+  someMeta,
+  somePeer,
+  write,
+} from './builders.ts'
 import { copyOf, flip, newest, overwrite } from './corrupt-files.ts'
 import { append, changedSectors, firstBatch, journaledLog, subsetsOf, torn } from './journal-builders.ts'
 
@@ -209,6 +219,24 @@ t.test('S3 opening a copy that was made with hard links leaves the original its 
   mkdirSync(linked)
   for (const name of readdirSync(crashed)) linkSync(join(crashed, name), join(linked, name))
   t.same([await lastIndexOf(linked), await lastIndexOf(crashed)], [5, 5])
+})
+
+t.test('S3 the journal of another member is damage, and does not reach LevelDB', async (t) => {
+  const { directory: live, store } = await journaledLog(t, 3)
+  const crashed = copyOf(live, 'open')
+  await store.close()
+  const other = join(temporaryDirectory(t), 'log')
+  const member = await openLevelLogStore(other)
+  await write(member, { ...firstBatch(), meta: { ...someMeta, diskId: asDiskId('2'.repeat(32)) } })
+  const behind = readFileSync(journalIn(other))
+  await append(member, { from: 2, to: 5 })
+  await member.close()
+  for (const journal of [behind, readFileSync(journalIn(other))]) {
+    const mixed = crashedWith(crashed, journal)
+    t.equal(await lastIndexOf(mixed), 'damaged')
+    writeFileSync(journalIn(mixed), readFileSync(journalIn(crashed)))
+    t.equal(await lastIndexOf(mixed), 3, 'with its own journal again')
+  }
 })
 
 t.test('a counter file from before the journal does not hide its batches', async (t) => {

@@ -2,7 +2,7 @@
 // batches as sectors, from the production code, and crashes tear its writes. At each start, the
 // production recovery must then return exactly the durable batches that the simulated LevelDB lacks.
 import { assert } from '../../../src/base/assert.ts'
-import type { ClusterVersion, Index } from '../../../src/base/ids.ts'
+import { asDiskId, type ClusterVersion, type Index } from '../../../src/base/ids.ts'
 import {
   blockBytes,
   emptyJournal,
@@ -17,7 +17,8 @@ import type { Random } from '../../support/random.ts'
 
 /** Small, so that the ring wraps around every few writes. */
 const fileBytes = 8 * blockBytes
-const empty = emptyJournal(fileBytes)
+const diskId = asDiskId('1'.repeat(32))
+const empty = emptyJournal(fileBytes, diskId)
 
 interface PendingBatch {
   readonly write: JournalWrite
@@ -28,7 +29,7 @@ interface PendingBatch {
 export class SimJournal {
   readonly #random: Random
   readonly #file = Buffer.from(empty)
-  #ring = new JournalRing(fileBytes)
+  #ring = new JournalRing(fileBytes, diskId)
   /** How many batches LevelDB has, and the durable ones after them. */
   #stored = 0
   #journaled: (readonly Buffer[])[] = []
@@ -46,7 +47,7 @@ export class SimJournal {
     this.#replay()
     if (this.#random.chance(0.3)) this.#replay()
     empty.copy(this.#file)
-    this.#ring = new JournalRing(fileBytes)
+    this.#ring = new JournalRing(fileBytes, diskId)
   }
 
   /** Call this when a write to the log begins. */
@@ -98,7 +99,7 @@ export class SimJournal {
   #replay(): void {
     let found: Buffer[][]
     try {
-      found = readRecords('the journal of the memory disk', this.#file, this.#stored)
+      found = readRecords('the journal of the memory disk', this.#file, diskId, this.#stored)
     } catch (error) {
       assert(!(error instanceof DamagedError) || this.#rottenSectors.size > 0, () => `S3: ${String(error)}`)
       throw error
