@@ -34,7 +34,7 @@ export function rejectionFailure(
     case 'old_run':
       return {
         code: 'old_run',
-        message: `${by} knows another process with this disk (${diskId}) than this node's, of epoch ${epoch}: ${detail}`,
+        message: `${by} rejected this process (disk ${diskId}, epoch ${epoch}): ${detail}`,
         advice:
           'Another process uses a copy of this data directory, or this directory or machine is an old copy. Run the ' +
           `node only with the newest copy or, if that is lost, ${adviceToReplaceDisk}`,
