@@ -21,7 +21,10 @@ export function rethrowAsFileFailure(error: unknown): never {
   const fail = (message: string): Failure => new Failure('bad_file', printable(message), { cause: error })
   // The advice in the message is for a cluster that still has a quorum.
   if ('finding' in error) throw fail(`${String(error.finding)}. Use another surviving node, or restore a backup`)
-  const isAboutFiles = /^(backup_damaged|data_directory|locked|newer_format|older_format|LEVEL_\w+)$/.test(code)
+  // A database that fails to open names the reason, such as a full disk, only in its cause.
+  if (code.startsWith('LEVEL_'))
+    throw fail(error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message)
+  const isAboutFiles = /^(backup_damaged|data_directory|locked|newer_format|older_format)$/.test(code)
   // The CLI is bundled apart from the server's modules, so `instanceof` would not recognize their errors.
   throw isAboutFiles || 'syscall' in error || error.name === 'AccessFileError' ? fail(error.message) : error
 }
