@@ -52,6 +52,7 @@ with report(): asyncio.run(main())`
     t.equal((await operator.inspect(names[0])).holders.length, 1)
     program.resume()
     t.same(await program.rest(), [`LockLost lock_lost ${cause}`])
+    t.match(program.log(), `lock '${names[1]}' is lost`)
     for (const lock of names) t.match(await operator.inspect(lock), free)
   })
 
@@ -66,6 +67,7 @@ for names in "ab", [], ["a", "a"], map(str, range(65)):
   await operator.send('break', 'stale/b', { token: Number(await program.line()) })
   program.resume()
   t.same(await program.rest(), ['LockLost lock_lost broken', 'TypeError', 'ValueError', 'ValueError', 'ValueError'])
+  t.match(program.log(), "lock 'stale/b' is lost: it had already ended")
   t.match(await operator.inspect('stale/a'), free)
 })
 

@@ -225,7 +225,8 @@ class Request:
     def lose(self, loss: LockLost) -> None:
         with self._changed:
             if self._loss is None:
-                self._loss = LockLost(f"lock {self.name!r} is lost: {loss.detail}", {"lock": self.name} | loss.details)
+                details = {"lock": self.name} | loss.details
+                self._loss = LockLost(f"lock {details['lock']!r} is lost: {loss.detail}", details)
                 self._notify()
 
     def wait_for(self, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
@@ -420,7 +421,7 @@ class Request:
 
     def _check_release(self, body: Json) -> None:
         for stale in body.get("stale", ()):
-            raise LockLost(f"lock {stale['lock']!r} had already ended", stale)
+            raise LockLost("it had already ended", stale)
 
     def _outlast_leftover(self, until: float) -> bool:
         """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
@@ -513,6 +514,8 @@ class MultiRequest(Request):
         def renew(one: Json) -> None:
             try:
                 results.put(self._call(self._token_call("renew", one), until))
+            except LockLost as loss:
+                results.put(LockLost(loss.detail, {"lock": one["lock"]} | loss.details))
             except BaseException as error:
                 results.put(error)
 
