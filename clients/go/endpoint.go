@@ -22,6 +22,7 @@ const (
 	// Urgent calls return their connections at once, so they need few. A handshake costs
 	// a node as much as many renewals, and thousands of those can be due after a failover.
 	urgentDialsMax = 4
+	distantLatency = 50 * time.Millisecond
 )
 
 // An endpoint pools the connections to one origin.
@@ -98,6 +99,10 @@ func (e *endpoint) get(ctx context.Context, claim claim) (*conn, error) {
 	lane := e.ordinary
 	if claim.isUrgent {
 		lane = e.urgent
+		// Each connection to a distant node carries few calls, so those need more of them.
+		if time.Duration(e.latency.Load()) > distantLatency {
+			lane.slowDial /= 8
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, claim.patience)
 	defer cancel()

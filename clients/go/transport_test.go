@@ -211,17 +211,21 @@ func TestManyLocksSurviveTheLossOfAllConnections(t *testing.T) {
 	tests := map[string]struct {
 		cpus               int
 		handshake, request time.Duration
+		isDistant          bool // The first connections are slow too.
 		lacksKeepAlive     bool
 	}{
-		"handshakes compete with renewals": {1, 35 * time.Millisecond, 5 * time.Millisecond, false},
-		"distant node":                     {1000, 800 * time.Millisecond, 400 * time.Millisecond, false},
-		"gateway without keep-alive":       {1000, 200 * time.Millisecond, 100 * time.Millisecond, true},
+		"handshakes compete with renewals": {1, 35 * time.Millisecond, 5 * time.Millisecond, false, false},
+		"distant node":                     {1000, 1200 * time.Millisecond, 900 * time.Millisecond, true, false},
+		"gateway without keep-alive":       {1000, 200 * time.Millisecond, 100 * time.Millisecond, false, true},
 	}
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, f *fakeCluster) {
 				c, locks := f.client(Config{}, "a"), make([]*Lock, 400)
 				f.grantAll(10*time.Second, func() {})
+				if test.isDistant {
+					f.failToConnect("dial", func(context.Context) error { time.Sleep(2 * distantLatency); return nil })
+				}
 				for i := range locks {
 					locks[i] = acquire(t, c, TTL(10*time.Second))
 				}
