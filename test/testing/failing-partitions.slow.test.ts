@@ -26,6 +26,24 @@ t.test(
   },
 )
 
+for (const [ranMs, running] of [
+  [2000, 0],
+  [9000, 1],
+] as const)
+  t.test(`a move ${ranMs} ms into an attempt ${running === 0 ? 'keeps' : 'ends'} a streak of timeouts`, async (t) => {
+    const { errors, join, view, failsAfter, pass } = await groupOf(t)
+    const timeoutsMs = [5000, 5000, Infinity, Infinity, 5000]
+    const work = failsAfter(() => timeoutsMs.shift() ?? Infinity)
+    const worker = join('a', ['eu'], { client, retryMs: 100, work })
+    while (timeoutsMs.length > 2) await pass(1000)
+    await pass(ranMs)
+    worker.setPartitions(['us'])
+    await pass(1000)
+    worker.setPartitions(['eu'])
+    await pass(8000)
+    t.match([errors.length, await view()], [3, { running }])
+  })
+
 testOccasionalFailures(t, 35_000, { healthyAfterMs: 30_000 })
 testSharedOutage(t, { timeoutMs: 0, outageMs: 150_000 })
 

@@ -149,7 +149,9 @@ export class Workload implements Health {
       for (const timer of recovery) timer.cancel()
       const lastedMs = elapsedMs({ from, to: environment.clock.now() })
       const hasFailed = !stopper.aborted && (cause !== null || lock.remainingMs() === 0)
-      if (!hasFailed) this.#streaks.delete(name)
+      // An attempt that a move has cut short might still have timed out, so it does not end the streak.
+      const isCutShort = stopper.aborted && lastedMs < suspectMs(this.#streakOf(name), policy)
+      if (!hasFailed && !isCutShort) this.#streaks.delete(name)
       if (!hasFailed && !stopper.aborted) this.#recover(name)
       if (hasFailed) await this.backOff(name, { cause: cause ?? 'the work released its lock', lastedMs }, stopper)
       else await sleep(environment, { delayMs: policy.retryMs, signal: stopper }).catch(() => {})
@@ -161,11 +163,15 @@ export class Workload implements Health {
   #expectRecovery(name: string): readonly Timer[] {
     if (!this.#standbys.has(name)) return []
     const { environment, policy } = this.#deps
-    const streak = this.#streaks.get(name) ?? { count: 0, lastedMs: 0 }
+    const streak = this.#streakOf(name)
     return [
       environment.setTimer(suspectMs(streak, policy), () => this.#recover(name)),
       environment.setTimer(provenMs(streak, policy), () => this.#endStandby(name)),
     ]
+  }
+
+  #streakOf(name: string): Streak {
+    return this.#streaks.get(name) ?? { count: 0, lastedMs: 0 }
   }
 
   #endStandby(name: string): void {
