@@ -68,6 +68,7 @@ t.test(
     first.signal('SIGTERM')
     t.match(await first.ended, { signal: 'SIGTERM', err: /attempt 1: exit code 7\n/ })
     t.match(await second.ended, { code: 0, out: `${run} 2\n`, err: /attempt 2: done\n$/ })
+    t.match((await holdfast(t, ['runs', 'report', '--failures'], here)).out, /not counted.* stopped by SIGTERM\n/)
   },
 )
 
@@ -84,6 +85,18 @@ t.test('SIGHUP stops a worker, but with --forward-reload it reloads a server beh
   await forwarding.waitForOutput('server reloaded')
   forwarding.signal('SIGTERM')
   t.match(await forwarding.ended, { signal: 'SIGTERM' })
+})
+
+t.test('a shutdown that uses the only attempt names the run and the signal', async (t) => {
+  const options = ['--catch-up', '48h', '--max-attempts', '1']
+  const only = start(
+    t,
+    ['schedule', 'mail', '@daily', ...options, '--', 'sh', '-c', 'echo begun; exec sleep 600'],
+    here,
+  )
+  await only.waitForOutput('begun')
+  only.signal('SIGINT')
+  t.match(await only.ended, { signal: 'SIGINT', err: /holdfast: run \S+, attempt 1: stopped by SIGINT\n$/ })
 })
 
 t.test('bad input fails at once, with a message that names it', async (t) => {

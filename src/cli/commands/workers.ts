@@ -195,8 +195,8 @@ async function schedule(
         jitterMs: flags.jitter,
         startDeadlineMs: flags.startDeadline,
         maxAttempts: flags.maxAttempts,
-        // The client's own errors name their runs.
-        onError: (error) => runner.report(error, isHoldfastError(error) ? null : subject),
+        // The client's own errors name their runs, except for a shutdown.
+        onError: (error) => runner.report(error, isHoldfastError(error) && error.code !== 'aborted' ? null : subject),
       },
     ),
   )

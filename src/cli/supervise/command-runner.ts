@@ -1,7 +1,7 @@
 // Runs one command again and again as the work of a schedule or a partition group, possibly several times at once.
 // `schedule` and `work` use it. The client acquires and releases the locks, and each process is supervised as under `run`.
 import { once } from 'node:events'
-import { categoryOf, describeFailure, isHoldfastError } from '../../client/internal.ts'
+import { categoryOf, describeFailure } from '../../client/internal.ts'
 import type { ClientLock } from '../../client/internal.ts'
 import { Failure } from '../common/failures.ts'
 import type { Output } from '../output/output.ts'
@@ -91,10 +91,8 @@ export class CommandRunner {
 
   #whyStopped({ signal }: ClientLock): string {
     if (!signal.aborted) return 'its lock was not renewed in time, or is about to reach --max-hold'
-    const reason: unknown = signal.reason
-    if (categoryOf(reason) !== 'canceled') return describeFailure(reason)
-    if (this.#options.signals.ended.aborted) return 'holdfast is shutting down'
-    return describeFailure(isHoldfastError(reason) ? (reason.cause ?? reason) : reason)
+    const isShutdown = categoryOf(signal.reason) === 'canceled' && this.#options.signals.ended.aborted
+    return isShutdown ? 'holdfast is shutting down' : describeFailure(signal.reason)
   }
 
   #fail(error: unknown): void {

@@ -2,6 +2,7 @@
 // Afterwards every signal is forwarded to the command. The handler never exits this process, which exits when its
 // command does.
 import { constants } from 'node:os'
+import { HoldfastError } from '../../client/shared/errors.ts'
 
 export const terminationSignals: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']
 export const forwardedSignals: readonly NodeJS.Signals[] = [...terminationSignals, 'SIGUSR1', 'SIGUSR2', 'SIGWINCH']
@@ -35,7 +36,7 @@ export class SignalHandler implements Disposable {
     for (const signal of jobControlSignals) process.off(signal, this.#listener)
   }
 
-  /** Aborts at the first termination signal that arrives while no receiver is set. */
+  /** Aborts at the first termination signal that arrives while no receiver is set. An interrupted run records the reason. */
   get ended(): AbortSignal {
     return this.#ended.signal
   }
@@ -54,7 +55,7 @@ export class SignalHandler implements Disposable {
   end(signal: NodeJS.Signals | null): void {
     if (signal !== null) caught.add(signal)
     if (!this.#ended.signal.aborted) this.#first = signal
-    this.#ended.abort()
+    this.#ended.abort(new HoldfastError('aborted', signal === null ? 'holdfast is exiting' : `stopped by ${signal}`))
   }
 
   [Symbol.dispose](): void {
