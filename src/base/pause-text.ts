@@ -1,11 +1,24 @@
 // Describes a pause in the same words in the errors of a node, the client and the command line, and reads its scope.
 
-interface DescribedPause {
+/** An operator's pause, during which the cluster makes no new grant for a lock or a prefix. */
+export interface Pause {
+  /** The lock name or the prefix that is paused. */
+  readonly scope: string
+  /** The reason that the operator gave. */
   readonly reason: string | null
+  /** Who paused the scope, as the operator stated it. */
   readonly owner: string | null
+  /** The authenticated identity that paused the scope; null without access control. */
   readonly identity: string | null
+  /** When the scope was first paused, as an ISO 8601 string in UTC. */
+  readonly pausedAt: string
+  /** When the pause is expected to end, as an ISO 8601 string in UTC; null if it lasts until it is resumed. */
   readonly endsAt: string | null
+  /** The time until `endsAt`. */
+  readonly endsInMs: number | null
 }
+
+type DescribedPause = Pick<Pause, 'reason' | 'owner' | 'identity' | 'endsAt'>
 
 /**
  * Returns a phrase such as `paused by ops ("dana") until it is resumed: "release freeze"`. The operator chose the owner

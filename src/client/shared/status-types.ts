@@ -1,6 +1,9 @@
 // The public types in which the cluster reports the state of a lock: its holders, waiters, job runs and pause. Results,
 // events and the details of errors all use them. The conventions in types.ts apply here too.
 import type { EndedBy, HolderMode, Mode, RunState, WaitsFor, WithheldBy } from '../../base/enums.ts'
+import type { Pause } from '../../base/pause-text.ts'
+
+export type { Pause }
 
 /** The type of a holder's metadata, unless the caller names a more specific one. */
 export type UntypedMetadata = Readonly<Record<string, unknown>>
@@ -163,22 +166,4 @@ export interface RunFailure {
   readonly cause: string | null
   /** False for an orderly shutdown that used no attempt. */
   readonly counted: boolean
-}
-
-/** An operator's pause, during which the cluster makes no new grant for a lock or a prefix. */
-export interface Pause {
-  /** The lock name or the prefix that is paused. */
-  readonly scope: string
-  /** The reason that the operator gave. */
-  readonly reason: string | null
-  /** Who paused the scope, as the operator stated it. */
-  readonly owner: string | null
-  /** The authenticated identity that paused the scope; null without access control. */
-  readonly identity: string | null
-  /** When the scope was first paused, as an ISO 8601 string in UTC. */
-  readonly pausedAt: string
-  /** When the pause is expected to end, as an ISO 8601 string in UTC; null if it lasts until it is resumed. */
-  readonly endsAt: string | null
-  /** The time until `endsAt`. */
-  readonly endsInMs: number | null
 }

@@ -8,8 +8,9 @@
 // inherits what they may have left: the unfinished runs, and the runs that the cluster expected but never saw begin.
 //
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
+import type { Pause } from '../../base/pause-text.ts'
 import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
-import type { History, Pause, RunInfo } from './history.ts'
+import type { History, RunInfo } from './history.ts'
 import { latestTime, runBefore, runTimeFor } from './periods.ts'
 import { runNameOf } from './timetable.ts'
 import type { Timetable } from './timetable.ts'

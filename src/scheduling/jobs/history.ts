@@ -1,5 +1,6 @@
 // The part of a job's status that its schedulers decide by, in the form in which the HTTP API returns it.
 import type { RunState } from '../../base/enums.ts'
+import type { Pause } from '../../base/pause-text.ts'
 
 export interface RunInfo {
   readonly name: string
@@ -8,16 +9,6 @@ export interface RunInfo {
   readonly startedAt: string
   readonly endedAt?: string | undefined
   readonly retryInMs?: number | undefined
-}
-
-export interface Pause {
-  readonly scope: string
-  readonly reason: string | null
-  readonly owner: string | null
-  readonly identity: string | null
-  readonly pausedAt: string
-  readonly endsAt: string | null
-  readonly endsInMs: number | null
 }
 
 export interface History {
