@@ -4,7 +4,7 @@
 /** After this many consecutive failures, a partition is offered to the other workers. */
 export const failuresMax = 3
 const retryDefaultMs = 1000
-/** Longer than the usual timeouts of requests and of TCP connects, and shorter than the idle timeouts of load balancers. */
+/** Longer than the usual timeouts of requests and of TCP connects. */
 const healthyAfterDefaultMs = 180_000
 
 export interface RetryPolicy {

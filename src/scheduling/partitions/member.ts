@@ -72,7 +72,7 @@ export function stepMember(before: MemberState, facts: WorkerFacts, observation:
   const answered = updateRollCall(before.rollCall, state, { ownRound: own.round, now, probationMs: ttlMs })
   const isAdmitted = before.isAdmitted || state.holders.size === 0 || allowsMove(partitionPrefixOf(group.name))
   const limited = updateGuard(before.guard, state, { group, health, now })
-  // Plan with the answer, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
+  // Plan with the round, the list and the limit that this member is about to publish. It would otherwise drop its partitions.
   const self = { ...own, round: answered.round, digest: group.digest, maxPartitions: maxPartitionsOf(limited, facts) }
   const isPublished = self.round === own.round && self.digest === own.digest && self.maxPartitions === own.maxPartitions
   const { plan, neglecting } =

@@ -11,7 +11,7 @@ import type { Snapshot } from './group.ts'
 import type { Plan } from './plan.ts'
 
 /** How long members have to answer. A process that crashes sooner after a restart never gets a partition. */
-const answerMaxMs = 3000
+const rollCallTimeoutMs = 3000
 /** How long a partition may stay unclaimed before the other members call the roll. */
 const unclaimedMaxMs = 2000
 
@@ -57,7 +57,7 @@ export function updateRollCall(before: RollCall, state: Snapshot, { ownRound, no
   const { openRound, status } = roll
   if (openRound === null || ownRound < openRound) return roll
   const isComplete = !state.members.some((member) => isUnresponsive(member, openRound))
-  const closesAt = roll.closesAt ?? now + answerMaxMs
+  const closesAt = roll.closesAt ?? now + rollCallTimeoutMs
   if (!isComplete && now < closesAt) return { ...roll, closesAt }
   const closed = { ...roll, closedRound: openRound, openRound: null, closesAt: null }
   if (status !== 'joining') return closed
@@ -71,7 +71,7 @@ export function neglectingMembers(plan: Plan, { holders, queues }: Snapshot): re
   return [...plan].flatMap(([session, names]) => (names.some(isUnclaimed) ? session : []))
 }
 
-/** Calls the roll if another member keeps neglecting a partition. Its partitions then go to the members that answer. */
+/** Calls the roll if another member keeps neglecting a partition. Its partitions then go to the responsive members. */
 export function watchForUnclaimed(
   roll: RollCall,
   state: Snapshot,

@@ -4,7 +4,7 @@ import type { Static } from 'typebox'
 import type { Heartbeat, HeartbeatBody } from '../../../src/api/index.ts'
 import type { Timer } from '../../../src/node/host/host.ts'
 import type { SlowCluster } from '../liveness/cluster.ts'
-import { Alarm } from './link.ts'
+import { Sleeper } from './link.ts'
 import type { Link, Reply } from './link.ts'
 
 type Response = Static<typeof Heartbeat>
@@ -34,7 +34,7 @@ export class HeartbeatWorker {
   readonly ended: Promise<void>
   readonly #cluster: SlowCluster
   readonly #options: WorkerOptions
-  readonly #alarm: Alarm
+  readonly #sleeper: Sleeper
   /** The grants of all sessions whose work has not returned. */
   readonly #working = new Set<Grant>()
   readonly #failures = new Map<string, { cause: string; count: number; lastedMs: number; at: number }>()
@@ -45,7 +45,7 @@ export class HeartbeatWorker {
     this.#cluster = cluster
     this.link = link
     this.#options = options
-    this.#alarm = new Alarm(cluster)
+    this.#sleeper = new Sleeper(cluster)
     this.ended = this.#run()
   }
 
@@ -56,7 +56,7 @@ export class HeartbeatWorker {
   stop(): Promise<void> {
     if (this.#state === 'running') this.#state = 'leaving'
     for (const { stopping } of this.#working) stopping.abort('leaving')
-    this.#alarm.ring()
+    this.#sleeper.wake()
     return this.ended
   }
 
@@ -88,7 +88,7 @@ export class HeartbeatWorker {
       await this.#serve(session, grants, this.#stopAtOf(opened, validForMs))
       for (const grant of grants.values()) this.#lose(grant)
       const isDrained = (): boolean => [...grants.values()].every(({ hasReturned }) => hasReturned)
-      for (const until = this.#now + 3000; !isDrained() && this.#now < until;) await this.#alarm.sleep(100)
+      for (const until = this.#now + 3000; !isDrained() && this.#now < until;) await this.#sleeper.sleep(100)
       const close = { path: `/v1/sessions/${session}`, body: undefined, method: 'DELETE' } as const
       if (isDrained()) await this.link.call(close, this.#timeoutMs)
     }
@@ -111,7 +111,7 @@ export class HeartbeatWorker {
       stopAt = this.#stopAtOf(reply, reply.body.validForMs)
       this.#follow(reply, grants, body.stopped)
       await this.#cluster.sleep(50)
-      await this.#alarm.sleep(Math.max(0, reply.body.askInMs - 50))
+      await this.#sleeper.sleep(Math.max(0, reply.body.askInMs - 50))
     }
   }
 
@@ -147,7 +147,7 @@ export class HeartbeatWorker {
       grant.stopAt = Math.max(grant.stopAt, this.#stopAtOf(reply, validForMs))
       if (known === undefined && action === 'run' && this.#now < grant.stopAt && this.#state === 'running')
         void this.#keepWorking(grant)
-      if (grant.hasReturned) this.#alarm.ring()
+      if (grant.hasReturned) this.#sleeper.wake()
       if (reason === 'revoked' && !grant.hasReturned && !grant.stopping.signal.aborted)
         this.reports.push(`${partition} revoked`)
       if (action === 'stop') grant.stopping.abort(reason)
@@ -171,9 +171,9 @@ export class HeartbeatWorker {
     const { work, retryMs = 1000 } = this.#options
     const { partition, token, stopping } = grant
     const { signal } = stopping
-    const pause = new Alarm(this.#cluster)
+    const pause = new Sleeper(this.#cluster)
     setMaxListeners(0, signal)
-    signal.addEventListener('abort', () => pause.ring())
+    signal.addEventListener('abort', () => pause.wake())
     grant.hasReturned = false
     this.#working.add(grant)
     for (let hasStopped = false; !hasStopped; hasStopped = signal.aborted) {
@@ -191,7 +191,7 @@ export class HeartbeatWorker {
     grant.hasReturned = true
     grant.expiry?.cancel()
     this.#working.delete(grant)
-    this.#alarm.ring()
+    this.#sleeper.wake()
   }
 
   #noteFailure(partition: string, cause: string, lastedMs: number): number {
@@ -199,7 +199,7 @@ export class HeartbeatWorker {
     const count = 1 + (lastedMs > healthyAfterMs ? 0 : (this.#failures.get(partition)?.count ?? 0))
     this.#failures.set(partition, { cause, count, lastedMs, at: this.#now })
     this.reports.push(`${partition} failed: ${cause}`)
-    this.#alarm.ring()
+    this.#sleeper.wake()
     return count
   }
 }

@@ -53,15 +53,15 @@ export class Link {
   /** Makes another attempt at the next node every `overdueMs`, beside the earlier ones. Returns null at the time `until`. */
   async hedge<Body>(call: SentCall, overdueMs: number, until: number): Promise<Reply<Body> | null> {
     const { time } = this.#cluster
-    const alarm = new Alarm(this.#cluster)
+    const sleeper = new Sleeper(this.#cluster)
     const replies: Reply<Body>[] = []
     while (replies.length === 0 && time.now() < until) {
       const position = this.#position
       void this.call<Body>(call, until - time.now()).then((reply) => {
         if (reply !== null) replies.push(reply)
-        alarm.ring()
+        sleeper.wake()
       })
-      await alarm.sleep(Math.min(overdueMs, until - time.now()))
+      await sleeper.sleep(Math.min(overdueMs, until - time.now()))
       if (replies.length === 0) this.#position = position + 1
     }
     return replies[0] ?? null
@@ -76,28 +76,28 @@ export class Link {
 }
 
 /** Lets a loop sleep until something happens. */
-export class Alarm {
+export class Sleeper {
   readonly #cluster: SlowCluster
-  #isRung = false
-  #wake = (): void => {}
+  #isWoken = false
+  #endSleep = (): void => {}
 
   constructor(cluster: SlowCluster) {
     this.#cluster = cluster
   }
 
-  ring(): void {
-    this.#isRung = true
-    this.#wake()
+  wake(): void {
+    this.#isWoken = true
+    this.#endSleep()
   }
 
-  /** Returns at once if the alarm has rung since the last sleep. */
+  /** Returns at once if `wake` was called since the last sleep. */
   async sleep(ms: number): Promise<void> {
     const { time } = this.#cluster
-    if (!this.#isRung)
+    if (!this.#isWoken)
       await new Promise<void>((resolve) => {
-        const timer = time.setTimer(ms, () => this.#wake())
-        this.#wake = () => (timer.cancel(), time.noteActivity(), resolve())
+        const timer = time.setTimer(ms, () => this.#endSleep())
+        this.#endSleep = () => (timer.cancel(), time.noteActivity(), resolve())
       })
-    this.#isRung = false
+    this.#isWoken = false
   }
 }

@@ -5,7 +5,7 @@ import type { NextRun, NextRunBody } from '../../../src/api/index.ts'
 import { isHoldfastError } from '../../../src/client/index.ts'
 import type { LockClient, RunWork } from '../../../src/client/index.ts'
 import type { SlowCluster } from '../liveness/cluster.ts'
-import { Alarm } from './link.ts'
+import { Sleeper } from './link.ts'
 import type { Link } from './link.ts'
 
 type Response = Static<typeof NextRun>
@@ -24,7 +24,7 @@ export class PollingScheduler {
   readonly missed: Response['missed'] = []
   readonly #cluster: SlowCluster
   readonly #options: SchedulerOptions
-  readonly #alarm: Alarm
+  readonly #sleeper: Sleeper
   readonly #ended: Promise<void>
   #cursor: string | undefined
   #attempt: { readonly run: string; readonly waiting: AbortController; hasStarted: boolean } | null = null
@@ -35,13 +35,13 @@ export class PollingScheduler {
     this.link = link
     this.client = cluster.client({ ttlMs: 3000 })
     this.#options = options
-    this.#alarm = new Alarm(cluster)
+    this.#sleeper = new Sleeper(cluster)
     this.#ended = this.#run()
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true
-    this.#alarm.ring()
+    this.#sleeper.wake()
     await Promise.all([this.#ended, this.client.close()])
     if (this.#cursor !== undefined) await this.#ask(true)
   }
@@ -59,7 +59,7 @@ export class PollingScheduler {
       const { run, waitMs, askInMs } = reply.body
       if (this.#attempt?.hasStarted === false && this.#attempt.run !== run) this.#attempt.waiting.abort()
       if (this.#attempt === null && run !== null) void this.#execute(run, reply.sentAt + waitMs)
-      await this.#alarm.sleep(askInMs)
+      await this.#sleeper.sleep(askInMs)
     }
   }
 
@@ -80,7 +80,7 @@ export class PollingScheduler {
     const attempt = { run, waiting: new AbortController(), hasStarted: false }
     const end = (): void => {
       if (this.#attempt === attempt) this.#attempt = null
-      this.#alarm.ring()
+      this.#sleeper.wake()
     }
     this.#attempt = attempt
     const waitMs = Math.max(0, Math.floor(until - time.now()))
@@ -90,7 +90,7 @@ export class PollingScheduler {
       attempt.hasStarted = true
       timer.cancel()
       held.signal.addEventListener('abort', end)
-      this.#alarm.ring()
+      this.#sleeper.wake()
       return work(held)
     }
     try {
