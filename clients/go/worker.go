@@ -113,7 +113,8 @@ func (w *worker) warn(warnings []string) {
 // isFatal reports whether a failed call ends the worker. Nodes that were rolled back
 // under a running worker will probably be upgraded again.
 func (w *worker) isFatal(err error) bool {
-	return asAPIError(err).Code == "invalid_request" || errors.Is(err, errOutdated) && !w.hasSucceeded ||
+	code := asAPIError(err).Code
+	return code == "invalid_request" || (code == "too_large" || errors.Is(err, errOutdated)) && !w.hasSucceeded ||
 		errors.Is(err, ErrDenied) && !w.retryDenied
 }
 

@@ -185,6 +185,12 @@ func TestWorkerEndsOnlyAfterAnErrorThatNoRetryFixes(t *testing.T) {
 		c, isCall := w.client(Config{}, "a"), func(r fakeRequest) bool { return r.action == action }
 		w.respondWith(http.StatusForbidden, "forbidden", isCall)
 		wantErr(t, <-start(c, RetryDenied(false)), ErrDenied)
+		w.respondWith(http.StatusRequestEntityTooLarge, "too_large", isCall)
+		tooLarge := start(c)
+		advance(time.Minute)
+		w.wantErrs()
+		wantEqual(t, "code", asAPIError(<-tooLarge).Code, "too_large")
+		w.respondWith(http.StatusForbidden, "forbidden", isCall)
 
 		ended := start(c)
 		advance(time.Minute)

@@ -48,6 +48,7 @@ void t.test('bad input raises from the call, and names its cause', async (t) => 
     ['partitions("bad", [], print)', /^ValueError .*1 to 1000 partitions, not 0/],
     ['partitions("bad", 1001, print)', /^ValueError .*not 1001/],
     ['partitions("bad", ["eu", "eu"], print)', /^HoldfastError .*eu/],
+    ['partitions("bad", [str(n).zfill(400) for n in range(1000)], print)', /^HoldfastError too_large/],
     ['partitions("bad", 2, print, max_partitions=0)', /^HoldfastError .*maxPartitions/],
     ['partitions("bad", 2, print, min_hold=1)', /^TypeError unexpected option 'min_hold'/],
     ['partitions("bad", 2, lambda lock: (yield))', /^TypeError .*generator/],

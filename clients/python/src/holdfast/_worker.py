@@ -181,7 +181,7 @@ class Worker(Request):
 
     def _survive(self, error: HoldfastError, *, is_repeated: bool = False) -> None:
         """Reports a failed call, or raises its error if no retry can succeed."""
-        if error.code == "invalid_request" or (error.code == "not_found" and not self._has_responded):
+        if error.code == "invalid_request" or (error.code in ("not_found", "too_large") and not self._has_responded):
             raise error
         if not is_repeated and not isinstance(error, ClientClosed):
             self._report_error(error)
