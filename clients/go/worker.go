@@ -14,7 +14,7 @@ import (
 )
 
 // errOutdated is the response of a node that has neither schedules nor heartbeats.
-var errOutdated = &compoundError{"holdfast: schedules and partitions need Holdfast 0.7.0 or later on the nodes", []error{errors.ErrUnsupported}}
+var errOutdated = &compoundError{"holdfast: schedules and partitions need Holdfast 0.7.0 or later on all nodes", []error{errors.ErrUnsupported}}
 
 // explainNotFound returns the error for a worker's call that a node does not know.
 func explainNotFound(path string) error {

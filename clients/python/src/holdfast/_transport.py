@@ -259,7 +259,7 @@ class _Exchange:
 
     def skip_outdated(self, response: Response) -> None:
         """Records a node that does not know the call. Raises once no endpoint is left that might."""
-        detail = f"{self._call.path} needs Holdfast {self._call.since} or later on the nodes"
+        detail = f"{self._call.path} needs Holdfast {self._call.since} or later on all nodes"
         if "%2F" in self._call.path:
             detail += f", or {_ENCODED_SLASH.format('decoded')}"
         self.causes[response.endpoint] = detail
