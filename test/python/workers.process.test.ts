@@ -177,7 +177,8 @@ async def attempts(schedule):
     errors = []
     schedule(errors.append)
     while len(errors) < 3: await asyncio.sleep(0.01)
-    print(*(type(error).__name__ for error in errors), errors[0])
+    # The node's report that the run was given up can overtake the error of its last attempt.
+    print(*sorted(type(error).__name__ for error in errors), errors[0])
 async def canceled(lock):
     (subtask := asyncio.create_task(asyncio.sleep(600))).cancel()
     await subtask
@@ -190,10 +191,10 @@ with holdfast.Client(**settings) as third:
     await attempts(lambda report: third.schedule("closed", "@yearly", lambda lock: other.inspect("x"), on_error=report, **options))`,
   )
   t.match(await program.rest(), [
-    /^RuntimeError RuntimeError RunMissed the work ended with SystemExit\(0\).*standalone_mode=False/,
-    /^RuntimeError RuntimeError RunMissed the work ended with CancelledError/,
-    /^RuntimeError RuntimeError RunMissed the work ended with ClientClosed/,
-    /^RuntimeError RuntimeError RunMissed the work ended with ClientClosed/,
+    /^RunMissed RuntimeError RuntimeError the work ended with SystemExit\(0\).*standalone_mode=False/,
+    /^RunMissed RuntimeError RuntimeError the work ended with CancelledError/,
+    /^RunMissed RuntimeError RuntimeError the work ended with ClientClosed/,
+    /^RunMissed RuntimeError RuntimeError the work ended with ClientClosed/,
   ])
 })
 
