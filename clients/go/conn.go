@@ -2,7 +2,6 @@ package holdfast
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -28,9 +27,6 @@ type dialer struct {
 
 	ips   atomic.Pointer[[]string] // from the last successful lookup
 	first atomic.Uint32            // selects the IP address to try first
-	// latency is the shortest time that a TCP handshake has taken, or 0. The kernel
-	// completes that handshake, so it shows a node's distance and not its load.
-	latency atomic.Int64
 }
 
 // connect tries each IP address until one accepts a connection.
@@ -53,12 +49,9 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 			timeout = attemptTimeout
 		}
 		dialing, cancel := context.WithTimeout(ctx, timeout)
-		began := time.Now()
 		c.socket, err = d.network.dial(dialing, "tcp", net.JoinHostPort(ips[c.ipIndex], port))
 		cancel()
 		if err == nil {
-			took := max(int64(time.Since(began)), 1)
-			d.latency.Store(min(cmp.Or(d.latency.Load(), took), took))
 			break
 		}
 	}

@@ -19,10 +19,6 @@ const (
 	// dialsMax limits the concurrent handshakes of a lane. A burst of calls then
 	// shares the connections that exist, instead of swamping the node with new ones.
 	dialsMax = 64
-	// Urgent calls return their connections at once, so they need few. A handshake costs
-	// a node as much as many renewals, and thousands of those can be due after a failover.
-	urgentDialsMax = 4
-	distantLatency = 50 * time.Millisecond
 )
 
 // An endpoint pools the connections to one origin.
@@ -49,26 +45,16 @@ type endpoint struct {
 
 // A lane has the calls of one priority that wait for a connection.
 type lane struct {
-	freed chan *conn    // hands a connection to a waiting call, or nil to let it replace one
+	freed chan *conn    // hands a connection to a waiting call
 	dials chan struct{} // has an element for each dial in progress
-	// A dial stops counting after this time, because it may hang, or the node may be far away.
-	slowDial time.Duration
-}
-
-// occupy runs a dial that has an element in l.dials, and removes that element.
-func (l lane) occupy(dial func()) {
-	leave := sync.OnceFunc(func() { <-l.dials })
-	defer time.AfterFunc(l.slowDial, leave).Stop()
-	defer leave()
-	dial()
 }
 
 func newEndpoint(origin string, network network, tlsConfig func() *tls.Config, holdsLocks func() bool) *endpoint {
 	e := &endpoint{
 		dialer:     dialer{origin: origin, network: network, tlsConfig: tlsConfig},
 		holdsLocks: holdsLocks,
-		ordinary:   lane{make(chan *conn), make(chan struct{}, dialsMax), patienceMax / 2},
-		urgent:     lane{make(chan *conn), make(chan struct{}, urgentDialsMax), patienceMin},
+		ordinary:   lane{make(chan *conn), make(chan struct{}, dialsMax)},
+		urgent:     lane{make(chan *conn), make(chan struct{}, dialsMax)},
 	}
 	e.open, e.markClosed = context.WithCancel(context.Background())
 	e.first.Store(rand.Uint32N(1 << 16))
@@ -99,10 +85,6 @@ func (e *endpoint) get(ctx context.Context, claim claim) (*conn, error) {
 	lane := e.ordinary
 	if claim.isUrgent {
 		lane = e.urgent
-		// Each connection to a distant node carries few calls, so those need more of them.
-		if time.Duration(e.latency.Load()) > distantLatency {
-			lane.slowDial /= 8
-		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, claim.patience)
 	defer cancel()
@@ -110,14 +92,11 @@ func (e *endpoint) get(ctx context.Context, claim claim) (*conn, error) {
 	for dials := lane.dials; ; dials = nil {
 		select {
 		case dials <- struct{}{}:
-			go lane.occupy(func() { e.dial(dialed, ctx.Done()) })
+			go e.dial(lane, dialed, ctx.Done())
 		case result := <-dialed:
 			return result.conn, result.err
 		case c := <-lane.freed:
-			if c != nil {
-				return c, nil
-			}
-			go e.dial(dialed, ctx.Done())
+			return c, nil
 		case <-ctx.Done():
 			e.first.CompareAndSwap(first, first+1)
 			return nil, errSilent
@@ -127,7 +106,12 @@ func (e *endpoint) get(ctx context.Context, claim claim) (*conn, error) {
 
 // dial opens a connection for a call. If the call abandons it, the dial continues
 // for the next one, so that a slow handshake is not repeated forever.
-func (e *endpoint) dial(result chan<- dialResult, abandoned <-chan struct{}) {
+func (e *endpoint) dial(lane lane, result chan<- dialResult, abandoned <-chan struct{}) {
+	// Dials that hang must not keep others from trying another address.
+	leaveLane := sync.OnceFunc(func() { <-lane.dials })
+	defer time.AfterFunc(patienceMax/2, leaveLane).Stop()
+	defer leaveLane()
+
 	c, err := e.connect(e.open)
 	if err == nil {
 		e.mu.Lock()
@@ -173,13 +157,6 @@ func (e *endpoint) put(c *conn, hasWorked bool) {
 	defer e.mu.Unlock()
 	if !c.isReusable || e.open.Err() != nil {
 		c.close()
-		// Behind a gateway without keep-alive, the limit on dials would otherwise limit the renewals.
-		if hasWorked {
-			select {
-			case e.urgent.freed <- nil:
-			default:
-			}
-		}
 		return
 	}
 	c.isPooled = true

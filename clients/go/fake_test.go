@@ -33,7 +33,6 @@ type fakeState struct {
 	id, members, leader string
 	isOldRelease        bool // ignores the cluster of a request, and sends no renewInMs
 	sendsHints          bool // precedes each response with an informational one
-	lacksKeepAlive      bool // closes the connection after each response
 	tls                 *tls.Config
 	suspended           time.Duration
 	// fault may respond instead of a node. Without a response, the node hangs.
@@ -167,9 +166,6 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	s := f.state()
 	if s.sendsHints {
 		w.WriteHeader(http.StatusEarlyHints)
-	}
-	if s.lacksKeepAlive {
-		w.Header().Set("Connection", "close")
 	}
 	w.Header().Set("Holdfast-Cluster", s.id)
 	w.Header().Set("Holdfast-Members", s.members)

@@ -14,7 +14,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -105,12 +104,6 @@ func (f *fakeCluster) openConnections() (count int) {
 	return count
 }
 
-func (f *fakeCluster) closeConnections() {
-	for _, conn := range f.state().conns {
-		conn.Close()
-	}
-}
-
 func refuse(context.Context) error { return errors.New("refused") }
 
 func hang(ctx context.Context) error {
@@ -193,71 +186,6 @@ func TestBurstSharesItsConnections(t *testing.T) {
 		time.Sleep(time.Second)
 		wantEqual(t, "calls", len(f.received("acquire")), 3*dialsMax)
 		wantEqual(t, "fewer connections than calls", len(f.state().conns) < 3*dialsMax, true)
-	})
-}
-
-// grantAll makes the nodes grant and renew any lock, after a call of serve.
-func (f *fakeCluster) grantAll(ttl time.Duration, serve func()) {
-	f.change(func(s *fakeState) {
-		s.fault = func(r fakeRequest) (int, object, bool) {
-			serve()
-			return http.StatusOK, object{"requestId": r.RequestID, "token": 1, "validForMs": toMillis(ttl)}, true
-		}
-	})
-}
-
-func TestManyLocksSurviveTheLossOfAllConnections(t *testing.T) {
-	// A fifth of 2,000 locks, with longer delays.
-	tests := map[string]struct {
-		cpus               int
-		handshake, request time.Duration
-		isDistant          bool // The first connections are slow too.
-		lacksKeepAlive     bool
-	}{
-		"handshakes compete with renewals": {1, 35 * time.Millisecond, 5 * time.Millisecond, false, false},
-		"distant node":                     {1000, 1200 * time.Millisecond, 900 * time.Millisecond, true, false},
-		"gateway without keep-alive":       {1000, 200 * time.Millisecond, 100 * time.Millisecond, false, true},
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
-			simulate(t, func(t *testing.T, f *fakeCluster) {
-				c, locks := f.client(Config{}, "a"), make([]*Lock, 400)
-				f.grantAll(10*time.Second, func() {})
-				if test.isDistant {
-					f.failToConnect("dial", func(context.Context) error { time.Sleep(2 * distantLatency); return nil })
-				}
-				for i := range locks {
-					locks[i] = acquire(t, c, TTL(10*time.Second))
-				}
-				cpus := make(chan struct{}, test.cpus)
-				spend := func(d time.Duration) { cpus <- struct{}{}; time.Sleep(d); <-cpus }
-				f.grantAll(10*time.Second, func() { spend(test.request) })
-				f.failToConnect("dial", func(context.Context) error { spend(test.handshake); return nil })
-				f.change(func(s *fakeState) { s.lacksKeepAlive = test.lacksKeepAlive })
-				f.closeConnections()
-				time.Sleep(11 * time.Second)
-				f.grantAll(10*time.Second, func() {})
-				locks = slices.DeleteFunc(locks, func(l *Lock) bool { return l.Release() == nil })
-				wantEqual(t, "lost locks", len(locks), 0)
-			})
-		})
-	}
-}
-
-func TestShortLeasesSurviveHungDials(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		f.grantAll(time.Second, func() {})
-		c, locks := f.client(Config{}, "a"), make([]*Lock, 10)
-		for i := range locks {
-			locks[i] = acquire(t, c, TTL(time.Second))
-		}
-		f.failToConnect("dial", hang)
-		time.AfterFunc(400*time.Millisecond, func() { f.failToConnect("", nil) }) // The first renewals have dialed by then.
-		f.closeConnections()
-		time.Sleep(5 * time.Second)
-		for _, lock := range locks {
-			wantErr(t, lock.Release(), nil)
-		}
 	})
 }
 
