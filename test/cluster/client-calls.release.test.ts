@@ -61,7 +61,12 @@ t.test('grants whose responses are lost are released', async (t) => {
   const observer = clientOf(t, urls)
   const proxy = await startLossyProxy(t, n1.place.httpPort)
   const client = clientOf(t, [proxy.url], { timeoutMs: 8000 })
-  proxy.fate = (direction) => (direction === 'answer' ? 'lose' : 'pass')
+  // The first request is the upgrade, without whose response the client would send no call.
+  let requests = 0
+  proxy.fate = (direction) => {
+    if (direction === 'request') requests++
+    return direction === 'answer' && requests > 1 ? 'lose' : 'pass'
+  }
   const calls = [
     client.acquire({ lock: 'free', waitMs: 0 }),
     client.openSession({ ttlMs: 3_600_000 }),
