@@ -13,7 +13,9 @@ import { acquire, LineClient } from './mux/line-client.ts'
 /** Each reading of the clock uses up a slice, so an iteration starts one call. */
 async function startBusyNode(t: Test) {
   const member = await startOneMember()
-  t.teardown(() => member[Symbol.asyncDispose]())
+  let stopped: PromiseLike<void> | undefined
+  const stop = async (): Promise<void> => (stopped ??= member[Symbol.asyncDispose]())
+  t.teardown(stop)
   const loop = { time: 0, readings: 0, renew: (): void => {} }
   const now = (): number => (loop.readings++, (loop.time += 10))
   const app = await serve(member.node, undefined, undefined, {
@@ -33,7 +35,7 @@ async function startBusyNode(t: Test) {
     await new Promise(setImmediate)
   }
   const holders = (): string[] => [...(member.node.replica?.table.locks.keys() ?? [])]
-  return { app, loop, send, arrive, iterate, holders }
+  return { app, stop, loop, send, arrive, iterate, holders }
 }
 
 const post = (path: string, body = '{}'): string =>
@@ -108,3 +110,22 @@ t.test(
     t.match((await metrics.sent).text, /^holdfast_overload_wait_seconds_count\{queue="cpu"\} 4$/m)
   },
 )
+
+t.test('a stopping node tells the calls that still wait for a time slice that nothing was done', async (t) => {
+  const { app, stop, loop, send, arrive } = await startBusyNode(t)
+  const client = await LineClient.to(t, app)
+  const request = await arrive(() => send(post('/v1/locks/x/acquire')))
+  await arrive(() => client.send(acquire(1, 'y'), acquire(2, 'z')))
+  await stop()
+  const closed = app.close()
+  // No timer runs between ticks, so a stall cannot use up the time that a closing connection has.
+  const tick = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve))
+  while (app.server.listening) await tick()
+  for (let calls = 0; calls < 3; calls++) {
+    loop.renew()
+    await tick()
+  }
+  const rejection = { status: 503, body: { code: 'no_leader' } }
+  t.match(await Promise.all([request.sent, client.answer(1), client.answer(2)]), [rejection, rejection, rejection])
+  await Promise.all([client.isClosed, closed])
+})

@@ -44,6 +44,7 @@ const idleMs = 60_000
 const lineTimeoutMs = 60_000
 /** The time for sending the last responses, and for the client to close its end. */
 const lingerMs = 1000
+const stopPollMs = 10
 
 /** The client does not follow the protocol. It is told why, and the connection ends. */
 class ProtocolError extends Error {}
@@ -157,13 +158,32 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     return internalError(this.#service, error, { method: 'GET', path: muxPath })
   }
 
+  /**
+   * Ends the connection at shutdown. The calls that have been read first get their turn, in which the stopped node rejects
+   * them, so that the client knows that nothing was done.
+   */
+  stop(): void {
+    const socket = this.#socket
+    const endIfIdle = (): void => {
+      if (this.#unread.length === 0 && socket.readableLength === 0) this.#end()
+    }
+    const poll = setInterval(endIfIdle, stopPollMs)
+    socket.once('close', () => clearInterval(poll))
+    this.#destroySoon()
+    endIfIdle()
+  }
+
   /** Ends the connection after the pending responses. Calls without a response are abandoned. */
-  end(): void {
+  #end(): void {
+    if (this.#isEnding) return
     this.#isEnding = true
     this.#write()
+    this.#socket.end()
+  }
+
+  /** The client may never close its end, because its process is paused or its machine is gone. */
+  #destroySoon(): void {
     const socket = this.#socket
-    socket.end()
-    // Its process may be paused, or its machine gone.
     const tooLong = setTimeout(() => socket.destroy(), lingerMs)
     socket.once('close', () => clearTimeout(tooLong))
   }
@@ -320,7 +340,8 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   #closeWithError(why: string): void {
     this.#service.log.warn({ why }, 'closed a multiplexed connection because the client violated the protocol')
     this.#out += `${JSON.stringify({ closed: why })}\n`
-    this.end()
+    this.#end()
+    this.#destroySoon()
   }
 
   #onClose(): void {

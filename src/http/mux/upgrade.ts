@@ -70,11 +70,10 @@ export function acceptUpgrades(
     socket.write(`HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: ${muxProtocol}\r\n\r\n`)
     connection.begin(first)
   }
-  // Closing the server waits for all connections. By now the node has responded to every call that it has started. The
-  // client retries those that still waited for a time slice.
+  // Closing the server waits for all connections. By now the node has responded to every call that it has started.
   app.addHook('preClose', (done) => {
     isClosing = true
-    for (const connection of opened) connection.end()
+    for (const connection of opened) connection.stop()
     done()
   })
 }
