@@ -1,45 +1,14 @@
 // Tests the CLI against a mock of a later server version, which sends unknown enum values. Scripts rely on the exit
 // codes.
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
+import { problem, startMockNode } from '../support/processes/mock-node.ts'
+import type { MockResponses } from '../support/processes/mock-node.ts'
 
-interface MockResponse {
-  readonly status: number
-  readonly body: object
-}
-
-function problem(status: number, code: string, more: object = {}): MockResponse {
-  return { status, body: { type: `urn:holdfast:error:${code}`, title: code, status, code, detail: 'it says', ...more } }
-}
-
-/**
- * Starts the mock and returns the environment that points the CLI at it. Responses are keyed by the last path segment.
- */
-async function cluster(
-  t: Test,
-  responses: Readonly<Record<string, MockResponse | ((request: object) => MockResponse)>>,
-) {
-  const server = createServer((request, response) => {
-    let text = ''
-    request.on('data', (piece: Buffer) => (text += piece.toString()))
-    request.on('end', () => {
-      const [, verb = ''] = /\/([^/]+)$/.exec(request.url ?? '') ?? []
-      const found = responses[verb] ?? problem(404, 'not_found')
-      const { status, body } = typeof found === 'function' ? found(JSON.parse(text === '' ? '{}' : text)) : found
-      response.writeHead(status, { 'content-type': status < 400 ? 'application/json' : 'application/problem+json' })
-      response.end(JSON.stringify(body))
-    })
-  })
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  t.teardown(() => {
-    server.close()
-    server.closeAllConnections()
-  })
-  const { port } = server.address() as AddressInfo
-  return environmentFor(`http://127.0.0.1:${port}`)
+/** Starts the mock and returns the environment that points the CLI at it. */
+async function cluster(t: Test, responses: MockResponses) {
+  return environmentFor(await startMockNode(t, responses))
 }
 
 const broken = problem(412, 'token_stale', { token: 5, endedBy: 'broken' })

@@ -7,7 +7,7 @@ import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
-import { requireLeader, requireOneCluster } from '../common/nodes.ts'
+import { endpointsWithLeader, requireLeader, requireOneCluster } from '../common/nodes.ts'
 import { printable } from '../output/table.ts'
 
 export function addTransferLeader(program: Command): void {
@@ -68,8 +68,9 @@ export async function sendAdminRequest<Result>(
   body: object,
   check: (response: unknown) => response is Result,
 ): Promise<Result> {
-  await requireLeader(cluster)
-  return cluster.post(path, body, { check, otherwise: 'outcome_unknown' }).catch((cause: unknown) => {
+  const nodes = await requireLeader(cluster)
+  await using separate = cluster.openSeparately(endpointsWithLeader(cluster.flags.endpoints, nodes))
+  return await separate.post(path, body, { check, otherwise: 'outcome_unknown' }).catch((cause: unknown) => {
     if (!isHoldfastError(cause) || (cause.code !== 'not_found' && cause.code !== 'outcome_unknown')) throw cause
     const detail = printable(descriptionOf(cause))
     const ending = cause.code === 'not_found' ? 'refused' : cause.code

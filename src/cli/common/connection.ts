@@ -83,8 +83,8 @@ export class Cluster implements AsyncDisposable {
    * Opens a handle that shares no connections or leader hints with this one. A check of the nodes needs it to see what a
    * new client would see, and to leave the route of a later change alone: a hint may lead to another cluster.
    */
-  openSeparately(): Cluster {
-    return new Cluster(this.flags)
+  openSeparately(endpoints = this.flags.endpoints): Cluster {
+    return new Cluster({ ...this.flags, endpoints })
   }
 
   async get<Result>(path: string, expected: Expectation<Result>, options?: ReadOptions): Promise<Result> {

@@ -174,25 +174,38 @@ export async function compareEndpoints(cluster: Cluster): Promise<readonly NodeS
 
 /**
  * Waits until the cluster has a leader. Otherwise a request would be retried until its timeout, and the last,
- * interrupted attempt would leave the outcome unknown.
+ * interrupted attempt would leave the outcome unknown. Resolves to the survey that ended the wait.
  */
-export async function requireLeader(cluster: Cluster): Promise<void> {
+export async function requireLeader(cluster: Cluster): Promise<readonly NodeStatus[]> {
   const query = () => surveyNodes(cluster, probeTimeoutMs)
   const until = performance.now() + cluster.flags.timeout
+  const first = await query()
   // If no member responds, the request itself reports why. Later silence does not mean that there is a leader.
-  if (!isLeaderless(await query())) return
-  for (; performance.now() < until; await sleep(pollMs)) if (knowsLeader(await query())) return
+  if (!isLeaderless(first)) return first
+  for (; performance.now() < until; await sleep(pollMs)) {
+    const nodes = await query()
+    if (nodes.some(knowsLeader)) return nodes
+  }
   throw new Failure(
     'unreachable',
     'the cluster has no leader with a quorum. Nothing was done. Start the voters that are down; if half or more are permanently lost, see `holdfast recover --help`',
   )
 }
 
-function knowsLeader(nodes: readonly NodeStatus[]): boolean {
-  return nodes.some((node) => node.kind === 'answered' && node.view.leader !== null)
+/**
+ * The endpoints whose nodes know a leader, or all of them if none does. A member that has to be moved or needs a new disk
+ * has no leader until that change is made, so it cannot make the change itself.
+ */
+export function endpointsWithLeader(endpoints: readonly string[], nodes: readonly NodeStatus[]): readonly string[] {
+  const withLeader = endpoints.filter((url) => nodes.some((node) => node.url === url && knowsLeader(node)))
+  return withLeader.length > 0 ? withLeader : endpoints
+}
+
+function knowsLeader(node: NodeStatus): boolean {
+  return node.kind === 'answered' && node.view.leader !== null
 }
 
 /** Whether at least one member responded and none of the responding members knows a leader. */
 function isLeaderless(nodes: readonly NodeStatus[]): boolean {
-  return nodes.some((node) => node.kind === 'answered' && node.view.clusterId !== null) && !knowsLeader(nodes)
+  return nodes.some((node) => node.kind === 'answered' && node.view.clusterId !== null) && !nodes.some(knowsLeader)
 }
