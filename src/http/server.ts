@@ -5,6 +5,7 @@ import type { FastifyInstance } from 'fastify'
 import { limits } from '../api/limits.ts'
 import { Problem } from '../api/problem.ts'
 import { AuthContext } from '../service/auth/authorizer.ts'
+import { isRelease } from '../service/operations/operation.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { HttpServer } from './connections/http-server.ts'
@@ -90,7 +91,7 @@ function addRoute(app: App, service: Service, connections: ConnectionLimit, rout
     method,
     url: path,
     schema: { response: responseSchemas(route) },
-    config: { isUrgent: operation.isUrgent === true },
+    config: { isUrgent: operation.isUrgent === true, isRelease: isRelease(operation) },
     bodyLimit: bodyBytesMax,
     exposeHeadRoute: !noHead,
     // Fastify creates its compiler for the first route that brings none, which is the small one without a tag.

@@ -8,6 +8,7 @@ import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
 import { Admission, mayWait, poolsOf } from './admission.ts'
 import type { Responder, Result } from './core/responder.ts'
+import { isRelease } from './operations/operation.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
 
@@ -36,7 +37,7 @@ export class CommandCall implements CallRequest {
     const { auth, backend } = this.#call
     const { replica } = backend.node
     if (replica === null) return void this.respond({ kind: 'notDone', code: 'no_leader' })
-    if (!this.#responder.isOpen) return
+    if (!this.#responder.isOpen && !isRelease(this.#operation)) return
     const overQuota = this.#admission.enter(poolsOf(this.command))
     if (overQuota !== null) return this.#reject(overQuota)
     if (mayWait(this.command) && this.#responder.isMultiplexed && replica.table.version >= since.multiplexedWaits)

@@ -88,6 +88,20 @@ t.test('L5 a request whose connection has closed is not started', async (t) => {
   t.match(await next.sent, { body: { token: 1 } })
 })
 
+t.test('a release takes effect in its turn, although its sender did not wait for the response', async (t) => {
+  const { app, send, arrive, iterate, holders } = await startBusyNode(t)
+  const grant = await arrive(() => send(post('/v1/locks/x/acquire', '{"ttlMs":3600000}')))
+  await iterate()
+  t.match(await grant.sent, { body: { token: 1 } })
+  const earlier = await arrive(() => send('GET /v1/locks/x HTTP/1.1'))
+  const socket = await open(await listen(app))
+  await once(socket.end(post('/v1/locks/x/release', '{"token":1}')).resume(), 'close')
+  await iterate()
+  t.match(await earlier.sent, { body: { holders: [{ token: 1 }] } })
+  await iterate()
+  await until('the lock is free', async () => holders().length === 0)
+})
+
 t.test(
   'L5 calls that have waited too long get 503 overloaded with Retry-After, and the metric counts them',
   async (t) => {

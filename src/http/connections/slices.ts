@@ -1,26 +1,37 @@
 // Makes HTTP requests wait for their share of the event loop (service/core/time-slice.ts), before their bodies are read.
-import type { FastifyInstance } from 'fastify'
+// A request whose connection has closed in the meantime is not started. The exception is a release, whose sender may not
+// wait for the response. It waits after its body has been read, because a closed connection loses an unread body.
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { waitedTooLong } from '../../service/core/time-slice.ts'
 import type { Service } from '../../service/service.ts'
 import { HttpResponder } from '../response.ts'
 
 declare module 'fastify' {
+  /** The properties of a route's operation. */
   interface FastifyContextConfig {
-    /** Whether the operation of the route is urgent. */
     readonly isUrgent?: boolean
+    readonly isRelease?: boolean
   }
 }
 
 /** Must be called before any route is added. */
 export function startInSlices(app: FastifyInstance, service: Service): void {
   const { slice, node } = service
-  app.addHook('onRequest', (request, reply, done) => {
-    if (slice.mayStart(false)) return done()
-    // Fastify builds `routeOptions` on every access, so only a request that has to wait pays for it.
-    slice.wait(request.routeOptions.config.isUrgent === true, (isOverdue) => {
-      if (!request.raw.socket.writable) return
+  const wait = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
+    const { isUrgent = false, isRelease = false } = request.routeOptions.config
+    slice.wait(isUrgent, (isOverdue) => {
+      if (!isRelease && !request.raw.socket.writable) return
       if (isOverdue) service.reject(new HttpResponder(node, reply), waitedTooLong)
       else done()
     })
+  }
+  app.addHook('onRequest', (request, reply, done) => {
+    // Fastify builds `routeOptions` on every access, so only a request that has to wait pays for it.
+    if (slice.mayStart(false) || request.routeOptions.config.isRelease === true) done()
+    else wait(request, reply, done)
+  })
+  app.addHook('onRoute', (route) => {
+    if (route.config?.isRelease !== true) return
+    route.preHandler = (request, reply, done) => (slice.mayStart(false) ? done() : wait(request, reply, done))
   })
 }

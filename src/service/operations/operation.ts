@@ -112,6 +112,11 @@ export interface AdminOperation<C = Call> extends Common<C> {
 
 export type Operation = InputSchemas & (CommandOperation | ReadOperation | CompositeOperation | AdminOperation)
 
+/** Whether the operation only ends a grant, a request or a session. It takes effect even if its caller has disconnected. */
+export function isRelease({ requires }: Pick<Operation, 'requires'>): boolean {
+  return requires?.only === 'ends'
+}
+
 type None = typeof NoQuery
 type CallOf<P extends TSchema, Q extends TSchema, B extends TSchema> = NoInfer<Call<Static<P>, Static<Q>, Static<B>>>
 
