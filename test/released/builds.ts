@@ -148,6 +148,9 @@ function compile(commit: string, directory: string): void {
     if (!canUseOurPackages(temporary))
       run('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--loglevel=error'], temporary)
     renameSync(temporary, directory)
+  } catch (error) {
+    // Another process, such as a second job of the hunt, may have compiled the release in the meantime.
+    if (!existsSync(directory)) throw error
   } finally {
     rmSync(temporary, { recursive: true, force: true })
   }
