@@ -1,6 +1,7 @@
 // Preloaded into a node, to make its disk slow or its machine short of memory. It reads the faults from the JSON file that
 // the variable FAULTS_FILE names.
 import { readFileSync } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
 import { syncBuiltinESMExports } from 'node:module'
 import os from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -20,6 +21,11 @@ const { freemem } = os
 os.freemem = () => faults.freeMemoryBytes ?? freemem()
 syncBuiltinESMExports()
 
+async function waitForDisk(): Promise<void> {
+  const startedAtMs = performance.now()
+  while (performance.now() - startedAtMs < (faults.writeMs ?? 0)) await sleep(100)
+}
+
 const createBatch: (this: Level) => ReturnType<Level['batch']> = Reflect.get(Level.prototype, 'batch')
 Object.assign(Level.prototype, {
   batch(this: Level, ...operations: []) {
@@ -28,10 +34,21 @@ Object.assign(Level.prototype, {
     const write = batch.write.bind(batch)
     return Object.assign(batch, {
       async write(options: { sync?: boolean }) {
-        const startedAtMs = performance.now()
-        while (performance.now() - startedAtMs < (faults.writeMs ?? 0)) await sleep(100)
+        await waitForDisk()
         return write(options)
       },
     })
+  },
+})
+
+// The journal is written through a FileHandle, a class that Node.js does not export.
+const handle = await open(process.execPath)
+const filePrototype: FileHandle = Object.getPrototypeOf(handle)
+await handle.close()
+const writeFile = Reflect.get(filePrototype, 'write')
+Object.assign(filePrototype, {
+  async write(this: FileHandle, ...args: unknown[]) {
+    await waitForDisk()
+    return Reflect.apply(writeFile, this, args)
   },
 })
