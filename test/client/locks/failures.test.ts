@@ -83,15 +83,18 @@ t.test('work that fails while lead is being stopped causes only a warning', asyn
 })
 
 t.test('after the quorum returns, lead does not wait for its own lost session to expire', async (t) => {
-  const cluster = await startCluster(t, { nodes: 3 })
-  let terms = 0
-  void cluster.client({ ttlMs: 15_000 }).lead('scheduler', ({ signal }) => (terms++, once(signal, 'abort')))
-  await cluster.advance(100)
-  const cuts = [cluster.partition(['n1']), cluster.partition(['n2'])]
-  await cluster.advance(16_000)
-  for (const cut of cuts) await cut.heal()
-  await cluster.advance(5000)
-  t.equal(terms, 2)
+  // The longer outage outlasts the retries of the release that follows a loss.
+  for (const outageMs of [16_000, 45_000]) {
+    const cluster = await startCluster(t, { nodes: 3 })
+    let terms = 0
+    void cluster.client({ ttlMs: 15_000 }).lead('scheduler', ({ signal }) => (terms++, once(signal, 'abort')))
+    await cluster.advance(100)
+    const cuts = [cluster.partition(['n1']), cluster.partition(['n2'])]
+    await cluster.advance(outageMs)
+    for (const cut of cuts) await cut.heal()
+    await cluster.advance(5000)
+    t.equal(terms, 2, `after ${outageMs} ms`)
+  }
 })
 
 /** Finishes a run while its client is cut off, so that the release fails. */
