@@ -2,8 +2,8 @@
 // projects. Node.js itself never loads it (`module-sync` comes first in package.json), so a process cannot get two
 // copies of the client. The copy is at the same directory depth as the original, so relative paths still resolve.
 import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
 import { writeWorkerText } from './worker-text.mjs'
 
 const source = 'build/src'
@@ -59,7 +59,12 @@ export function copyDeclarations(names, directory) {
     .trim()
     .split('\n')
     .map((file) => relative(source, file))
-  for (const file of files.filter((path) => !path.startsWith('..'))) cpSync(join(source, file), join(directory, file))
+  for (const file of files.filter((path) => !path.startsWith('..'))) {
+    // Indenting with tabs helps to keep `holdfast-client` below a megabyte.
+    const text = readFileSync(join(source, file), 'utf8').replaceAll(/(?<=^(?: {4})*) {4}/gm, '\t')
+    mkdirSync(dirname(join(directory, file)), { recursive: true })
+    writeFileSync(join(directory, file), text)
+  }
 }
 
 /**
