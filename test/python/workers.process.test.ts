@@ -298,6 +298,29 @@ await client.partitions("restart", 1, work, on_error=id, retry_delay=0.01)`,
   t.same(await program.rest(), ['2'])
 })
 
+void t.test('work whose thread outlasts the lease is restarted with a new token', async (t) => {
+  const program = asynchronous(
+    t,
+    `
+holdfast._request._WITHDRAWAL_GRACE = 0
+ended = threading.Event()
+def write(lock):
+    lock.check()
+    events.put(lock.token)
+    ended.wait()
+async def work(lock):
+    if not events.empty():
+        print(lock.token > events.get())
+        ended.set()
+        return await client.close()
+    writing = asyncio.create_task(asyncio.to_thread(write, lock))
+    while events.empty(): await asyncio.sleep(0.01)
+    await asyncio.wait_for(writing, 0.001)
+await client.partitions("stuck", 1, work, on_error=id, retry_delay=0.01, ttl=2)`,
+  )
+  t.same(await program.rest(), ['True'])
+})
+
 void t.test('a canceled worker keeps a partition until the thread of its work has ended', async (t) => {
   const program = asynchronous(
     t,

@@ -78,9 +78,13 @@ class PartitionRequest(WorkRequest):
             self._deadline = min(self._deadline, now())
 
     def _acquire(self) -> None:
-        while self.predecessor is not None and not self.predecessor.is_done() and not self.is_finished():
+        previous, self.predecessor = self.predecessor, None
+        while previous is not None and not previous.is_done() and not self.is_finished():
             self._finishing.sleep(_PREDECESSOR_CHECK_INTERVAL)
-        self.predecessor, self.began_at = None, now()
+        # Only a new token lets a resource reject the writes of a thread that has outlasted the wait.
+        if previous is not None and previous.leftover and previous.leftover.is_running() and not self.is_stopped():
+            self.lose(LockLost("it was given up, because a thread of its previous call is still running"))
+        self.began_at = now()
         self._notify()
 
     def _keep_alive(self) -> None:
