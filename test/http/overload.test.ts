@@ -102,6 +102,44 @@ t.test('a release takes effect in its turn, although its sender did not wait for
   await until('the lock is free', async () => holders().length === 0)
 })
 
+t.test('an overdue release takes effect if its sender has disconnected, and is rejected otherwise', async (t) => {
+  const { app, loop, send, arrive, iterate, holders } = await startBusyNode(t)
+  const grant = await arrive(() => send(post('/v1/locks/x/acquire', '{"ttlMs":3600000}')))
+  await iterate()
+  t.match(await grant.sent, { body: { token: 1 } })
+  const release = post('/v1/locks/x/release', '{"token":1}')
+  const connected = await arrive(() => send(release))
+  await once((await open(await listen(app))).end(release).resume(), 'close')
+  loop.time += 3000
+  await iterate()
+  t.match(await connected.sent, { body: { code: 'overloaded' } })
+  await iterate()
+  await until('the lock is free', async () => holders().length === 0)
+})
+
+for (const waitMs of [0, 3000])
+  t.test(`of the calls of a closed multiplexed connection, only the releases start after ${waitMs} ms`, async (t) => {
+    const { app, loop, send, arrive, iterate, holders } = await startBusyNode(t)
+    const take = async (lock: string): Promise<unknown> => {
+      const grant = await arrive(() => send(post(`/v1/locks/${lock}/acquire`, '{"ttlMs":3600000}')))
+      await iterate()
+      return (await grant.sent).body.token
+    }
+    const release = async (id: number, lock: string) => {
+      return { id, method: 'POST', path: `/v1/locks/${lock}/release`, body: { token: await take(lock) } }
+    }
+    const calls = [acquire(1, 'skipped'), await release(2, 'x'), acquire(3, 'skipped'), await release(4, 'y')]
+    const client = await LineClient.to(t, app)
+    await arrive(() => client.send(...calls))
+    client.socket.end()
+    await client.isClosed
+    loop.time += waitMs
+    await iterate()
+    await iterate()
+    await until('both locks are free', async () => holders().length === 0)
+    t.equal(await take('skipped'), 3)
+  })
+
 t.test(
   'L5 calls that have waited too long get 503 overloaded with Retry-After, and the metric counts them',
   async (t) => {

@@ -20,9 +20,9 @@ export function startInSlices(app: FastifyInstance, service: Service): void {
   const wait = (request: FastifyRequest, reply: FastifyReply, done: () => void): void => {
     const { isUrgent = false, isRelease = false } = request.routeOptions.config
     slice.wait(isUrgent, (isOverdue) => {
-      if (!isRelease && !request.raw.socket.writable) return
-      if (isOverdue) service.reject(new HttpResponder(node, reply), waitedTooLong)
-      else done()
+      const isConnected = request.raw.socket.writable
+      if (isConnected && isOverdue) service.reject(new HttpResponder(node, reply), waitedTooLong)
+      else if (isConnected || isRelease) done()
     })
   }
   app.addHook('onRequest', (request, reply, done) => {

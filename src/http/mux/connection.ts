@@ -4,7 +4,8 @@
 // Calls that wait in a lock's queue cost only memory, and the node limits their total number. Other calls are limited per
 // connection. At that limit, or while the client does not read its responses, the connection is not read either. This
 // backpressure keeps a single client from exhausting the node's memory or event loop. The calls of a
-// connection start in their order, when the node has time for them (service/core/time-slice.ts).
+// connection start in their order, when the node has time for them (service/core/time-slice.ts). Once the connection
+// has closed, only the releases among them still start, because their sender may not have waited for the responses.
 import type { IncomingHttpHeaders } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -18,6 +19,7 @@ import type { Caller } from '../../service/auth/authorizer.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../../service/core/node-status.ts'
 import { InvalidRequest, ProblemError } from '../../service/core/rejections.ts'
 import { waitedTooLong } from '../../service/core/time-slice.ts'
+import { isRelease } from '../../service/operations/operation.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
 import { inputOf } from '../request.ts'
@@ -204,7 +206,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   /** Disconnects a client that does not finish a line, because the part that has arrived takes up memory. */
   #timeLine(hasLineEnded: boolean): void {
     if (hasLineEnded) this.#stopLineTimer()
-    if (!this.#reader.isMidLine) return
+    if (!this.#reader.isMidLine || !this.isOpen) return
     this.#lineTimer ??= setTimeout(() => {
       // A client cannot finish its line while the connection is not read.
       if (this.#socket.isPaused()) this.#timeLine(true)
@@ -243,6 +245,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
       return true
     }
     const found = findRoute(line.method, line.path)
+    if (!this.isOpen && (found === null || !isRelease(found.route.operation))) return true
     const isUrgent = found?.route.operation.isUrgent === true
     if (this.#service.slice.mayStart(isUrgent)) {
       this.#start(text, line, found)
@@ -250,7 +253,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     }
     this.#turn = 'waiting'
     this.#service.slice.wait(isUrgent, (isOverdue) => {
-      this.#turn = isOverdue ? 'overdue' : null
+      this.#turn = isOverdue && this.isOpen ? 'overdue' : null
       this.#resume()
       if (this.#turn === 'overdue') this.#turn = null
     })
@@ -306,7 +309,6 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   #resume(): void {
-    if (this.#isEnding || !this.isOpen) return
     this.#onData(Buffer.alloc(0))
   }
 
@@ -345,13 +347,9 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
   }
 
   #onClose(): void {
-    this.#isEnding = true
     this.#stopLineTimer()
-    this.#unread = []
-    for (const [id, responder] of this.#open) {
-      this.#open.delete(id)
-      responder.abandon()
-    }
+    for (const [id] of this.#open) this.#cancel(id)
+    this.#resume()
   }
 }
 
