@@ -1,5 +1,5 @@
 // Decides how a node exits after its data was deleted while it ran, and keeps a restart from bootstrapping a second
-// cluster. Everything here is synchronous, so the node neither acknowledges nor sends anything meanwhile.
+// cluster.
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { asError } from '../base/assert.ts'
