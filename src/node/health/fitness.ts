@@ -7,6 +7,7 @@ import { windowFirst } from '../../raft/log.ts'
 import { isVoter } from '../../raft/voter-disks.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
+import type { PeerVersions } from '../membership/peer-versions.ts'
 import { isClearlySlower } from './delays.ts'
 import type { Excess, MemberHealth } from './delays.ts'
 import type { Health } from './health.ts'
@@ -22,7 +23,8 @@ export type Obstacle = { readonly kind: 'unavailable'; readonly reason: string }
 export interface FitnessDeps {
   readonly self: NodeId
   readonly core: Pick<RaftDriver, 'raft' | 'disk'>
-  readonly table: Pick<LockState, 'epochs'>
+  readonly table: Pick<LockState, 'epochs' | 'version'>
+  readonly peerVersions: Pick<PeerVersions, 'isFirstUpgradePending' | 'due'>
   readonly space: Pick<FreeSpace, 'shortage'>
   configSources(): readonly ConfigSource[]
   leader(): NodeId | null
@@ -94,7 +96,9 @@ export class Fitness {
   }
 
   obstacle(): Obstacle | null {
-    const { self, table, space } = this.#deps
+    const { self, table, space, peerVersions } = this.#deps
+    // A member that is down can block the first version for good, and the nodes then serve what they can.
+    const awaitsVersion = peerVersions.isFirstUpgradePending(table.version) && peerVersions.due(table.version) !== null
     const [slowness, leader] = [this.#deps.health().slowness, this.#deps.leader() ?? self]
     const reason = [
       ...this.#deps.configSources().map((source) => source.obstacle()),
@@ -102,6 +106,7 @@ export class Fitness {
       this.whyNoRequests(),
       // Until then, a node without an access file may not know that its cluster requires one.
       this.hasCaughtUp ? null : 'this node is catching up',
+      awaitsVersion ? 'the cluster was just bootstrapped, and is setting its version' : null,
     ].find((each) => each !== null)
     if (reason !== undefined) return { kind: 'unavailable', reason }
     // When the leader rejects new work for the whole cluster, the nodes stay ready: a load balancer without any node would

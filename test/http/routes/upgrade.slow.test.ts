@@ -92,6 +92,18 @@ t.test('a newly bootstrapped cluster without its version does not reject a reque
   isProblem(t, await acquire(member.app, 'early', { once: 'monday' }), 'no_leader', { detail: /just bootstrapped/ })
 })
 
+t.test('a newly bootstrapped node is ready only with its version, unless a member blocks that', async (t) => {
+  await using member = await startOneMember()
+  const { replica, peerVersions } = member.node
+  await eventually(async () => (replica?.fitness.canServeClients === true ? true : null))
+  Object.assign(replica?.table ?? {}, { version: 1 })
+  t.match(replica?.fitness.obstacle(), { reason: /just bootstrapped/ })
+  peerVersions.due = () => null
+  t.equal(replica?.fitness.obstacle(), null)
+  Object.assign(peerVersions, { due: () => newestClusterVersion, isFirstUpgradePending: () => false })
+  t.equal(replica?.fitness.obstacle(), null, 'the upgrade of an older cluster leaves its nodes ready')
+})
+
 t.test('an enum value of a newer version is sent only to callers that declare that version', async (t) => {
   const member = await startOneMember()
   t.teardown(() => member[Symbol.asyncDispose]())
