@@ -327,6 +327,7 @@ export const suites = [
     about: 'the guide to securing a cluster, on three hosts in network namespaces and with Prometheus',
     program: 'test/docs/secure-guide/main.js',
     needs: [...namespaces, debian('prometheus')],
+    phase: 'deadlines',
     coverage: false,
   },
   {
