@@ -81,5 +81,7 @@ t.test('locks, lead, schedules and partitions lose nothing beside a busy neighbo
   })
   // Here a session ends during every renewal.
   const known = { latencyMs: 300, roundTrips: 8, neighbor: 'long waits', tasks: 16 } as const
-  await t.resolves(fc.assert(property, { numRuns: 4, endOnFailure: true, examples: [[known]] }))
+  // Here a grant replaces the lease of its session while the first renewal is in flight.
+  const replaced = { latencyMs: 445, roundTrips: 6, neighbor: 'long waits', tasks: 1 } as const
+  await t.resolves(fc.assert(property, { numRuns: 5, endOnFailure: true, examples: [[known], [replaced]] }))
 })
