@@ -4,17 +4,16 @@ import type { Static } from 'typebox'
 import { limits } from '../../api/limits.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { NextRun, NextRunBody } from '../../api/workers.ts'
-import { parseCron } from '../../scheduling/jobs/cron.ts'
 import { decodeCursor, encodeCursor } from '../../scheduling/jobs/cursor.ts'
-import type { Cursor, CursorSubject } from '../../scheduling/jobs/cursor.ts'
+import type { Cursor } from '../../scheduling/jobs/cursor.ts'
 import { closeRun, decide, initialProgress, jobCheckMs } from '../../scheduling/jobs/decision.ts'
 import type { MissedRuns, Plan } from '../../scheduling/jobs/decision.ts'
 import type { History, RunInfo } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf } from '../../scheduling/jobs/periods.ts'
-import { cached, whyUnusable } from '../../scheduling/jobs/timetable.ts'
-import type { Timetable } from '../../scheduling/jobs/timetable.ts'
-import { InvalidRequest, ProblemError, shorten } from '../core/rejections.ts'
+import { whyUnusable } from '../../scheduling/jobs/timetable.ts'
+import { InvalidRequest, ProblemError } from '../core/rejections.ts'
+import { scheduleOf } from './schedule-cache.ts'
 
 export interface Question extends Static<typeof NextRunBody> {
   readonly job: string
@@ -109,33 +108,4 @@ function showGivenUp(
   const why = cause === undefined ? '' : `; the last one failed with ${JSON.stringify(cause)}`
   const message = `job ${job} missed run ${name}: no attempts remain${why}`
   return { reason: 'given_up', runs: [name], isAbridged: false, message }
-}
-
-interface Schedule {
-  readonly timetable: Timetable
-  readonly warnings: readonly string[]
-}
-
-/** The most recently used schedules come last. Parsing one takes longer than a decision. */
-const schedules = new Map<string, Schedule>()
-const schedulesMax = 1000
-
-function scheduleOf({ cron, timeZone }: CursorSubject): Schedule {
-  const key = JSON.stringify([cron, timeZone])
-  const schedule = schedules.get(key) ?? parseSchedule({ cron, timeZone })
-  schedules.delete(key)
-  const [oldest = ''] = schedules.keys()
-  if (schedules.size >= schedulesMax) schedules.delete(oldest)
-  schedules.set(key, schedule)
-  return schedule
-}
-
-function parseSchedule(given: Omit<CursorSubject, 'job'>): Schedule {
-  const warnings: string[] = []
-  const next = parseCron(given, {
-    invalid: (field, rule) => new InvalidRequest(field, rule),
-    mustBe: (field, rule, value) => new InvalidRequest(field, `must be ${rule}, not ${shorten(JSON.stringify(value))}`),
-    warn: (message) => void warnings.push(message),
-  })
-  return { timetable: cached(next), warnings }
 }
