@@ -15,6 +15,7 @@ const history = [
   { version: '0.4.0', commit: '1054e690b2ae2f10aa5058ccb0e3c99c29112b81', clusterVersion: 6 },
   { version: '0.5.0', commit: 'dd3ec4e1d751251d21d7be1070cd3186a22fbc90', clusterVersion: 7 },
   { version: '0.6.0', commit: 'da8b8a6bf6bed2a096fefafb9abb8ee87d6b993b', clusterVersion: 7 },
+  { version: '0.7.0', commit: 'd1606ec7f2c1e49cab24387225966e075edb9aa6', clusterVersion: 8 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */

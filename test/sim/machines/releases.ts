@@ -14,10 +14,11 @@ const release030: ReleaseInfo = { release: '0.3.0', maxVersion: asClusterVersion
 const release040: ReleaseInfo = { release: '0.4.0', maxVersion: asClusterVersion(6) }
 /** It also stands for 0.6.0, which has the same cluster versions. */
 const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion(7) }
+const release070: ReleaseInfo = { release: '0.7.0', maxVersion: asClusterVersion(8) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
 /** A release that supports the newest cluster version would be simulated exactly like the newest release. */
-const earlierReleases = [firstRelease, previousRelease, release030, release040, release050].filter(
+const earlierReleases = [firstRelease, previousRelease, release030, release040, release050, release070].filter(
   ({ maxVersion }) => maxVersion < newestClusterVersion,
 )
 
