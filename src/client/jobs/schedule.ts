@@ -11,18 +11,20 @@ import type { Decision, MissedRuns, Observation, Plan, Progress } from '../../sc
 import type { History } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf, latestTime } from '../../scheduling/jobs/periods.ts'
-import { whenLost } from '../locks/lock.ts'
+import { hasOutcome, whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { categoryOf, HoldfastError, isHoldfastError, isPermanent } from '../shared/errors.ts'
-import type { RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
+import type { RunAttempt, RunWork, Schedule, ScheduledWork, ScheduleOptions, When } from '../shared/job-types.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
-import { report } from '../shared/report.ts'
+import { report, warn } from '../shared/report.ts'
+import { stopRequestOf } from '../shared/run-outcome.ts'
 import { listenTo, sleep, Stopper } from '../shared/stop-signal.ts'
 import type { StopSignal } from '../shared/stop-signal.ts'
 import type { CallOptions } from '../shared/types.ts'
+import { Drain } from './drain.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
 import { inTimeZone, timetableOf } from './timetable.ts'
@@ -47,7 +49,7 @@ const timesPerTurn = 20
 /** The longest delay of a Node.js timer, with a margin. */
 const timerMaxMs = 2 ** 30
 
-/** The running schedules of each client, so that retiring a job can stop them. */
+/** The running and draining schedules of each client, so that retiring a job or closing the client can stop them. */
 const schedulesOf = new WeakMap<ClientContext, Set<RunningSchedule>>()
 
 /** This scheduler's request for a run. It ends with its work, or when the work loses its lock. */
@@ -55,7 +57,7 @@ interface Attempt {
   readonly run: string
   /** Aborts only the wait for the lock. */
   readonly waiting: AbortController
-  hasStarted: boolean
+  phase: 'waiting' | 'working' | 'releasing'
 }
 
 export class RunningSchedule implements Schedule {
@@ -64,6 +66,7 @@ export class RunningSchedule implements Schedule {
   readonly #job: ScheduleRequest
   readonly #plan: Plan
   readonly #stopping = new AbortController()
+  readonly #drain: Drain | null
   readonly #loopEnded: Promise<void>
   /** The next scheduled time after each key, computed ahead for the next decision. */
   readonly #precomputed = new Map<number, number>()
@@ -84,10 +87,11 @@ export class RunningSchedule implements Schedule {
   constructor(context: ClientContext, request: ScheduleRequest) {
     context.scope.throwIfEnded()
     const { name, when, options } = request
-    const { catchUpMs, jitterMs = 0, startDeadlineMs = Infinity } = options
+    const { catchUpMs, drainMs, jitterMs = 0, startDeadlineMs = Infinity } = options
     this.name = name
     this.#context = context
     this.#job = request
+    this.#drain = drainMs === undefined ? null : new Drain(context.environment, { job: name, drainMs })
     const startedAt = this.#now()
     const next = timetableOf(inTimeZone(when, options.timeZone), Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
     const timetable = (after: number): number | null => this.#precomputed.get(after) ?? next(after)
@@ -107,9 +111,13 @@ export class RunningSchedule implements Schedule {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort()
+    this.#beginStop()
     await this.#loopEnded
-    await this.#attemptEnded
+    if (this.#drain === null) await this.#attemptEnded
+    else {
+      await this.#drain.ended
+      await this.#awaitCleanup(this.#attemptEnded, this.#context.environment.clock.now())
+    }
     for (const [ended, lostAt] of this.#lostWork) await this.#awaitCleanup(ended, lostAt)
   }
 
@@ -125,16 +133,35 @@ export class RunningSchedule implements Schedule {
   /** Stops the client's own schedules of the job first, because they would announce its next run again. */
   static async retire(context: ClientContext, name: string, { signal, timeoutMs }: CallOptions): Promise<void> {
     const own = [...(schedulesOf.get(context) ?? [])].filter((schedule) => schedule.name === name)
-    for (const schedule of own) schedule.#stopping.abort()
+    for (const schedule of own) schedule.#beginStop()
     await Promise.all(own.map((schedule) => schedule.#loopEnded))
     const { operations, scope } = context
     await scope.run(signal, (stop) => operations.announceSchedule(name, { dueAt: null, timeoutMs, signal: stop }))
   }
 
+  /** Stops all schedules of a client that is closing. Returns the end of each drain that it must wait for. */
+  static stopAll(context: ClientContext): Promise<void>[] {
+    const drains: Promise<void>[] = []
+    for (const schedule of schedulesOf.get(context) ?? []) {
+      schedule.#beginStop()
+      const drain = schedule.#drain
+      if (drain !== null && schedule.#attempt !== null && !drain.expired.aborted) drains.push(drain.ended)
+    }
+    return drains
+  }
+
+  #beginStop(): void {
+    if (this.#stopping.signal.aborted) return
+    this.#stopping.abort()
+    const attempt = this.#attempt
+    if (attempt !== null)
+      this.#drain?.begin({ run: attempt.run, ended: this.#attemptEnded, isWorking: () => attempt.phase === 'working' })
+  }
+
   async #loop(): Promise<void> {
     const { resources } = this.#context
     const { signal } = this.#job.options
-    const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#stopping.abort())
+    const leave = signal === undefined ? () => {} : listenTo(signal, () => this.#beginStop())
     // `client.close()` waits for the last report.
     const resource = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#loopEnded } as const
     resources.add(resource)
@@ -162,9 +189,9 @@ export class RunningSchedule implements Schedule {
       // Only the user's `when` function can throw here, and without it no further run can be scheduled.
       this.#report(error)
     } finally {
-      this.#stopping.abort()
+      this.#beginStop()
       resources.remove(resource)
-      siblings.delete(this)
+      void this.#attemptEnded.then(() => siblings.delete(this))
       leave()
     }
   }
@@ -202,7 +229,8 @@ export class RunningSchedule implements Schedule {
 
   /** Reads the job only if a run is unresolved. The run whose work is in progress here is left to that work. */
   async #reportAtStop(): Promise<void> {
-    if (this.#attempt?.hasStarted === true) this.#progress = closeRun(this.#progress, this.#attempt.run)
+    if (this.#attempt !== null && this.#attempt.phase !== 'waiting')
+      this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
     if (open.length === 0 && (this.#plan.timetable(checkedUntil) ?? Infinity) > this.#now()) return
     const history = await this.#read(this.#now() + lastReadMs)
@@ -214,7 +242,7 @@ export class RunningSchedule implements Schedule {
   #request(request: Decision['request']): number {
     if (this.#attempt !== null || request === null || this.#isStopped()) return Infinity
     if (this.#retry?.run === request.run && this.#retry.notBefore > this.#now()) return this.#retry.notBefore
-    const attempt = { run: request.run, waiting: new AbortController(), hasStarted: false }
+    const attempt: Attempt = { run: request.run, waiting: new AbortController(), phase: 'waiting' }
     this.#attempt = attempt
     this.#attemptEnded = this.#execute(attempt, Math.max(0, request.until - this.#now())).then(() => {
       this.#attempt = null
@@ -225,7 +253,7 @@ export class RunningSchedule implements Schedule {
 
   /** Never rejects. Resolves without waiting for work that has lost its lock, because that work may never return. */
   async #execute(attempt: Attempt, waitMs: number): Promise<void> {
-    const { name, work: scheduled, options } = this.#job
+    const { name, options } = this.#job
     const { run, waiting } = attempt
     const stopWaiting = (): void => waiting.abort()
     const leave = listenTo(this.#stopping.signal, stopWaiting)
@@ -234,16 +262,16 @@ export class RunningSchedule implements Schedule {
     try {
       await new Promise((resolve, reject) => {
         const work: RunWork<unknown> = (held) => {
-          attempt.hasStarted = true
           whenLost(held.lock, (reason) => {
             this.#lostWork.set(ended, this.#context.environment.clock.now())
             void ended.then(() => this.#lostWork.delete(ended))
             reject(reason)
           })
           this.#wakeUp.stop()
-          return scheduled({ plannedAt: new Date(run), ...held })
+          return this.#runWork(attempt, held)
         }
-        const request = { name, run, work, options: { ...options, waitMs } }
+        const signal = this.#drain?.expired ?? options.signal
+        const request = { name, run, work, options: { ...options, waitMs, signal } }
         const ended = runOnce(this.#context, request, waiting.signal).then(resolve, reject)
       })
       this.#progress = closeRun(this.#progress, run)
@@ -255,18 +283,42 @@ export class RunningSchedule implements Schedule {
     }
   }
 
-  /** Gives work `timeoutMs` from the loss of its lock to clean up and return. */
-  async #awaitCleanup(ended: Promise<void>, lostAt: Instant): Promise<void> {
+  async #runWork(attempt: Attempt, held: RunAttempt): Promise<unknown> {
+    attempt.phase = 'working'
+    try {
+      const { work } = this.#job
+      const result = await work({ plannedAt: new Date(attempt.run), ...held })
+      this.#warnIfRepeated(held)
+      return result
+    } finally {
+      attempt.phase = 'releasing'
+    }
+  }
+
+  /** A shutdown is not reported as an error, so work that returns normally after one would be repeated silently. */
+  #warnIfRepeated({ lock, signal, run }: RunAttempt): void {
+    const isInterrupted = signal.aborted && stopRequestOf(signal.reason).isShutdown
+    if (!isInterrupted || hasOutcome(lock) || this.#job.options.maxAttempts === 1) return
+    warn(
+      `run ${run.name} of job ${this.name} will be repeated, because its work returned after it was told to stop. ` +
+        `${this.#drain === null ? 'Set' : 'Increase'} drainMs to let a run finish at shutdown, ` +
+        `or call lock.release({ outcome: 'done' }) when the work is complete`,
+    )
+  }
+
+  /** Gives work `timeoutMs` from the loss of its lock or the end of its drain to clean up and return. */
+  async #awaitCleanup(ended: Promise<void>, stoppedAt: Instant): Promise<void> {
     const { environment, options } = this.#context
     const { timeoutMs = options.timeoutMs } = this.#job.options
-    const delayMs = timeoutMs - elapsedMs({ from: lostAt, to: environment.clock.now() })
+    const delayMs = timeoutMs - elapsedMs({ from: stoppedAt, to: environment.clock.now() })
     if (delayMs <= 0) return
     const returned = new Stopper()
     void ended.then(() => returned.stop())
     await sleep(environment, { delayMs, signal: returned }).catch(() => {})
   }
 
-  #handleFailure({ run, hasStarted }: Attempt, error: unknown): void {
+  #handleFailure({ run, phase }: Attempt, error: unknown): void {
+    const hasStarted = phase !== 'waiting'
     const { maxAttempts, retryMs = retryDefaultMs } = this.#job.options
     const category = categoryOf(error)
     if (!hasStarted && (category === 'busy' || category === 'canceled')) return

@@ -47,6 +47,9 @@ type Check = (value: unknown, given: { readonly name: string; readonly options: 
 /** A validator for each option of a public type, so that the compiler reports an option missing from the table. */
 type Checks<Options> = Readonly<Record<keyof Options, Check>>
 
+/** The longest delay of a Node.js timer, which is almost 25 days. */
+const drainMaxMs = 2 ** 31 - 1
+
 const checkedWhereUsed: Check = () => {}
 const callback: Check = (value, { name }) => checkFunction(name, value)
 const owner: Check = (value) => checkLabel('owner', value)
@@ -146,6 +149,10 @@ const checkedCalls = {
     catchUpMs: rule('a number of milliseconds, 0 or more', (ms) => typeof ms === 'number' && ms >= 0),
     jitterMs: rule('a finite number of milliseconds, 0 or more', (ms) => Number.isFinite(ms) && Number(ms) >= 0),
     startDeadlineMs: rule('a number of milliseconds, 1000 or more', (ms) => typeof ms === 'number' && ms >= 1000),
+    drainMs: rule(
+      `a number of milliseconds from 0 to ${drainMaxMs}`,
+      (ms) => typeof ms === 'number' && ms >= 0 && ms <= drainMaxMs,
+    ),
     onError: callback,
   } satisfies Checks<ScheduleOptions>,
   partitions: {

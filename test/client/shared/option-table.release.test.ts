@@ -49,6 +49,7 @@ const samples: Record<OptionName, unknown> = {
   cause: 'why',
   jitterMs: 900,
   startDeadlineMs: 1000,
+  drainMs: 1000,
   timeZone: 'UTC',
   catchUpMs: 60_000,
   retryMs: 500,
