@@ -1,6 +1,7 @@
 import { fc } from '../support/fast-check.ts'
 import t from 'tap'
-import { durationText, parseDuration } from '../../src/cli/output/durations.ts'
+import { parseDuration } from '../../src/base/durations.ts'
+import { durationText } from '../../src/cli/output/durations.ts'
 
 t.test('a duration is one or more numbers with units', async (t) => {
   const known = {

@@ -1,9 +1,9 @@
 // Flags shared by many commands, and parsers for flag values. Invalid values are reported before any request is sent.
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
+import { parseDuration } from '../../base/durations.ts'
 import { parseEndpointList } from '../../client/shared/endpoint-list.ts'
 import { isHoldfastError } from '../../client/shared/errors.ts'
-import { parseDuration } from '../output/durations.ts'
 import { findLocalEndpoints } from './local-endpoints.ts'
 
 export interface ConnectionFlags {
