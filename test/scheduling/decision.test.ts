@@ -92,12 +92,18 @@ class Model {
 
   #request(scheduler: Scheduler, name: string, now: number): void {
     const sinceMs = now - Date.parse(name)
-    assert(this.requested.includes(name) || (sinceMs >= 0 && sinceMs < periodMs), `run ${name} is outside its period`)
+    const isExhaustedExtra = name.endsWith('+00:00') && this.stateOf(name) === 'given_up'
+    assert(
+      this.requested.includes(name) || isExhaustedExtra || (sinceMs >= 0 && sinceMs < periodMs),
+      `run ${name} is outside its period`,
+    )
     const earlier = this.runs.find((run) => run.name === name)
     assert(earlier?.state !== 'done', `the completed run ${name} was requested`)
     if (earlier?.state === 'given_up') {
       if (Date.parse(name) <= this.now) this.reported.add(name)
       scheduler.progress = closeRun(scheduler.progress, name, earlier.token)
+      // A scheduler decides again as soon as its request has ended.
+      this.decide(scheduler)
     } else if (this.#holder === null) {
       this.#holder = scheduler
       const attempt = { attempt: (earlier?.attempt ?? 0) + 1, maxAttempts: 2, token: ++this.#tokens, owner: null }

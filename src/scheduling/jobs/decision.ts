@@ -115,7 +115,8 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const period = periodAt(plan, history, now)
   const next = plan.timetable(now) ?? Infinity
   const due = dueRuns(plan, before, { now, period, history, isInheriting: isKnown && !before.hasInherited })
-  const wanted = wantedRuns(plan, before, { now, period, history, open: due.open })
+  const exhausted = isStopping ? [] : exhaustedExtraRuns(due.open, history)
+  const wanted = [...exhausted, ...wantedRuns(plan, before, { now, period, history, open: due.open })]
   const others = [...new Set([...due.past.runs, ...due.open])].filter((name) => !wanted.includes(name))
   const { running, late, early } = classify(others, history)
   const isAbandoned = (name: string): boolean =>
@@ -236,6 +237,14 @@ function wantedRuns(
       ? hasBegun(history, period.run) || (open.includes(period.run) && now < period.start + plan.startDeadlineMs)
       : record.state !== 'done' && !givenUp.includes(record.token)
   return isWanted ? [...requested, period.run] : requested
+}
+
+/**
+ * The cluster stops listing an extra run as requested when it gives the run up. The scheduler requests it once more, and
+ * reports the rejection as it does for a scheduled run.
+ */
+function exhaustedExtraRuns(open: readonly string[], history: History): readonly string[] {
+  return open.filter((name) => isExtraName(name) && recordOf(history, name)?.state === 'given_up')
 }
 
 /** Sorts the runs that are no longer requested by what became of them. Runs that were done in time are left out. */
