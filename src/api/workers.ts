@@ -118,6 +118,9 @@ const PartitionGrant = Type.Object(
     action: oneOf(['run', 'stop']),
     validForMs: count('like that of the session, but shorter after a revocation or near the maximum hold time'),
     reason: Type.Optional(oneOf(['rebalance', 'revoked', 'leaving'], { description: 'only with `stop`' })),
+    revocationReason: Type.Optional(
+      Type.String({ description: 'only with `revoked`: the reason that the operator gave' }),
+    ),
   },
   { title: 'PartitionGrant' },
 )

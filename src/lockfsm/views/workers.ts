@@ -46,6 +46,7 @@ export interface Claim {
   /** For a grant. It is guaranteed only if a call has received the grant, which may otherwise be reclaimed. */
   readonly validForMs: number
   readonly isRevoked: boolean
+  readonly revocationReason: string | null
   /** `claimed`: it is never reclaimed. `unattended`: it will be, unless a call fetches it. */
   readonly attendance: 'claimed' | 'attended' | 'unattended'
   readonly revision: number
@@ -68,6 +69,7 @@ export function claimsOf(state: LockState, session: SessionId, carriedAt: Cluste
       waitsForMs: (request.deadline ?? Infinity) - state.time,
       validForMs: validForMs({ deadline: expiryOf(request), carriedAt }),
       isRevoked: revocationOf(request) !== null,
+      revocationReason: revocationOf(request)?.reason ?? null,
       attendance: request.claimed ? 'claimed' : request.reclaimAt === null ? 'attended' : 'unattended',
       revision: request.options.revision,
       metadata,

@@ -197,7 +197,9 @@ function responseOf(
     const validForMs = isDelivered ? claim.validForMs : 0
     const planned = plan?.stops.get(token) ?? (stopped.has(token) ? 'rebalance' : undefined)
     const reason = isRevoked ? 'revoked' : leaving ? 'leaving' : planned
-    if (reason !== undefined) partitions.push({ partition, token, action: 'stop', validForMs, reason })
+    const revocationReason = (isRevoked ? claim : plan)?.revocationReason ?? null
+    const details = reason === 'revoked' && revocationReason !== null ? { revocationReason } : {}
+    if (reason !== undefined) partitions.push({ partition, token, action: 'stop', validForMs, reason, ...details })
     else if (isDelivered) partitions.push({ partition, token, action: 'run', validForMs })
   }
   const isChanging = plan?.isChanging === true && errors.length === 0 && warnings.length === 0

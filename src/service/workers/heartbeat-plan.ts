@@ -36,6 +36,8 @@ export interface HeartbeatPlan {
   readonly acquires: readonly { readonly partition: string; readonly requestId: string | undefined }[]
   /** The grants whose work must stop, by token. */
   readonly stops: ReadonlyMap<number, 'rebalance' | 'revoked'>
+  /** The operator's reason, if the worker's member lock was revoked. */
+  readonly revocationReason?: string | null
   /** Whether the next heartbeat is expected to have news. */
   readonly isChanging: boolean
   readonly warnings: readonly string[]
@@ -72,7 +74,8 @@ export function planHeartbeat(table: LockState, reading: GroupReading, report: R
     const memberChange = own === undefined ? join : ({ kind: 'leave', token: own.token } as const)
     const stops = new Map(grants.map(({ token }) => [token, 'revoked'] as const))
     const isChanging = whyWithheld(table, asLockName(memberLockOf(group.name, session))) === null
-    return { memberChange, releases, acquires: [], stops, isChanging, warnings: [] }
+    const revocationReason = membership?.revocationReason ?? null
+    return { memberChange, releases, acquires: [], stops, revocationReason, isChanging, warnings: [] }
   }
 
   const allowsMove = (lock: string): boolean => whyWithheld(table, asLockName(lock)) !== 'pause'

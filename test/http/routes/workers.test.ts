@@ -2,6 +2,7 @@
 import t from 'tap'
 import { timetableOf } from '../../../src/client/jobs/timetable.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
+import { memberLockOf } from '../../../src/base/partition-groups.ts'
 import { findRoute } from '../../../src/http/mux/router.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
 import { acquire, eventually, get, isProblem, openSession, post, release, tokenOf } from '../../support/http/calling.ts'
@@ -76,6 +77,18 @@ t.test('a run that was given up is reported once, with its cause', async (t) => 
   for (const time of ['01:00:03', '02:00:00']) t.match(await at(`2020-01-01T${time}Z`), { missed: [] })
 })
 
+t.test('an extra run that has used its attempts is reported as given up, not as late', async (t) => {
+  const at = schedulerOf('extra', { cron: '0 * * * *' })
+  await at('2020-01-01T01:10:00Z')
+  const { run } = (await post(app, '/v1/jobs/extra/run-now', {})).body
+  t.match(await at('2020-01-01T01:10:01Z'), { run })
+  const token = tokenOf(await acquire(app, 'extra', { once: run, maxAttempts: 1 }))
+  await release(app, 'extra', { token, outcome: 'failed', cause: 'disk full' })
+  const missed = [{ reason: 'given_up', runs: [run], message: /no attempts remain; .* "disk full"$/ }]
+  t.match(await at('2020-01-01T01:10:02Z'), { run: null, missed })
+  t.match(await at('2020-01-01T01:10:03Z'), { missed: [] })
+})
+
 t.test("a run is not reported as early because the scheduler's clock is ahead of the node's", async (t) => {
   const at = schedulerOf('ahead', { cron: '0 * * * *', catchUpMs: 60_000 })
   const { run } = await at('2100-01-01T01:00:01Z')
@@ -148,6 +161,18 @@ t.test('a bad list or session gets an error that names the cause', async (t) => 
   isProblem(t, await beat({ count: 1, session: 's-999999' }), 'session_unknown')
   t.match((await get(app, `/v1/sessions/${session}`)).body, { holds: [] })
 })
+
+for (const [revoked, lockOf] of Object.entries({
+  partition: () => 'partition/partitions/0',
+  member: (session: string) => memberLockOf('member', session),
+}))
+  t.test(`a heartbeat has the reason for the revocation of a ${revoked} lock`, async (t) => {
+    const session = await openSession(app, { ttlMs: 600_000, supportsRevoke: true })
+    const beat = async () => (await post(app, `/v1/partitions/${revoked}/heartbeat`, { session, count: 1 })).body
+    await eventually(async () => Object((await beat())['partitions'])[0] ?? null)
+    await post(app, `/v1/locks/${encodeURIComponent(lockOf(session))}/revoke`, { reason: 'bad host' })
+    t.match(await beat(), { partitions: [{ action: 'stop', reason: 'revoked', revocationReason: 'bad host' }] })
+  })
 
 t.test("the largest report fits into a member's record", async (t) => {
   const session = await openSession(app, { ttlMs: 600_000 })
