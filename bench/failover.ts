@@ -1,12 +1,15 @@
 // `npm run bench -- failover` measures the outage when the leader is killed (SIGKILL) or hangs (SIGSTOP), as seen by
 // callers at the other nodes. The outage lasts from the signal until the first grant of an acquire sent after it.
-// host-loss.ts adds the loss of the leader's host, for this build only.
+// The Python and Go clients have all endpoints and their default settings, so they call the leader. They, and the loss
+// of the leader's host (host-loss.ts), are measured for this build only.
 import { thisBuild } from './builds.ts'
 import { BenchCluster } from './cluster.ts'
 import type { Node } from './cluster.ts'
 import { Connection } from './connection.ts'
 import { seconds } from './acquire-release.ts'
 import { measureHostLoss } from './host-loss.ts'
+import { DriverProcess, holdfastLibraries, installDrivers } from './peers/driver-process.ts'
+import type { Library } from './peers/driver-process.ts'
 import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
 
@@ -16,28 +19,35 @@ const failures = [
   ['SIGKILL', 'Process killed'],
   ['SIGSTOP', 'Process frozen'],
 ] as const
+type FailureSignal = (typeof failures)[number][0]
 const trialSeconds = 5
 
 let lastTrial = 0
 
 export async function measureFailover(settings: Settings, collector: Collector): Promise<void> {
+  installDrivers()
+  const sample = async (load: string, measure: () => Promise<number>): Promise<void> => {
+    if (!settings.isWanted(load)) return
+    const result = await collector.sample(load, trialSeconds, async () => ({
+      'to the next grant': [await measure(), 'ms'],
+    }))
+    if (result !== null) collector.add(load, result.figures)
+  }
   const clusters = []
   for (const build of settings.builds) clusters.push({ build, cluster: await BenchCluster.start(3, { build }) })
   for (let trial = 0; trial < settings.trials; trial++)
     for (const [signal, failure] of failures)
       for (const { build, cluster } of clusters) {
         const load = `${failure}${build === thisBuild ? '' : ` in ${build.name}`}, plain HTTP at the other nodes`
-        if (!settings.isWanted(load)) continue
-        const result = await collector.sample(load, trialSeconds, async () => ({
-          'to the next grant': [await measureOne(cluster, signal), 'ms'],
-        }))
-        if (result !== null) collector.add(load, result.figures)
+        await sample(load, () => measurePlainHttp(cluster, signal))
+        for (const library of build === thisBuild ? holdfastLibraries : [])
+          await sample(`${failure}, ${library.label} at the leader`, () => measureLibrary(cluster, signal, library))
       }
   for (const { cluster } of clusters) await cluster[Symbol.asyncDispose]()
   await measureHostLoss(settings, collector)
 }
 
-async function measureOne(cluster: BenchCluster, signal: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
+async function measurePlainHttp(cluster: BenchCluster, signal: FailureSignal): Promise<number> {
   const trial = ++lastTrial
   const leader = await cluster.leader()
   const others = cluster.nodes.filter((node) => node !== leader)
@@ -60,13 +70,35 @@ async function measureOne(cluster: BenchCluster, signal: 'SIGKILL' | 'SIGSTOP'):
     await loads
     return (await firstGrant) - shared.signalledAt
   } finally {
-    if (signal === 'SIGSTOP') leader.process.kill('SIGCONT')
-    else {
-      await cluster.end(leader, 'SIGKILL')
-      cluster.restart(leader)
-    }
-    await cluster.ready(leader)
+    await recover(cluster, leader, signal)
   }
+}
+
+async function measureLibrary(cluster: BenchCluster, signal: FailureSignal, library: Library): Promise<number> {
+  const prefix = `failover-${++lastTrial}`
+  const addresses = cluster.nodes.map(({ http }) => `${http.host}:${http.port}`)
+  using driver = new DriverProcess(library, addresses)
+  await driver.pair(prefix)
+  const failure = { at: Infinity }
+  const outage = driver.outage(prefix, failure)
+  await Promise.race([seconds(1.5), outage])
+  const leader = await cluster.leader()
+  leader.process.kill(signal)
+  failure.at = performance.now()
+  try {
+    return await outage
+  } finally {
+    await recover(cluster, leader, signal)
+  }
+}
+
+async function recover(cluster: BenchCluster, leader: Node, signal: FailureSignal): Promise<void> {
+  if (signal === 'SIGSTOP') leader.process.kill('SIGCONT')
+  else {
+    await cluster.end(leader, 'SIGKILL')
+    cluster.restart(leader)
+  }
+  await cluster.ready(leader)
 }
 
 async function runClient(

@@ -9,6 +9,7 @@ import { exitWithParent } from '../test/chaos/sandbox.ts'
 import { call, lockUrl, tokenIn } from '../test/support/processes/http-client.ts'
 import { until } from '../test/support/processes/process-cluster.ts'
 import { seconds } from './acquire-release.ts'
+import { DriverProcess, holdfastLibraries } from './peers/driver-process.ts'
 
 /** Acquires a lock and resolves to a function that releases it. */
 type Take = (lock: string) => Promise<() => Promise<unknown>>
@@ -34,8 +35,16 @@ async function runTrial(trial: number): Promise<void> {
   const loss = { at: Infinity }
   const loads = Object.entries(kinds).map(async ([who, take]) => {
     const each = Array.from({ length: callers }, (_, number) => outageOf(take, `${trial}/${who}/${number}`, loss))
-    appendFileSync(join(directory, 'outages'), `${who}\t${Math.max(...(await Promise.all(each)))}\n`)
+    recordOutage(who, Math.max(...(await Promise.all(each))))
   })
+  const addresses = endpoints.map((url) => new URL(url).host)
+  for (const library of holdfastLibraries) {
+    const driver = new DriverProcess(library, addresses)
+    const prefix = `${trial}/${library.id}`
+    await driver.pair(prefix)
+    const outage = driver.outage(prefix, loss).finally(() => driver[Symbol.dispose]())
+    loads.push(outage.then((outageMs) => recordOutage(`${library.label} at the leader`, outageMs)))
+  }
   await seconds(1 + Math.random())
   const plugIn = network.unplug(leader)
   loss.at = performance.now()
@@ -43,6 +52,10 @@ async function runTrial(trial: number): Promise<void> {
   plugIn()
   // Give TCP time to retransmit lost packets, and the peers time to reconnect.
   await seconds(3)
+}
+
+function recordOutage(who: string, outageMs: number): void {
+  appendFileSync(join(directory, 'outages'), `${who}\t${outageMs}\n`)
 }
 
 async function settledLeader(): Promise<string | null> {

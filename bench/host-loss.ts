@@ -9,7 +9,7 @@ import type { Collector } from './report.ts'
 import type { Settings } from './settings.ts'
 
 const failure = 'Host disconnected'
-const trialSeconds = 12
+const trialSeconds = 20
 
 export async function measureHostLoss({ trials, isWanted }: Settings, collector: Collector): Promise<void> {
   if (!isWanted(failure)) return

@@ -1,5 +1,5 @@
 // `npm run bench -- [BENCHMARK] [OPTIONS]` runs one benchmark and reports the medians of its rounds. bench/README.md
-// describes the methods, and CONTRIBUTING.md the usage. `npm run bench -- publish` regenerates the tables and the chart.
+// describes the methods, and bench/RUNNING.md the usage. `npm run bench -- publish` regenerates the tables and the chart.
 //
 //   --rounds N           how often each load is measured
 //   --seconds N          the duration of one load in one round
@@ -23,10 +23,11 @@ import { measureFailover } from './failover.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
 import { measurePartitions } from './partitions.ts'
+import { measureCold } from './peers/cold.ts'
 import { measureDeployment } from './peers/deployment.ts'
 import { measureEveryday } from './peers/everyday.ts'
 import { measureFootprint } from './peers/footprint.ts'
-import { measureGoClients } from './peers/go-clients.ts'
+import { measureLanguages } from './peers/languages.ts'
 import { measureOverload } from './peers/overload.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
 import { measureSlowLeader } from './peers/slow-leader.ts'
@@ -61,6 +62,17 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: "throughput beside etcd, ZooKeeper and Redlock (the default); --only 'C = 64,', 'one lock' or a system",
     defaults: { rounds: 5, loadSeconds: 0.8 },
     present: printTable('Callers', 'System', 'Client'),
+  },
+  languages: {
+    measure: measureLanguages,
+    about: "the Python and Go clients beside kazoo, go-zookeeper and etcd's Go client; --only Python, Go or a system",
+    defaults: { rounds: 5, loadSeconds: 0.8 },
+    present: printTable('Callers', 'System', 'Client'),
+  },
+  cold: {
+    measure: measureCold,
+    about: 'the throughput of one caller after the cluster has been idle',
+    defaults: { loadSeconds: 2 },
   },
   deployment: {
     measure: measureDeployment,
@@ -129,12 +141,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
-  go: {
-    measure: measureGoClients,
-    about: "the Go client beside plain HTTP and etcd's Go client; it needs Go; --only Holdfast or etcd",
-    defaults: { rounds: 11, loadSeconds: 1 },
-    present: printTable('Callers', 'System', 'Client'),
-  },
   allocations: {
     measure: measureAllocations,
     about: 'bytes allocated and system calls per pair, which repeat on a busy machine',

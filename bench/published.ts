@@ -7,7 +7,17 @@ import type { Measurement, Report } from './report.ts'
 import { rounded, tableOf } from './table.ts'
 
 /** The benchmarks that are published, in the order in which they run. */
-export const sections = ['peers', 'deployment', 'failover', 'slow-leader', 'overload', 'footprint', 'startup'] as const
+export const sections = [
+  'peers',
+  'languages',
+  'cold',
+  'deployment',
+  'failover',
+  'slow-leader',
+  'overload',
+  'footprint',
+  'startup',
+] as const
 export type Section = (typeof sections)[number]
 
 /** Markdown, by the name of its block. */
@@ -25,6 +35,10 @@ export function blocksOf(section: Section, report: Report): Blocks {
   switch (section) {
     case 'peers':
       return { peers: block(throughputTable(report), costTable(report)), capacity: capacityOf(report) }
+    case 'languages':
+      return { languages: block(throughputTable(report)) }
+    case 'cold':
+      return { cold: block(tableOf(only(report, ['pairs', 'p50', 'p99']), ['Cluster'])) }
     case 'deployment': {
       const roundTrip = rounded(medianOf(report, relayLoad, 'round trip'))
       const table = tableOf(only(report, ['p50', 'p99', 'handover']), ['Application at', 'System'])

@@ -8,7 +8,7 @@ import type { Settings } from '../settings.ts'
 import { inTurn, replicatedContenders, Running } from './contenders.ts'
 import { fill, measureIdle, measureRestart, warmUpIdle } from './footprint.ts'
 import { byLockClient, byPlainHttp } from './holdfast.ts'
-import { measureClosedLoop } from './loads.ts'
+import { measureWarm } from './loads.ts'
 import { byThinDriver } from './system.ts'
 import type { Contender, ReplicatedSystem } from './system.ts'
 
@@ -78,7 +78,7 @@ async function load(comparison: Comparison): Promise<void> {
   const measure = (clients: number, mode: string, round: number, forSeconds = settings.loadSeconds) =>
     inTurn(contenders, round, (contender) =>
       collector.sample(`C = ${clients}, ${mode}, ${contender.name}`, forSeconds, () =>
-        measureClosedLoop(running.systemOf(contender), {
+        measureWarm(running.systemOf(contender), {
           clients,
           mode: contender.modes.includes(byThinDriver) ? byThinDriver : mode,
           at: 'leader',

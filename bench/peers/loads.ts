@@ -10,13 +10,21 @@ import type { Callers, ClientGroup, LockingClient, System, WhileHeld } from './s
 export type Load = Omit<Callers, 'prefix'> & { readonly seconds: number }
 type Pair = (client: LockingClient, turn: number) => Promise<void>
 
-const settlingSeconds = 0.3
+export const settlingSeconds = 0.3
+/** The load that every system gets just before a sample, because an idle Node.js process loses its optimized code. */
+export const rewarming = { clients: 64, seconds: 1 }
 const holdSeconds = 0.005
 
 let groups = 0
 
 function connect(system: System, callers: Omit<Callers, 'prefix'>): Promise<ClientGroup> {
   return system.connect({ ...callers, prefix: `bench${++groups}` })
+}
+
+/** Warms up a system that was idle while the others were measured. cold.ts shows the effect. */
+export async function rewarm(system: System, { mode, at }: Pick<Callers, 'mode' | 'at'>): Promise<void> {
+  await using group = await connect(system, { clients: rewarming.clients, mode, at })
+  await loop(group, rewarming.seconds, (client, turn) => client.pair(turn))
 }
 
 /** Measures a closed loop, on the callers' own locks or on one shared lock. */
@@ -44,8 +52,15 @@ export async function measureClosedLoop(system: System, load: Load & { isContend
   }
 }
 
+/** Measures a closed loop on a system that takes turns with others. */
+export async function measureWarm(system: System, load: Load & { isContended: boolean }): Promise<Figures> {
+  await rewarm(system, load)
+  return measureClosedLoop(system, load)
+}
+
 /** Starts pairs at a fixed rate, and times each from when it was due. A stall thus delays every pair that it covers. */
 export async function measureFixedRate(system: System, load: Load & { perSecond: number }): Promise<Figures> {
+  await rewarm(system, load)
   await using group = await connect(system, load)
   await loop(group, settlingSeconds, (client, turn) => client.pair(turn))
   const latenciesMs: number[] = []

@@ -6,14 +6,14 @@
 // - Callers connect to the leader, because spreading them over all servers is slower in every system.
 // - The thin drivers share 16 connections, which is faster for etcd and ZooKeeper than a connection per caller.
 // - All clusters run throughout, and are warmed up in every mode, with 64 callers and with one, which runs other code.
-//   Those that are JIT-compiled get a longer warm-up.
+//   Those that are JIT-compiled get a longer warm-up. Every system gets the same short one again before each sample.
 //
 // `npm run bench -- redis` runs unmodified node-redlock against the leader's Redis port and against Redis in the same way.
 import type { Collector } from '../report.ts'
 import type { Settings } from '../settings.ts'
 import { inTurn, replicatedContenders, Running } from './contenders.ts'
 import { holdfastWithRedisPort } from './holdfast.ts'
-import { measureClosedLoop } from './loads.ts'
+import { measureWarm } from './loads.ts'
 import { installMissing } from './packages.ts'
 import { nodeRedlocks, redlock } from './redlock.ts'
 import type { Contender } from './system.ts'
@@ -64,7 +64,7 @@ async function interleave(
   await using running = await Running.start(new Set(wanted.flat().map(({ contender }) => contender)))
   const sample = (load: string, trial: Trial, seconds: number) =>
     collector.sample(load, seconds, () =>
-      measureClosedLoop(running.systemOf(trial.contender), { ...trial, at: 'leader', seconds }),
+      measureWarm(running.systemOf(trial.contender), { ...trial, at: 'leader', seconds }),
     )
   for (const contender of running.systems.keys()) {
     const samples = contender.isJitCompiled ? warmUpSamples.jitCompiled : warmUpSamples.native

@@ -4,7 +4,7 @@ import type { Collector, Result } from '../report.ts'
 import type { Settings } from '../settings.ts'
 import { inTurn, Running } from './contenders.ts'
 import { byLockClient, byPlainHttp, holdfastOf } from './holdfast.ts'
-import { measureClosedLoop } from './loads.ts'
+import { measureWarm } from './loads.ts'
 import { SlowLinks } from './slow-links.ts'
 
 const roundTripMs = 100
@@ -27,7 +27,7 @@ async function measureOn(network: string, settings: Settings, collector: Collect
   const measure = async (load: (typeof loads)[number], round: number, seconds: number): Promise<readonly Result[]> => {
     const sample = ([{ name }, system]: (typeof systems)[number]): Promise<Result | null> =>
       collector.sample(`${network}, C = ${load.clients}, ${load.mode}, ${name}`, seconds, async () => {
-        const figures = await measureClosedLoop(system, { ...load, at: 'leader', isContended: false, seconds })
+        const figures = await measureWarm(system, { ...load, at: 'leader', isContended: false, seconds })
         return Object.fromEntries(Object.entries(figures).filter(([each]) => /^(?:pairs|server CPU)/.test(each)))
       })
     // Distant clusters mostly wait for the network, so they can share each interval.
