@@ -6,6 +6,7 @@
 // releases run side by side.
 import { Cron, CronPattern } from 'croner'
 import type { SettingErrors } from '../setting-errors.ts'
+import { isInterval, parseInterval } from './interval.ts'
 import type { Timetable } from './timetable.ts'
 
 const dayMs = 86_400_000
@@ -24,6 +25,15 @@ export interface CronChecks extends SettingErrors<'cron' | 'timeZone'> {
 export function parseCron(given: { readonly cron: string; readonly timeZone: string }, checks: CronChecks): Timetable {
   const zone = zoneOf(given.timeZone, checks)
   const cron = given.cron.trim()
+  if (isInterval(cron)) {
+    const timetable = parseInterval(cron, checks)
+    if (zone.resolvedOptions().timeZone !== 'UTC')
+      checks.warn(
+        `${JSON.stringify(cron)} counts from the Unix epoch, so the time zone ${given.timeZone} has no effect. ` +
+          'Remove the time zone, or write a cron expression for a local time',
+      )
+    return timetable
+  }
   const fields = cron.split(/\s+/)
   rejectAws(cron, fields, checks)
   // Without a callback, `Cron` only computes times and sets no timer. Under its default rule, `30 2,14 * * *` would be
@@ -101,10 +111,10 @@ function checkDays(cron: string, fields: readonly string[], { invalid, warn }: C
       `${quoted} runs on days that match both day fields, as in a crontab, but some schedulers need only one to match. ` +
         'Put + before the weekday to confirm this, or replace * with a range if either field should suffice',
     )
-  else if (hasTwoDayRules(fields) && fields.length > 5)
+  else if (hasTwoDayRules(fields))
     warn(
-      `${quoted} runs on days that match either day field, but Spring needs both to match. ` +
-        'Put + before the weekday to require both',
+      `${quoted} runs on days that match either day field, as in a crontab, but Spring, Celery and APScheduler need ` +
+        'both to match. Put + before the weekday to require both',
     )
 }
 

@@ -8,7 +8,7 @@ export type Timetable = (after: number) => number | null
  * The minimum interval between runs. Firing every second is nearly always an extra `*` in the cron expression, and the
  * job's run history would cover less than two minutes.
  */
-const gapMinMs = 2000
+export const gapMinMs = 2000
 /** How many consecutive times are checked against the minimum interval: enough to cover a minute. */
 const timesChecked = 32
 const intervalsMax = 16

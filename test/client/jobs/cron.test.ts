@@ -32,8 +32,10 @@ t.test('unambiguous expressions are read without a warning', async (t) => {
     '0 0 9 * * 1': '01-04T09:00 01-11T09:00',
     '0 9 ? * 1': '01-04T09:00 01-11T09:00',
     '0 0 ? ? ? ?': '01-01T01:00 01-01T02:00',
-    '0 9 2 * MON': '01-02T09:00 01-04T09:00',
-    '0 9 1-31/2 * MON': '01-01T09:00 01-03T09:00',
+    '0 22 1-7 * +SAT': '01-02T22:00 02-06T22:00',
+    '@every 90m': '01-01T01:30 01-01T03:00',
+    ' @EVERY  1h30m ': '01-01T01:30 01-01T03:00',
+    '@every 7d': '01-07T00:00 01-14T00:00',
     '0 9 */2 * +MON': '01-11T09:00 01-25T09:00',
     '0 9 */2 * *': '01-01T09:00 01-03T09:00',
   }
@@ -48,6 +50,9 @@ t.test('ambiguous input causes one warning, which says how it was read', async (
     ['0 9 */2 * 1', '01-11T09:00 01-25T09:00', /match both day fields/],
     ['0 9 1-7 * */7', '01-03T09:00 02-07T09:00', /match both day fields/],
     ['0 0 9 2 * MON', '01-02T09:00 01-04T09:00', /match either day field/],
+    ['0 9 2 * MON', '01-02T09:00 01-04T09:00', /match either day field.* Celery and APScheduler/],
+    ['0 9 1-31/2 * MON', '01-01T09:00 01-03T09:00', /match either day field/],
+    [{ cron: '@every 24h', timeZone: 'Europe/Berlin' }, '01-02T00:00 01-03T00:00', /Europe\/Berlin has no effect/],
     ['0 0 9 * * */2', '01-02T09:00 01-03T09:00', /from Sunday here but from Monday in Spring/],
     ['0 15 10 ? * 2-6', '01-01T10:15 01-02T10:15', /Sunday in Quartz but Monday here/],
     [{ cron: '0 9 1 7 *', timeZone: 'EST' }, '07-01T14:00 07-01T14:00', /EST is ambiguous/],
@@ -60,6 +65,8 @@ t.test('input that would be misread is rejected with the reason', async (t) => {
   const rejected: Record<string, readonly unknown[]> = {
     AWS: ['0 12 * * ? *', '*/5 * * * ? *', '0 2 ? * * *', '0 8 1 * ? 2027', 'cron(0 12 * * ? *)', 'rate(5 minutes)'],
     'Sunday in Quartz': ['0 15 10 ? * 6L *', '0 15 10 ? * 2-6 2027', '0 0/5 * ? * 2-6'],
+    'with the units s, m, h or d': ['@every', '@every 90', '@every -5m', '@every 1w', '@every 1h 30m', '@every 1M'],
+    'whole seconds, from 2s to 366d': ['@every 0', '@every 1s', '@every 2500ms', '@every 366d1s'],
     'list the days': ['0 0 0 ? * MON/2', '0 0 * * 1/2'],
     'is ambiguous, and Node.js reads it as': ['BST', 'bst', 'AST'].map((timeZone) => ({ cron: '@daily', timeZone })),
     'did you mean timeZone': ['tz', 'timezone'].map((key) => ({ cron: '@daily', [key]: 'UTC' })),
@@ -67,6 +74,33 @@ t.test('input that would be misread is rejected with the reason', async (t) => {
   for (const [reason, inputs] of Object.entries(rejected))
     for (const when of inputs)
       t.throws(() => read(when as CronWhen), { code: 'invalid_option', message: new RegExp(reason) }, reason)
+})
+
+t.test('an interval gives the next of its multiples since the Unix epoch, whenever it is asked', async () => {
+  const seconds = fc.integer({ min: 2, max: 366 * 86_400 })
+  const property = fc.property(seconds, fc.integer({ min: 0, max: Date.parse('2100-01-01') }), (count, from) => {
+    const intervalMs = count * 1000
+    const next = cronTimetableOf(`@every ${count}s`)
+    const time = next(from) ?? NaN
+    assert.equal(time % intervalMs, 0)
+    assert.ok(from < time && time <= from + intervalMs)
+    assert.equal(next(time), time + intervalMs)
+  })
+  fc.assert(property)
+})
+
+t.test('any text after @every is either an interval or an invalid option', async () => {
+  const unit = fc.constantFrom('0', '1', '90', '9'.repeat(400), '.', '-', 'e', ' ', '\n', 'ms', 's', 'm', 'h', 'd', 'µ')
+  const property = fc.property(fc.string({ unit, maxLength: 5 }), (text) => {
+    let time: number
+    try {
+      time = cronTimetableOf(`@every ${text}`)(0) ?? NaN
+    } catch (error) {
+      return assert.ok(isHoldfastError(error) && error.code === 'invalid_option')
+    }
+    assert.ok(time >= 2000 && new Date(time).getUTCMilliseconds() === 0)
+  })
+  fc.assert(property, { numRuns: 1000 })
 })
 
 t.test('a time in a daylight saving gap that ends at midnight runs at the end of the gap', async (t) => {
