@@ -128,6 +128,23 @@ export function npmPackages(name, manifest) {
 }
 
 /**
+ * A virtual environment in the cache, with the packages of a requirements file from PyPI.
+ * @param {Need & { path: string }} python
+ * @param {{ name: string, manifest: string }} environment
+ * @returns {Need}
+ */
+export function pythonPackages(python, { name, manifest }) {
+  async function install() {
+    await python.install()
+    await installManifest(name, manifest, async (directory) => {
+      await run(python.path, '-m', 'venv', '--without-pip', directory)
+      await run(python.path, '-m', 'pip', '--python', directory, 'install', '--no-compile', 'pip', '-r', manifest)
+    })
+  }
+  return { obstacle: python.obstacle, install }
+}
+
+/**
  * A JDK, and the dependencies of a pom.xml as jar files in a directory of the cache.
  * @returns {Need}
  */

@@ -16,6 +16,7 @@ import {
   npmPackages,
   optional,
   postgresql,
+  pythonPackages,
   releases,
   root,
 } from './needs.mjs'
@@ -46,20 +47,14 @@ import {
 /** See test/support/run-count.ts. */
 const reducedCounts = { TEST_RUNS: 'reduced' }
 const newestNode = nodejs(26)
-const oldestPython = conda('holdfast-python/3.10', 'pytest', [
-  ...['python=3.10', 'ruff=0.16', 'mypy=1.20', 'pip', 'flit-core', 'pytest', 'gevent'],
-  ...['psycopg', 'psycopg2', 'asyncpg', 'sqlalchemy', 'greenlet', 'django'],
-])
-const pythonFrameworks = conda('holdfast-python/web', 'python', [
-  'python=3.13',
-  'asgiref',
-  'uvloop',
-  'fastapi-core',
-  'uvicorn',
-  'gunicorn',
-  'gevent',
-  'click',
-])
+const oldestPython = pythonPackages(conda('holdfast-python/3.10', 'python', ['python=3.10', 'pip']), {
+  name: 'holdfast-python/venv-oldest',
+  manifest: 'clients/python/tests/requirements.txt',
+})
+const newestPython = pythonPackages(conda('holdfast-python/newest', 'python', ['python=3.15', 'pip']), {
+  name: 'holdfast-python/venv-newest',
+  manifest: 'clients/python/tests/requirements.txt',
+})
 const chromium = debian('chromium', process.env.CHROMIUM ?? '/usr/bin/chromium')
 const helm = conda('holdfast-helm', 'helm', ['kubernetes-helm=4', 'kubernetes-client'])
 const namespaces = [debian('nftables', 'nft'), debian('iproute2', 'ip')].map(optional)
@@ -137,11 +132,10 @@ export const suites = [
   },
   {
     name: 'python',
-    about: 'the Python client: its linters and wheel, and real clusters and databases',
+    about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
     directory: 'python/',
     budget: 0.3,
-    needs: [oldestPython, conda('holdfast-python/newest', 'python', ['python=3.15']), postgresql],
-    releaseNeeds: [pythonFrameworks],
+    needs: [oldestPython, newestPython, postgresql],
     coverage: false,
   },
   {

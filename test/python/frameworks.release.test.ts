@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { call } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster } from '../support/processes/process-cluster.ts'
 import { FaultProxy } from '../support/proxies/fault-proxy.ts'
-import { frameworksPython, free, operatorAt, startPython } from './python.ts'
+import { free, operatorAt, pythons, startPython } from './python.ts'
 import { startSecureNode } from './secure-node.ts'
 import { checkThreadCases, poolCases, standardCases } from './thread-cases.ts'
 
@@ -16,7 +16,7 @@ const operator = operatorAt(url)
 // gevent also replaces the `ssl` module.
 const secure = await startSecureNode(t)
 const python = (t: Test, program: string) =>
-  startPython(t, program, { python: frameworksPython, env: { HOLDFAST_ENDPOINTS: url } })
+  startPython(t, program, { python: pythons.newest, env: { HOLDFAST_ENDPOINTS: url } })
 
 t.test('the revoked lock of a FastAPI dependency passes on when its `def` endpoint has ended', async (t) => {
   const port = await freePort()
@@ -52,7 +52,7 @@ for (const run of ['asyncio.run', 'uvloop.run'])
         ...poolCases('Starlette', (work) => `starlette.concurrency.run_in_threadpool(${work})`),
         ...poolCases('asgiref', (work) => `asgiref.sync.sync_to_async(${work})()`),
       ],
-      { python: frameworksPython, url, run, imports: 'import anyio, asgiref.sync, starlette.concurrency, uvloop' },
+      { python: pythons.newest, url, run, imports: 'import anyio, asgiref.sync, starlette.concurrency, uvloop' },
     ),
   )
 
@@ -118,7 +118,7 @@ def app(environment, respond):
 sys.argv[1:] = "--preload --worker-class ${worker} --bind ${address} __main__:app".split()
 run()`
     const program = startPython(t, source, {
-      python: frameworksPython,
+      python: pythons.newest,
       env: { HOLDFAST_KEY: secure.key, HOME: secure.file(''), ...secure.env },
     })
     await program.logged(/Booting worker/)

@@ -10,14 +10,11 @@ import { until } from '../support/processes/process-cluster.ts'
 
 export const packageDirectory = join(root, 'clients/python')
 
-/** The interpreters that the `python` suite installs. The oldest also has the linters, gevent and the database libraries. */
+/** The interpreters that the `python` suite installs, each with clients/python/tests/requirements.txt. */
 export const pythons = {
-  oldest: join(root, 'node_modules/.cache/holdfast-python/3.10/bin/python'),
-  newest: join(root, 'node_modules/.cache/holdfast-python/newest/bin/python'),
+  oldest: join(root, 'node_modules/.cache/holdfast-python/venv-oldest/bin/python'),
+  newest: join(root, 'node_modules/.cache/holdfast-python/venv-newest/bin/python'),
 }
-
-/** An interpreter with FastAPI, asgiref, uvloop, Gunicorn, gevent and Click, which only the release tier installs. */
-export const frameworksPython = join(root, 'node_modules/.cache/holdfast-python/web/bin/python')
 
 /** Makes a Python process import the client from its source. */
 export const pythonEnvironment = {

@@ -1,0 +1,104 @@
+"""The fixtures of all tests. The tests share one real node, so each uses lock names of its own."""
+
+import asyncio
+import os
+import time
+import uuid
+from collections.abc import AsyncIterator, Iterator
+from types import ModuleType
+
+import pytest
+
+import holdfast
+from support.clock import Clock
+from support.nodes import Operator, run_node
+from support.postgres import Postgres, run_postgres
+from support.waiting import TIMEOUT, in_thread
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _clean_environment() -> Iterator[None]:
+    """Keeps the developer's own cluster and keys out of the tests."""
+    with pytest.MonkeyPatch.context() as patch:
+        for variable in list(os.environ):
+            if variable.startswith("HOLDFAST_"):
+                patch.delenv(variable)
+        yield
+
+
+@pytest.fixture(scope="session")
+def url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The URL of the shared node."""
+    with run_node(tmp_path_factory.mktemp("node")) as url:
+        yield url
+
+
+@pytest.fixture(scope="session")
+def operator(url: str) -> Operator:
+    return Operator(url)
+
+
+@pytest.fixture
+def name() -> str:
+    """A name for a lock, job or group that no other test uses."""
+    return f"test-{uuid.uuid4().hex[:12]}"
+
+
+@pytest.fixture
+def clock(monkeypatch: pytest.MonkeyPatch) -> Clock:
+    """Stops the clock of all clients. Advancing it by half of a TTL makes a renewal due."""
+    clock = Clock()
+    clock.stop()
+    monkeypatch.setattr(time, "clock_gettime", lambda _clock_id: clock.read())
+    return clock
+
+
+@pytest.fixture
+def client(url: str, request: pytest.FixtureRequest) -> Iterator[holdfast.Client]:
+    """A client whose leases and calls outlast any stall of the machine."""
+    _set_up_clock_first(request)
+    client = holdfast.Client(url, ttl=600, timeout=600)
+    yield client
+    # The work of a failed test may never end.
+    in_thread(client.close).result(TIMEOUT)
+
+
+@pytest.fixture
+async def async_client(url: str, request: pytest.FixtureRequest) -> AsyncIterator[holdfast.AsyncClient]:
+    """Like `client`, for an `async def` test."""
+    _set_up_clock_first(request)
+    client = holdfast.AsyncClient(url, ttl=600, timeout=600)
+    yield client
+    await asyncio.wait_for(client.close(), TIMEOUT)
+
+
+def _set_up_clock_first(request: pytest.FixtureRequest) -> None:
+    """If the test replaces the clock, the replacement must stay until the client has closed."""
+    if "clock" in request.fixturenames:
+        request.getfixturevalue("clock")
+
+
+@pytest.fixture(scope="session")
+def postgres() -> Iterator[Postgres]:
+    with run_postgres() as postgres:
+        yield postgres
+
+
+@pytest.fixture
+def django_db(postgres: Postgres) -> Iterator[ModuleType]:
+    """The module `django.db`, configured for the `postgres` server."""
+    import django.conf
+    import django.db
+
+    if not django.conf.settings.configured:
+        database = {
+            "ENGINE": "django.db.backends.postgresql",
+            "NAME": "postgres",
+            "USER": "holdfast",
+            "HOST": "127.0.0.1",
+            "PORT": postgres.port,
+        }
+        django.conf.settings.configure(DATABASES={"default": database})
+        django.setup()
+    yield django.db
+    django.db.connections.close_all()

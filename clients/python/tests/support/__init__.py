@@ -1,0 +1,1 @@
+"""The servers, clocks and waits behind the fixtures of conftest.py."""

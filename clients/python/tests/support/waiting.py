@@ -1,0 +1,45 @@
+"""Waits for conditions and for threads. The time limit only turns a hang into a failure."""
+
+import asyncio
+import threading
+import time
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+TIMEOUT = 60.0
+_POLL_INTERVAL = 0.01
+
+
+def until(condition: Callable[[], T]) -> T:
+    """Returns the first true result of `condition`."""
+    deadline = time.monotonic() + TIMEOUT
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition was not met in time"
+        time.sleep(_POLL_INTERVAL)
+    return result
+
+
+async def until_async(condition: Callable[[], T]) -> T:
+    """Like `until`, but lets the event loop run. It uses no thread that a lock's release could wait for."""
+    deadline = time.monotonic() + TIMEOUT
+    while not (result := condition()):
+        assert time.monotonic() < deadline, "the condition was not met in time"
+        await asyncio.sleep(_POLL_INTERVAL)
+    return result
+
+
+def in_thread(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
+    """Calls a function in a daemon thread, which cannot keep pytest alive after a failure."""
+    future: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(function(*args, **kwargs))
+        except BaseException as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
