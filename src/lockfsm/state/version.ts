@@ -25,10 +25,11 @@
 //                     a partition group is remembered until it is retired
 //   8        0.7.0    appends to the log are synced to a journal; members report missing issuer keys in a field
 //                     the rules of the lock table do not change
+//   9        0.8.0    jobs: a schedule has its cron expression and time zone, and those that it had before
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(8)
+export const newestClusterVersion = asClusterVersion(9)
 
 /** The first cluster version that has each feature. */
 export const since = {
@@ -65,4 +66,5 @@ export const since = {
   identities: asClusterVersion(7),
   lastingRetries: asClusterVersion(7),
   lostGroups: asClusterVersion(7),
+  scheduleExpressions: asClusterVersion(9),
 } as const
