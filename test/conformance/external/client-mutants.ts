@@ -39,8 +39,12 @@ const ofExample = (
   edits: edits.map(([find, put]) => ({ file: 'holdfast.py', find, put })),
 })
 
-const [request, transport, routing, clock] = ['_request.py', '_transport.py', '_routing.py', '_clock.py']
-const [partitions, schedule] = ['_partitions.py', '_schedule.py']
+const protocol = '_protocol.py'
+const transport = '_transport.py'
+const routing = '_routing.py'
+const clock = '_clock.py'
+const partitions = '_partitions.py'
+const schedule = '_schedule.py'
 const clockBody = '    if sys.platform == "linux":'
 
 const waitForLoss = '        until = math.inf if timeout is None else now() + timeout\n'
@@ -61,7 +65,7 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant(
     'counts the wait in the queue as validity',
     'grant after a long wait',
-    [request, '_POLL = 3.0', '_POLL = 50.0'],
+    [protocol, '_POLL = 3.0', '_POLL = 50.0'],
     [transport, 'body, attempt.sent_at,', 'body, now(),'],
   ),
   mutant('uses the wall clock', 'wall clock jumps', [clock, clockBody, `    return time.time()\n${clockBody}`]),
@@ -73,8 +77,8 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant(
     'gives each retry a new request ID',
     'lost grant',
-    [request, '| {"requestId": self._id,', '| {"requestId": secrets.token_hex(16),'],
-    [request, 'body, {"requestId": self._id}', 'body, {}'],
+    [protocol, '| {"requestId": self._id,', '| {"requestId": secrets.token_hex(16),'],
+    [protocol, 'body, {"requestId": self._id}', 'body, {}'],
   ),
   mutant('does not confirm the grant of a run', 'grant that never arrives', [
     '_options.py',
@@ -82,11 +86,11 @@ export const clientMutants: readonly ClientMutant[] = [
     'confirm=None',
   ]),
   mutant('takes its own retried release for a loss', 'lost response to a release', [
-    request,
+    protocol,
     ' and call.sent == 1',
     '',
   ]),
-  mutant('repeats work whose release failed', 'outage during release', [request, 'or not has_run_out', 'or True']),
+  mutant('repeats work whose release failed', 'outage during release', [protocol, 'or not has_run_out', 'or True']),
   mutant('has no response timeout', 'one of two nodes is silent', [
     transport,
     'due = now() + poll + patience',
@@ -107,7 +111,7 @@ export const clientMutants: readonly ClientMutant[] = [
     [transport, 'attempt.pool.avoid(attempt.connection,', 'dict('],
   ),
   mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
-    request,
+    protocol,
     '_POLL = 3.0',
     '_POLL = 50.0',
   ]),
@@ -127,15 +131,19 @@ export const clientMutants: readonly ClientMutant[] = [
     'self._retry_denied = retry_denied',
     'self._retry_denied = False',
   ]),
-  mutant('leaves a lost lock to expire', 'release of a lost lock', [request, 'self._release_lost()', 'pass']),
+  mutant('leaves a lost lock to expire', 'release of a lost lock', [protocol, 'self._release_lost()', 'pass']),
   mutant('has no cluster check', 'one of two nodes belongs to another cluster', [
     routing,
     'self._check_cluster(endpoint, cluster)',
     'pass',
   ]),
-  mutant('keeps its locks in a new cluster', 'replaced cluster', [request, 'self.cluster = response.cluster', 'pass']),
+  mutant('keeps its locks in a new cluster', 'replaced cluster', [
+    protocol,
+    'self._request.cluster = response.cluster',
+    'pass',
+  ]),
   mutant('releases the lock of running work when it closes', 'closed', [
-    request,
+    '_request.py',
     'if self.holder is None or not self.is_taken:',
     'if True:',
   ]),
@@ -279,7 +287,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('waits for work that has lost its lock', 'schedule: work hangs', [
     schedule,
-    ' and self._current._current_loss() is None',
+    ' and self._current.detect_loss() is None',
     '',
   ]),
 ]

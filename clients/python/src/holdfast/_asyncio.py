@@ -12,8 +12,9 @@ import threading
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable, Iterator
 from concurrent.futures import Future
 from datetime import date
-from typing import TYPE_CHECKING, overload
+from typing import TYPE_CHECKING, Any, overload
 
+from ._activity import Activity
 from ._blocks import AsyncBlock, AsyncLockBlock
 from ._clock import Duration, now
 from ._connections import Cancellation
@@ -57,7 +58,7 @@ class AsyncLostEvent:
 
     def is_set(self) -> bool:
         self._request.add_user()
-        return self._request.is_stopped()
+        return self._request.must_stop()
 
     async def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as the event is set, or False after the timeout."""
@@ -177,11 +178,13 @@ class AsyncClient(BaseClient):
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
         reject_generator(work)
-        fields, campaign = election_fields(value, options), Campaign(on_error, retry_denied=retry_denied)
+        fields = election_fields(value, options)
+        campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
+            request.delay = campaign.delay
             try:
-                async with self._hold(request, campaign.delay) as lock:
+                async with self._hold(request) as lock:
                     await _execute(work, lock)
                 return
             except Exception as error:
@@ -231,16 +234,18 @@ class AsyncClient(BaseClient):
 
     async def close(self) -> None:
         """Ends all waits, cancels all work, and waits up to the client's `timeout` for the locks to be released."""
-        requests, until = self._begin_close(asyncio.current_task()), now() + self._timeout
-        for request in requests:
-            await _wait_for(request, request.is_done, until - now())
-        self._end_close(requests)
+        activities = self._begin_close(asyncio.current_task())
+        until = now() + self._timeout
+        for activity in activities:
+            await _wait_for(activity, activity.is_cleaned_up, until - now())
+        self._end_close(activities)
 
     async def _run_worker(
-        self, worker: Worker, work: Callable[[AsyncLock], object], on_error: ErrorHandler | None
+        self, worker: Worker[Any], work: Callable[[AsyncLock], object], on_error: ErrorHandler | None
     ) -> None:
         reject_generator(work)
-        loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+        loop = asyncio.get_running_loop()
+        context = contextvars.copy_context()
         # The event loop keeps only weak references to its tasks.
         tasks: dict[asyncio.Task[None], WorkRequest] = {}
 
@@ -249,21 +254,22 @@ class AsyncClient(BaseClient):
                 await _execute(work, lock)
             except (asyncio.CancelledError, ClientClosed) as error:
                 # A shutdown that cancels all tasks closes the worker a moment later.
-                await _wait_for(request, request.is_stopped, _SHUTDOWN_WAIT)
+                await _wait_for(request, request.must_stop, _SHUTDOWN_WAIT)
                 request.fail_unless_stopped(error)
                 raise
 
         async def execute(request: WorkRequest) -> None:
             try:
-                async with self._hold(request, request.delay) as lock:
+                async with self._hold(request) as lock:
                     await attempt(request, lock)
             except ClientClosed:
                 # The end of `asyncio.run` would log it as unhandled.
-                if not request.was_stopped():
+                if not request.was_interrupted():
                     raise
 
         def start(request: WorkRequest) -> None:
-            tasks[task := loop.create_task(execute(request), name=request.name)] = request
+            task = loop.create_task(execute(request), name=request.name)
+            tasks[task] = request
             task.add_done_callback(end)
 
         def end(task: asyncio.Task[None]) -> None:
@@ -275,10 +281,11 @@ class AsyncClient(BaseClient):
                     if inspect.isawaitable(result := on_error(error)):
                         await result
 
-        worker.on_error, worker.reporter = on_error, asyncio.current_task()
+        worker.on_error = on_error
+        worker.reporter = asyncio.current_task()
         worker.launch = lambda request: loop.call_soon_threadsafe(start, request, context=context)
-        self._start(worker, holder=None)
         try:
+            self._start(worker)
             await report()
         except asyncio.CancelledError:
             worker.close()
@@ -290,26 +297,27 @@ class AsyncClient(BaseClient):
         worker.raise_failure()
 
     async def _read(self, name: str) -> Json:
-        call, cancellation = read_call(name), self._cancellation()
+        call = read_call(name)
+        cancellation = self._cancellation()
         return await _in_thread(lambda: self._call(call, cancellation), cancellation)
 
     async def _acquire(self, request: Request) -> AsyncLock:
         try:
-            self._start(request, holder=None)
+            self._start(request)
             return await self._take(request)
         except BaseException as error:
             await _finish(request, error)
             raise
 
     async def _take(self, request: Request) -> AsyncLock:
-        await _wait_for(request, request.is_decided)
+        await _wait_for(request, request.has_acquire_result)
         request.take()
         return AsyncLock(self, request)
 
     @contextlib.asynccontextmanager
-    async def _hold(self, request: Request, delay: float = 0) -> AsyncIterator[AsyncLock]:
+    async def _hold(self, request: Request) -> AsyncIterator[AsyncLock]:
         try:
-            self._start(request, holder=asyncio.current_task(), delay=delay)
+            self._start_block(request, holder=asyncio.current_task())
             lock = await self._take(request)
             with _outlasting_threads(request, delegates_work=self._delegates_work), _cancel_on_stop(request):
                 yield lock
@@ -338,7 +346,7 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 
     def look() -> None:
         nonlocal reason
-        if reason is None and not request.is_finished() and (reason := request.stop_reason()) is not None:
+        if reason is None and not request.has_caller_left() and (reason := request.stop_reason()) is not None:
             task.cancel(_STOP_MESSAGE)
 
     try:
@@ -368,8 +376,8 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
     finally:
         threads.end()
         # The client may also have canceled the task because of an inner or an outer lock.
-        by_client = request.is_stopped() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
-        if (by_client or cancellation is not None) and not request.is_finished():
+        by_client = request.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
+        if (by_client or cancellation is not None) and not request.has_caller_left():
             request.leftover = threads if threads.find_leftover(users_only=not by_client) else None
         request.threads = None
 
@@ -380,8 +388,8 @@ def _cancellations(task: asyncio.Task[object]) -> int:
 
 
 @contextlib.contextmanager
-def _watching(request: Request, look: Callable[[], None]) -> Iterator[None]:
-    """Calls `look` on the event loop after each change of the request, and whenever its lease may have run out."""
+def _watching(activity: Activity, look: Callable[[], None]) -> Iterator[None]:
+    """Calls `look` on the event loop after each change of the activity, and whenever a lease may have run out."""
     loop = asyncio.get_running_loop()
     is_active = True
     timer: asyncio.Handle
@@ -390,7 +398,7 @@ def _watching(request: Request, look: Callable[[], None]) -> Iterator[None]:
         nonlocal timer
         if is_active:
             timer.cancel()
-            timer = loop.call_later(request.next_check(), tick)
+            timer = loop.call_later(activity.next_check(), tick)
             look()
 
     def wake() -> None:
@@ -400,18 +408,18 @@ def _watching(request: Request, look: Callable[[], None]) -> Iterator[None]:
 
     timer = loop.call_soon(tick)
     try:
-        with request.listening(wake):
+        with activity.listening(wake):
             yield
     finally:
         is_active = False
         timer.cancel()
 
 
-async def _wait_for(request: Request, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
+async def _wait_for(activity: Activity, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
     met = asyncio.Event()
     timer = None if timeout == math.inf else asyncio.get_running_loop().call_later(timeout, met.set)
     try:
-        with _watching(request, lambda: met.set() if condition() else None):
+        with _watching(activity, lambda: met.set() if condition() else None):
             await met.wait()
     finally:
         if timer is not None:
@@ -420,7 +428,8 @@ async def _wait_for(request: Request, condition: Callable[[], bool], timeout: fl
 
 
 async def _finish(request: Request, error: BaseException | None) -> None:
-    await _wait_for(request, request.is_settled, request.finish(error))
+    request.finish(error)
+    await _wait_for(request, request.has_release_result, request.release_timeout())
 
 
 async def _execute(work: Callable[[AsyncLock], Awaitable[T] | T], lock: AsyncLock) -> T:

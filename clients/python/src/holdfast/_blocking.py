@@ -10,7 +10,7 @@ import queue
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
 from ._clock import Duration, now
@@ -48,7 +48,7 @@ class LostEvent:
         return self.is_set()
 
     def is_set(self) -> bool:
-        return self._request.is_stopped()
+        return self._request.must_stop()
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as the event is set, or False after the timeout."""
@@ -76,7 +76,7 @@ class Lock(BaseLock):
 class Running:
     """A schedule or a partition worker that runs in the background. Leaving its `with` block stops it."""
 
-    def __init__(self, worker: Worker) -> None:
+    def __init__(self, worker: Worker[Any]) -> None:
         self._worker = worker
 
     def __enter__(self) -> Self:
@@ -92,11 +92,11 @@ class Running:
         """Lets a run in progress finish, or asks the work of all partitions to stop, and waits for the handover."""
         self._worker.stop()
         if not self._worker.depends_on(threading.current_thread()):
-            self._worker.wait_for(self._worker.is_done)
+            self._worker.wait_for(self._worker.is_cleaned_up)
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True once it has stopped, or False after the timeout. Raises the error that ended it, if any."""
-        if has_ended := self._worker.wait_for(self._worker.is_done, wait_seconds(timeout)):
+        if has_ended := self._worker.wait_for(self._worker.is_cleaned_up, wait_seconds(timeout)):
             self._worker.raise_failure()
         return has_ended
 
@@ -181,11 +181,13 @@ class Client(BaseClient):
         It raises AccessDenied unless `retry_denied` is true. Set that if a valid key may still reach the key file.
         """
         reject_generator(work)
-        fields, campaign = election_fields(value, options), Campaign(on_error, retry_denied=retry_denied)
+        fields = election_fields(value, options)
+        campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
             request = self._request(name, fields, math.inf)
+            request.delay = campaign.delay
             try:
-                with self._hold(request, campaign.delay) as lock:
+                with self._hold(request) as lock:
                     completed(work(lock))
                 return
             except Exception as error:
@@ -238,19 +240,22 @@ class Client(BaseClient):
 
     def close(self) -> None:
         """Ends all waits, asks all work to stop, and waits up to `timeout` for the locks to be released."""
-        requests, until = self._begin_close(threading.current_thread()), now() + self._timeout
-        for request in requests:
-            request.wait_for(request.is_done, until - now())
-        self._end_close(requests)
+        activities = self._begin_close(threading.current_thread())
+        until = now() + self._timeout
+        for activity in activities:
+            activity.wait_for(activity.is_cleaned_up, until - now())
+        self._end_close(activities)
 
-    def _run_worker(self, worker: Worker, work: Callable[[Lock], object], on_error: ErrorHandler | None) -> Running:
+    def _run_worker(
+        self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
+    ) -> Running:
         reject_generator(work)
         if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(on_error):
             raise TypeError(NEEDS_ASYNC_CLIENT)
 
         def execute(request: WorkRequest) -> None:
             try:
-                with self._hold(request, request.delay) as lock:
+                with self._hold(request) as lock:
                     try:
                         completed(work(lock))
                     except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
@@ -280,15 +285,16 @@ class Client(BaseClient):
                 worker.drop_handler()
 
         launched: queue.SimpleQueue[WorkRequest | None] = queue.SimpleQueue()
-        worker.on_error, worker.launch = on_error, launched.put
-        worker._listeners.add(lambda: launched.put(None) if worker.is_done() else None)
+        worker.on_error = on_error
+        worker.launch = launched.put
+        worker.add_listener(lambda: launched.put(None) if worker.is_cleaned_up() else None)
         try:
             threading.Thread(target=dispatch, name=f"holdfast {worker.name}", daemon=True).start()
-            self._start(worker, holder=None)
+            self._start(worker)
             if on_error is not None:
                 worker.reporter = reporter = threading.Thread(target=report, args=(on_error,), daemon=True)
                 reporter.start()
-            worker.wait_for(worker.is_decided)
+            worker.wait_for(worker.has_start_result)
             worker.raise_failure()
         except BaseException:
             worker.close()
@@ -297,21 +303,21 @@ class Client(BaseClient):
 
     def _acquire(self, request: Request) -> Lock:
         try:
-            self._start(request, holder=None)
+            self._start(request)
             return self._take(request)
         except BaseException as error:
             _finish(request, error)
             raise
 
     def _take(self, request: Request) -> Lock:
-        request.wait_for(request.is_decided)
+        request.wait_for(request.has_acquire_result)
         request.take()
         return Lock(self, request)
 
     @contextlib.contextmanager
-    def _hold(self, request: Request, delay: float = 0) -> Iterator[Lock]:
+    def _hold(self, request: Request) -> Iterator[Lock]:
         try:
-            self._start(request, holder=threading.current_thread(), delay=delay)
+            self._start_block(request, holder=threading.current_thread())
             yield self._take(request)
         except BaseException as error:
             _finish(request, error)
@@ -329,4 +335,5 @@ class Client(BaseClient):
 
 
 def _finish(request: Request, error: BaseException | None) -> None:
-    request.wait_for(request.is_settled, request.finish(error))
+    request.finish(error)
+    request.wait_for(request.has_release_result, request.release_timeout())

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, Literal, TypeVar
 
+from ._activity import Activity
 from ._blocks import decorated_locks
 from ._clock import Duration, now, seconds
 from ._connections import Cancellation
@@ -27,7 +28,7 @@ from ._options import (
     with_value,
 )
 from ._partitions import PartitionWorker
-from ._request import MultiRequest, Request
+from ._request import Request
 from ._routing import Router
 from ._schedule import Scheduler
 from ._settings import Credentials, FilePath, parse_endpoints
@@ -58,13 +59,13 @@ def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
 
 
 class Process:
-    """The connections, requests and calls of a client in one process. A child gets its own after a fork."""
+    """The connections, activities and calls of a client in one process. A child gets its own after a fork."""
 
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
         self.mutex = threading.RLock()
-        # A request stays alive as long as its thread runs, and a cancellation as long as its call.
-        self.requests: weakref.WeakSet[Request] = weakref.WeakSet()
+        # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
+        self.activities: weakref.WeakSet[Activity] = weakref.WeakSet()
         self.cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
 
 
@@ -121,8 +122,8 @@ class BaseClient:
         return Request(self._process.transport, name, self._defaults() | fields, wait=wait, timeout=self._timeout)
 
     def _multi_request(self, names: Iterable[str], options: HoldOptions, wait: Duration | None) -> Request:
-        transport, fields = self._process.transport, self._defaults() | hold_fields(options)
-        return MultiRequest(transport, lock_names(names), fields, wait=wait_seconds(wait), timeout=self._timeout)
+        listed = lock_names(names)
+        return self._request(listed[0], hold_fields(options) | {"locks": listed}, wait_seconds(wait))
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
@@ -135,17 +136,24 @@ class BaseClient:
     def _defaults(self) -> Json:
         return {"ttlMs": round(self._ttl * 1000), "owner": self._owner or f"{socket.gethostname()}:{os.getpid()}"}
 
-    def _start(self, request: Request, *, holder: object, delay: float = 0) -> None:
+    def _start(self, activity: Activity) -> None:
+        process = self._process
+        with process.mutex:
+            if self._is_closed or is_too_late():
+                activity.close()
+                raise ClientClosed
+            process.activities.add(activity)
+        activity.start()
+
+    def _start_block(self, request: Request, *, holder: object) -> None:
+        """Starts the request for a block of the given thread or task."""
         process = self._process
         request.holder = holder
         with process.mutex:
-            if self._is_closed or is_too_late():
-                request.close()
-                raise ClientClosed
-            if any(request.waits_for_own(other) for other in process.requests):
-                logger.warning("this thread or task waits for lock %r, which it already holds", request.name)
-            process.requests.add(request)
-        request.start(delay)
+            outer = [each for each in process.activities if each.depends_on(holder)]
+        if any(isinstance(each, Request) and request.waits_for_own(each) for each in outer):
+            logger.warning("this thread or task waits for lock %r, which it already holds", request.name)
+        self._start(request)
 
     def _current_lock(self, kind: type[T]) -> T:
         for lock in decorated_locks.get():
@@ -155,7 +163,8 @@ class BaseClient:
 
     def _cancellation(self) -> Cancellation:
         """Returns a cancellation for a call, which `close` will cancel."""
-        process, cancellation = self._process, Cancellation()
+        process = self._process
+        cancellation = Cancellation()
         with process.mutex:
             process.cancellations.add(cancellation)
             if self._is_closed:
@@ -165,26 +174,24 @@ class BaseClient:
     def _call(self, call: Call, cancellation: Cancellation) -> Json:
         return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
 
-    def _begin_close(self, caller: object) -> list[Request]:
-        """Stops all calls and work. Returns the requests to wait for, which excludes the caller's own blocks."""
+    def _begin_close(self, caller: object) -> list[Activity]:
+        """Stops all calls and work. Returns the activities to wait for, which excludes the caller's own blocks."""
         process = self._process
         with process.mutex:
             self._is_closed = True
-            requests, cancellations = list(process.requests), list(process.cancellations)
+            activities = list(process.activities)
+            cancellations = list(process.cancellations)
         for cancellation in cancellations:
             cancellation.cancel()
-        for request in requests:
-            request.close()
-        return [request for request in requests if not request.depends_on(caller)]
+        for activity in activities:
+            activity.close()
+        return [activity for activity in activities if not activity.depends_on(caller)]
 
-    def _end_close(self, requests: list[Request]) -> None:
-        for request in requests:
-            if not request.is_finished():
-                # The work may still be running, so the lock must not be released.
-                request.lose(LockLost("the client was closed and the work did not stop, so it is left to expire"))
-            if not request.is_done():
-                logger.warning("the client closed without releasing lock %r, which expires after its TTL", request.name)
-            request.retrying.cancel()
+    def _end_close(self, activities: list[Activity]) -> None:
+        for each in activities:
+            if not each.is_cleaned_up():
+                logger.warning("the client closed without releasing lock %r, which expires after its TTL", each.name)
+            each.abandon()
         self._process.transport.router.close()
 
 

@@ -8,9 +8,10 @@ import asyncio
 import atexit
 import threading
 
+from ._activity import open_activities
 from ._clock import now
 from ._errors import ClientClosed, logger
-from ._request import Request, open_requests
+from ._request import Request
 
 _GRACE = 3.0
 _exiting_thread: threading.Thread | None = None
@@ -24,22 +25,23 @@ def is_too_late() -> bool:
 @atexit.register
 def _hand_over() -> None:
     global _exiting_thread
-    requests = [request for request in open_requests() if _can_end(request)]
-    if not requests:
+    activities = [each for each in open_activities() if not isinstance(each, Request) or _can_end(each)]
+    if not activities:
         return
     _exiting_thread = threading.current_thread()
     report = threading.excepthook
     threading.excepthook = lambda failure: None if failure.exc_type is ClientClosed else report(failure)
-    for request in requests:
-        request.close()
+    for activity in activities:
+        activity.close()
     until = now() + _GRACE
-    for request in requests:
-        if not request.wait_for(request.is_done, until - now()) and request.is_taken:
-            logger.warning("the process exits without releasing lock %r, which expires after its TTL", request.name)
+    for activity in activities:
+        is_cleaned_up = activity.wait_for(activity.is_cleaned_up, until - now())
+        if not is_cleaned_up and isinstance(activity, Request) and activity.is_taken:
+            logger.warning("the process exits without releasing lock %r, which expires after its TTL", activity.name)
 
 
 def _can_end(request: Request) -> bool:
-    if request.is_finished() or not request.is_taken:
+    if request.has_caller_left() or not request.is_taken:
         return True
     if request.holder is None:
         # Nothing says when the work under such a lock ends. A child process or a later exit hook may still rely on it.

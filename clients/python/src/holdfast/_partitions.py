@@ -7,20 +7,21 @@ names a token there after its work has returned, and never uses it again.
 import math
 import secrets
 import threading
-import urllib.parse
 from dataclasses import dataclass, field
 
+from ._activity import open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
-from ._connections import ProcessCancellation
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger, rejection
-from ._request import cause_of, open_requests
+from ._lease import deadline_in, effective_ttl, safety_margin
+from ._outcomes import cause_of
+from ._states import ProtocolState
 from ._transport import Call, Json, Response, Transport
 from ._worker import Worker, WorkRequest
 
 # Work counts as hung if it is still running this long after the end of its lease.
 _HUNG_AFTER = 0.5
 # How long the worker waits for the work of a lost session before it joins again.
-_DRAIN_MAX = 3.0
+_REJOIN_WAIT = 3.0
 _FAILURES_MAX = 100
 _PREDECESSOR_CHECK_INTERVAL = 0.05
 
@@ -39,16 +40,13 @@ class PartitionRequest(WorkRequest):
     def token(self) -> int:
         return int(self.grant["token"])
 
-    def is_decided(self) -> bool:
-        return self.began_at is not None or self.is_stopped()
-
     def stop_reason(self) -> HoldfastError | None:
         if (reason := super().stop_reason()) is None and self.is_moving:
             return LockLost(f"{self.name!r} moves to another worker", {"lock": self.name, "endedBy": "rebalance"})
         return reason
 
-    def was_stopped(self) -> bool:
-        return self.is_moving or super().was_stopped()
+    def was_interrupted(self) -> bool:
+        return self.is_moving or super().was_interrupted()
 
     def next_check(self) -> float:
         # The worker's thread also notices a suspension. With 1,000 partitions, this saves 75% of the idle CPU time.
@@ -62,10 +60,10 @@ class PartitionRequest(WorkRequest):
         with self._changed:
             self.peers = len(response.body["partitions"])
             # A response that arrives after the deadline must not revive the lock.
-            if self._current_loss() is None:
-                self._deadline = max(self._deadline, response.sent_at + entry["validForMs"] / 1000)
-            is_capped = entry["validForMs"] + self._margin * 1000 < response.body["validForMs"]
-            self._hold_limit = self._deadline if is_capped and "maxHoldMs" in self.fields else math.inf
+            if self.detect_loss() is None:
+                self.lease.deadline = max(self.lease.deadline, response.sent_at + entry["validForMs"] / 1000)
+            is_capped = entry["validForMs"] + self.lease.margin * 1000 < response.body["validForMs"]
+            self.lease.hold_limit = self.lease.deadline if is_capped and "maxHoldMs" in self.fields else math.inf
             if entry.get("reason") == "revoked":
                 self.lose(LockLost("it was revoked", {"endedBy": "revoked"}))
             elif entry["action"] != "run" and not self.is_moving:
@@ -74,26 +72,52 @@ class PartitionRequest(WorkRequest):
 
     def expire(self, loss: LockLost) -> None:
         with self._changed:
-            self.lose(self._current_loss() or loss)
-            self._deadline = min(self._deadline, now())
+            self.lose(self.detect_loss() or loss)
+            self.lease.deadline = min(self.lease.deadline, now())
 
-    def _acquire(self) -> None:
-        previous, self.predecessor = self.predecessor, None
-        while previous is not None and not previous.is_done() and not self.is_finished():
-            self._finishing.sleep(_PREDECESSOR_CHECK_INTERVAL)
-        # Only a new token lets a resource reject the writes of a thread that has outlasted the wait.
-        if previous is not None and previous.leftover and previous.leftover.is_running() and not self.is_stopped():
-            self.lose(LockLost("it was given up, because a thread of its previous call is still running"))
+    def _run_protocol(self) -> None:
+        self._outlast_predecessor()
         self.began_at = now()
-        self._notify()
-
-    def _keep_alive(self) -> None:
-        while not self.is_finished():
-            self._finishing.sleep(3600)
-
-    def _release(self) -> None:
+        self.advance(ProtocolState.HOLDING)
+        while not self.has_caller_left():
+            self.work_calls.sleep(3600)
         # A release causes no lock delay, so the wait includes the one that an expiry would have.
-        self._outlast_leftover(self._deadline + self.fields.get("lockDelayMs", 0) / 1000)
+        until = self.lease.deadline + self.fields.get("lockDelayMs", 0) / 1000
+        if self.leftover is not None and not self.leftover.wait(self.name, until):
+            logger.warning("lock %r was left to expire, because a thread may still work under it", self.name)
+
+    def _outlast_predecessor(self) -> None:
+        previous = self.predecessor
+        if previous is None:
+            return
+        # The calls would otherwise form a chain that is never collected.
+        self.predecessor = None
+        while not previous.is_cleaned_up() and not self.has_caller_left():
+            self.work_calls.sleep(_PREDECESSOR_CHECK_INTERVAL)
+        # Only a new token lets a resource reject the writes of a thread that has outlasted the wait.
+        if previous.leftover is not None and previous.leftover.is_running() and not self.must_stop():
+            self.lose(LockLost("it was given up, because a thread of its previous call is still running"))
+
+
+@dataclass(frozen=True)
+class Failure:
+    """The latest failure of a partition's work."""
+
+    partition: str
+    cause: str
+    # The number of failures in a row.
+    count: int
+    lasted: float
+    ended_at: float
+
+    def to_json(self) -> Json:
+        return {
+            "partition": self.partition,
+            "cause": self.cause,
+            "count": self.count,
+            "lastedMs": round(self.lasted * 1000),
+            "agoMs": round((now() - self.ended_at) * 1000),
+        }
 
 
 @dataclass
@@ -105,23 +129,24 @@ class Session:
     claims: dict[int, PartitionRequest] = field(default_factory=dict)
 
 
-class PartitionWorker(Worker):
-    _requests: list[PartitionRequest]  # type: ignore[assignment]
+class PartitionWorker(Worker[PartitionRequest]):
     _session: Session
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
+        self._ttl = effective_ttl(fields)
         self._retry_delay: float = fields.get("retryMs", 1000) / 1000
         self._healthy_after: float = fields.get("healthyAfterMs", max(180, 32 * self._retry_delay) * 1000) / 1000
-        # The time and the record of each partition's last failure, the oldest first. They outlive moves and sessions.
-        self._failures: dict[str, tuple[float, Json]] = {}
+        # The failures by partition, the oldest first. They outlive moves and sessions.
+        self._failures: dict[str, Failure] = {}
 
     def _attend(self) -> None:
         failures = 0
-        while not self.is_finished():
-            self._finishing.sleep(backoff(failures, first=1, longest=8) if failures else 0)
+        while not self.is_stopping():
+            self.work_calls.sleep(backoff(failures, first=1, longest=8) if failures else 0)
             try:
-                self._session, failures = self._open_session(), 0
+                self._session = self._open_session()
+                failures = 0
             except HoldfastError as error:
                 self._survive(error)
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
@@ -138,20 +163,23 @@ class PartitionWorker(Worker):
 
     def _open_session(self) -> Session:
         body = {"ttlMs": self.fields["ttlMs"], "supportsRevoke": True, "requestId": secrets.token_hex(16)}
-        opened = self._call(Call("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]}), now() + self._timeout)
+        call = Call("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]})
+        opened = self.transport.call(call, until=now() + self.timeout, cancellation=self.work_calls)
         return Session(opened.body["session"], opened.cluster, self._stop_time(opened))
 
     def _stop_time(self, response: Response) -> float:
-        return float(response.sent_at + response.body["validForMs"] / 1000 - self._margin)
+        return deadline_in(response) - safety_margin(self._ttl)
 
     def _send_heartbeats(self, session: Session) -> None:
         """Returns when the worker has left. Raises LockLost if the session is lost."""
-        path, failure = f"/v1/partitions/{urllib.parse.quote(self.name, safe='')}/heartbeat", ""
+        path = f"/v1/partitions/{self._quoted_name}/heartbeat"
+        failure = ""
         while now() < session.stop_at:
-            body, expect = self._heartbeat(session), {"session": session.id}
+            body = self._heartbeat(session)
+            expect = {"session": session.id}
             call = Call("POST", path, body, expect, cluster=session.cluster, lane="renew", since="0.7.0")
             try:
-                response = self._transport.call(call, until=session.stop_at, cancellation=self.retrying)
+                response = self.transport.call(call, until=session.stop_at, cancellation=self.handover_calls)
             except ClientClosed:
                 return
             except HoldfastError as error:
@@ -160,39 +188,40 @@ class PartitionWorker(Worker):
                 # The lease is still valid. A denied key may be replaced in its file before the deadline.
                 self._survive(error, is_repeated=bool(failure) or isinstance(error, Unavailable))
                 failure = f" ({error})"
-                self.retrying.sleep(min(session.stop_at - now(), 1, self.ttl / 10))
+                self.handover_calls.sleep(min(session.stop_at - now(), 1, self._ttl / 10))
                 continue
             if now() < session.stop_at:
-                session.stop_at, failure = self._stop_time(response), ""
+                session.stop_at = self._stop_time(response)
+                failure = ""
                 self._follow(session, response, stopped=body["stopped"])
                 self._sleep(response.body["askInMs"] / 1000)
         raise LockLost(f"it was not renewed in time{failure}")
 
     def _heartbeat(self, session: Session) -> Json:
-        groups = {
-            each.name for each in open_requests() if type(each) is type(self) and each._transport is self._transport
-        }
+        workers = [each for each in open_activities() if isinstance(each, PartitionWorker)]
+        groups = {each.name for each in workers if each.transport is self.transport}
         with self._mutex:
-            working = [each for each in self._requests if not each.is_over()]
+            working = [each for each in self._requests if not each.has_work_ended()]
             running = {each.token for each in working} & session.claims.keys()
             failures = list(self._failures.values())[-_FAILURES_MAX:]
         return {name: value for name, value in self.fields.items() if name != "ttlMs"} | {
             "session": session.id,
             "running": list(running),
             "stopped": list(session.claims.keys() - running),
-            "hung": list({str(each.partition) for each in working if now() > each._deadline + _HUNG_AFTER}),
-            "failures": [record | {"agoMs": round((now() - at) * 1000)} for at, record in failures],
+            "hung": list({str(each.partition) for each in working if now() > each.lease.deadline + _HUNG_AFTER}),
+            "failures": [failure.to_json() for failure in failures],
             "hasOtherGroups": len(groups) > 1,
-            "leaving": self.is_finished(),
+            "leaving": self.is_stopping(),
         }
 
     def _follow(self, session: Session, response: Response, *, stopped: list[int]) -> None:
         entries = {each["token"]: each for each in response.body["partitions"]}
         with self._mutex:
             for token in session.claims.keys() - entries.keys():
-                if (request := session.claims.pop(token)).token not in stopped:
+                request = session.claims.pop(token)
+                if token not in stopped:
                     request.expire(LockLost("the cluster has ended its grant"))
-            busy = {str(each.partition) for each in self._requests if not each.is_over()}
+            busy = {str(each.partition) for each in self._requests if not each.has_work_ended()}
             for token, entry in entries.items():
                 if token in session.claims:
                     session.claims[token].follow(entry, response)
@@ -200,7 +229,7 @@ class PartitionWorker(Worker):
                 elif entry["partition"] not in busy or entry["action"] != "run":
                     request = self._claim(entry["partition"], token, response.sent_at + entry["validForMs"] / 1000)
                     request.follow(entry, response)
-                    if not request.is_stopped():
+                    if not request.must_stop():
                         self._start_work(request)
             for problem in response.body["errors"]:
                 self._report_error(rejection(problem))
@@ -209,79 +238,80 @@ class PartitionWorker(Worker):
 
     def _claim(self, partition: str, token: int, deadline: float) -> PartitionRequest:
         name = f"{self.name}/partitions/{partition}"
-        request = PartitionRequest(self._transport, name, self.fields, wait=0, timeout=self._timeout)
+        request = PartitionRequest(self.transport, name, self.fields, wait=0, timeout=self.timeout)
         request.partition = int(partition) if "count" in self.fields else partition
-        request.grant, request.cluster, request._deadline = (
-            {"lock": name, "token": token},
-            self._session.cluster,
-            deadline,
-        )
+        request.grant = {"lock": name, "token": token}
+        request.cluster = self._session.cluster
+        request.lease.deadline = deadline
         self._session.claims[token] = request
         return request
 
-    def _after_work(self, request: WorkRequest, error: BaseException | None) -> None:
+    def _after_work(self, request: PartitionRequest, error: BaseException | None) -> None:
         """Restarts the work under the same token, so that an occasional failure moves nothing."""
-        assert isinstance(request, PartitionRequest)
-        if request.was_stopped():
+        if request.was_interrupted():
             return
-        partition, lasted, delay = str(request.partition), now() - (request.began_at or now()), self._retry_delay
+        partition = str(request.partition)
+        lasted = 0 if request.began_at is None else now() - request.began_at
+        delay = self._retry_delay
         if error is None:
             self._failures.pop(partition, None)
         else:
             count = self._count_failure(partition, cause_of(error), lasted=lasted)
-            delay *= 1 if lasted > 32 * delay else 2 ** min(count - 1, 5)
+            if lasted <= 32 * delay:
+                delay *= 2 ** min(count - 1, 5)
             self._wake()
-        successor = self._claim(partition, request.token, request._deadline)
-        successor.delay, successor.predecessor = delay, request
+        successor = self._claim(partition, request.token, request.lease.deadline)
+        successor.delay = delay
+        successor.predecessor = request
         self._start_work(successor)
 
     def _count_failure(self, partition: str, cause: str, *, lasted: float) -> int:
-        _, earlier = self._failures.pop(partition, (0, {"count": 0}))
-        count = 1 if lasted > self._healthy_after else int(earlier["count"]) + 1
-        record = {"partition": partition, "cause": cause, "count": count, "lastedMs": round(lasted * 1000)}
-        self._failures[partition] = now(), record
+        earlier = self._failures.pop(partition, None)
+        count = 1 if earlier is None or lasted > self._healthy_after else earlier.count + 1
+        self._failures[partition] = Failure(partition, cause, count, lasted, ended_at=now())
         return count
 
-    def _on_change(self, request: WorkRequest) -> None:
+    def _on_change(self, request: PartitionRequest) -> None:
         # The loss of a session is reported once, and not for each of its partitions.
-        request.is_loss_reported |= request._loss is not None and now() >= self._session.stop_at
+        if request.loss is not None and now() >= self._session.stop_at:
+            request.is_loss_reported = True
         super()._on_change(request)
-        if request.was_stopped() and request.is_over():
+        if request.was_interrupted() and request.has_work_ended():
             self._wake()
 
     def _wake(self) -> None:
         # Closing the session releases everything, so a worker without work need not wait for its last heartbeat.
-        if self.is_finished() and all(each.is_over() for each in self._requests):
-            self.retrying.cancel()
+        if self.is_stopping() and all(each.has_work_ended() for each in self._requests):
+            self.handover_calls.cancel()
         super()._wake()
 
     def _end_session(self, session: Session) -> None:
         session.stop_at = -math.inf
         with self._mutex:
-            working = [each for each in self._requests if each.token in session.claims and not each.is_over()]
+            working = [each for each in self._requests if each.token in session.claims and not each.has_work_ended()]
             for request in working:
                 request.expire(LockLost("the worker's session has ended"))
-        if self.is_finished() and not working:
+        if self.is_stopping() and not working:
             self._close(session, working)
             return
         closing = threading.Thread(
             target=self._close, args=(session, working), name=f"holdfast {self.name}", daemon=True
         )
         closing.start()
-        closing.join(_DRAIN_MAX)
+        closing.join(_REJOIN_WAIT)
 
     def _close(self, session: Session, working: list[PartitionRequest]) -> None:
         """Closes a session once its work has returned. Leases do not run during an outage, so it may still exist."""
         for request in working:
-            while not request.wait_for(request.is_over, CLOCK_CHECK_INTERVAL):
-                if self.is_done():
+            while not request.wait_for(request.has_work_ended, CLOCK_CHECK_INTERVAL):
+                if self.is_cleaned_up():
                     return
         call = Call("DELETE", f"/v1/sessions/{session.id}", cluster=session.cluster, lane="release")
         while not self.is_inherited():
             try:
-                self._transport.call(call, until=now() + self._timeout, cancellation=ProcessCancellation(self._pid))
+                self.transport.call(call, until=now() + self.timeout, cancellation=self.new_cancellation())
                 return
             except HoldfastError as error:
-                if self.is_finished() or not isinstance(error, Unavailable):
+                if self.is_stopping() or not isinstance(error, Unavailable):
                     logger.warning("a session of %r was not closed, and expires after its TTL: %s", self.name, error)
                     return

@@ -6,8 +6,9 @@ import time
 from datetime import datetime
 
 from ._clock import backoff, now
-from ._connections import Cancellation, ProcessCancellation
+from ._connections import Cancellation
 from ._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
+from ._states import WorkerState
 from ._transport import Call, Json, Response, Transport
 from ._worker import Worker, WorkRequest
 
@@ -27,54 +28,58 @@ class RunRequest(WorkRequest):
             raise LockBusy("wait_timeout", f"run {self.fields['once']} of job {self.name!r} was granted too late")
         super().take()
 
-    def abandon(self) -> None:
+    def withdraw(self) -> None:
         """Ends the wait, but not work that has started."""
         with self._changed:
             if not self.is_taken:
                 self.close()
 
 
-class Scheduler(Worker):
+class Scheduler(Worker[RunRequest]):
     def __init__(self, transport: Transport, name: str, fields: Json, *, plan: Json, timeout: float) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
-        self._plan, self._started_at = plan, now()
+        self._plan = plan
+        self._started_at = now()
         self._current: RunRequest | None = None
         self._repeat_at = -math.inf
 
     def stop(self) -> None:
         """Lets a run in progress finish."""
-        self.finish(None)
+        if self.is_inherited():
+            return
+        self._stop_starting_work(WorkerState.DRAINING)
         if self._current is not None:
-            self._current.abandon()
+            self._current.withdraw()
         self._wake()
 
     def _attend(self) -> None:
         failures = 0
-        while not self.is_finished():
+        while not self.is_stopping():
             try:
-                pause, failures = self._follow(self._ask(self._finishing, self._timeout)), 0
+                response = self._ask(self.work_calls, self.timeout)
+                pause = self._follow(response)
+                failures = 0
             except HoldfastError as error:
                 self._survive(error)
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
                 pause = backoff(failures, first=1, longest=8)
             self._sleep(pause)
-        while self._is_busy() and not self.retrying.is_canceled:
+        while self._is_busy() and not self.handover_calls.is_canceled:
             self._sleep(1)
         if self._has_responded:
             try:
-                self._ask(ProcessCancellation(self._pid), _LAST_CALL_TIMEOUT, stopping=True)
+                self._ask(self.new_cancellation(), _LAST_CALL_TIMEOUT, stopping=True)
             except HoldfastError as error:
                 logger.warning("job %r stopped without learning whether it missed a run: %s", self.name, error)
 
     def _ask(self, cancellation: Cancellation, timeout: float, **more: object) -> Response:
         def body(_poll: float) -> Json:
-            return (
-                self._plan | more | {"now": int(time.time() * 1000), "uptimeMs": int((now() - self._started_at) * 1000)}
-            )
+            clocks = {"now": int(time.time() * 1000), "uptimeMs": int((now() - self._started_at) * 1000)}
+            return self._plan | more | clocks
 
-        path = f"{self.path.replace('/locks/', '/jobs/', 1)}/next"
+        path = f"/v1/jobs/{self._quoted_name}/next"
         call = Call("POST", path, body, {"job": self.name}, since="0.7.0")
-        response = self._transport.call(call, until=now() + timeout, cancellation=cancellation)
+        response = self.transport.call(call, until=now() + timeout, cancellation=cancellation)
         self._plan["cursor"] = response.body["cursor"]
         self._record_response(response)
         for missed in response.body["missed"]:
@@ -83,35 +88,40 @@ class Scheduler(Worker):
 
     def _follow(self, response: Response) -> float:
         """Requests the run that is due. Returns the time until the next call."""
-        run, pause = response.body["run"], float(response.body["askInMs"]) / 1000
+        run = response.body["run"]
+        pause = float(response.body["askInMs"]) / 1000
         is_same = self._current is not None and self._current.fields["once"] == run
         if self._current is not None and not is_same and not self._current.grant:
-            self._current.abandon()
+            self._current.withdraw()
         if run is None or self._is_busy():
             return pause
         if is_same and now() < self._repeat_at:
             return min(pause, self._repeat_at - now())
-        wait_until = response.sent_at + response.body["waitMs"] / 1000
-        fields, wait = self.fields | {"once": run}, max(0.0, wait_until - now())
-        request = self._current = RunRequest(self._transport, self.name, fields, wait=wait, timeout=self._timeout)
+        self._request_run(run, wait_until=response.sent_at + response.body["waitMs"] / 1000)
+        return pause
+
+    def _request_run(self, run: str, *, wait_until: float) -> None:
+        fields = self.fields | {"once": run}
+        wait = max(0.0, wait_until - now())
+        request = RunRequest(self.transport, self.name, fields, wait=wait, timeout=self.timeout)
         request.start_by = wait_until + _LATE_GRANT
         with contextlib.suppress(ValueError):
             request.planned_at = datetime.fromisoformat(run.replace("Z", "+00:00"))
+        self._current = request
         self._start_work(request)
-        return pause
 
     def _is_busy(self) -> bool:
         # Work that has lost its lock may never return, and must not keep later runs from starting.
-        return self._current is not None and not self._current.has_returned and self._current._current_loss() is None
+        return self._current is not None and not self._current.has_returned and self._current.detect_loss() is None
 
-    def _is_expected(self, request: WorkRequest, error: BaseException) -> bool:
+    def _is_expected(self, request: RunRequest, error: BaseException) -> bool:
         # The node reports a run that was given up.
         codes = ("lock_held", "wait_timeout", "already_done", "attempts_exhausted")
         return not request.is_taken and isinstance(error, HoldfastError) and error.code in codes
 
-    def _after_work(self, request: WorkRequest, error: BaseException | None) -> None:
+    def _after_work(self, request: RunRequest, error: BaseException | None) -> None:
         self._repeat_at = now() + _REPEAT_AFTER
 
-    def _on_change(self, request: WorkRequest) -> None:
+    def _on_change(self, request: RunRequest) -> None:
         super()._on_change(request)
         self._wake()

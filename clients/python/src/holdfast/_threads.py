@@ -13,8 +13,10 @@ import contextlib
 import functools
 import gc
 import itertools
+import math
 import sys
 import threading
+import time
 import traceback
 import weakref
 from collections.abc import Callable, Collection
@@ -22,6 +24,12 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import ContextVar
 from types import FrameType
 from typing import Any
+
+from ._clock import now
+from ._errors import logger
+
+_CHECK_INTERVAL = 0.05
+_WARN_AFTER = 1.0
 
 # The frames of a thread, the outermost first.
 Stack = list[FrameType]
@@ -105,6 +113,18 @@ class BlockThreads:
                 del self._awaited[thread]
         self._queued = [each for each in self._queued if not each.done()]
         return bool(self._awaited or self._queued)
+
+    def wait(self, lock: str, until: float) -> bool:
+        """Returns False if the work has not ended by the time `until`."""
+        warn_at = now() + _WARN_AFTER
+        while self.is_running():
+            if now() >= warn_at:
+                warn_at = math.inf
+                logger.warning("the release of lock %r waits for %s", lock, self.describe())
+            if now() >= until:
+                return False
+            time.sleep(_CHECK_INTERVAL)
+        return True
 
     def describe(self) -> str:
         """Says what the release waits for, and how to avoid a wait for unrelated work."""

@@ -1,21 +1,25 @@
 """What `schedule` and `partitions` share. The node decides what to run, and the client runs it and keeps the deadlines.
 
-A worker is a request that gets no grant of its own, so closing the client, exiting and forking treat it like any other.
-Its thread calls the node, and creates a request for each call of the work. The interface holds that request in a thread
-or a task, as it holds any lock. No code of the application runs on the worker's thread, so none can delay its calls.
+A worker's thread calls the node, and creates a request for each call of the work. The interface holds that request in a
+thread or a task, as it holds any lock. No code of the application runs on the worker's thread, so none can delay it.
 """
 
 import asyncio
 import collections
 import contextlib
 import threading
+from abc import abstractmethod
 from collections.abc import Callable, Iterator
+from typing import Generic, TypeVar
 
+from ._activity import Activity
 from ._clock import now
 from ._election import ErrorHandler
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
+from ._outcomes import is_clean_exit
 from ._request import Request
-from ._transport import Json, Response, Transport
+from ._states import WorkerState, transition
+from ._transport import Json, Response, Transport, lock_path
 
 # The least time between two calls, however often the work starts and ends.
 _CALL_INTERVAL_MIN = 0.05
@@ -24,73 +28,91 @@ _CALL_INTERVAL_MIN = 0.05
 class WorkRequest(Request):
     """The request for one call of the work."""
 
-    delay = 0.0
+    # Whether the interface has passed the request to `end_work`.
     has_returned = False
     is_loss_reported = False
 
-    def is_over(self) -> bool:
+    def has_work_ended(self) -> bool:
         """Whether the work has returned, and so has any thread that it left behind."""
-        return self.has_returned and self.is_done()
+        return self.has_returned and self.is_cleaned_up()
 
-    def was_stopped(self) -> bool:
-        return self.is_closing or self._loss is not None
+    def was_interrupted(self) -> bool:
+        """Whether the client has asked the work to stop."""
+        return self.is_closing or self.loss is not None
 
     def fail_unless_stopped(self, error: BaseException) -> None:
         """Turns an exit that the work chose itself into a failure.
 
         It would otherwise interrupt a run, which uses no attempt, and the scheduler would repeat it without a limit.
         """
-        if not self.is_stopped():
-            is_success = isinstance(error, SystemExit) and not error.code
-            advice = (
-                ": return from it instead, and call a Click command with standalone_mode=False" if is_success else ""
-            )
-            raise RuntimeError(f"the work ended with {error!r}{advice}") from error
+        if self.must_stop():
+            return
+        message = f"the work ended with {error!r}"
+        if is_clean_exit(error):
+            message += ": return from it instead, and call a Click command with standalone_mode=False"
+        raise RuntimeError(message) from error
 
 
-class Worker(Request):
+RequestT = TypeVar("RequestT", bound=WorkRequest)
+
+
+class Worker(Activity, Generic[RequestT]):
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
-    launch: Callable[[WorkRequest], object]
+    launch: Callable[[RequestT], object]
     on_error: ErrorHandler | None = None
     # The thread or task that passes `errors` to `on_error`.
     reporter: object = None
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
-        super().__init__(transport, name, fields, wait=0, timeout=timeout)
+        super().__init__(transport, name, fields, timeout=timeout)
+        # The name of a job or group follows the rules for that of a lock.
+        self._quoted_name = lock_path(name).removeprefix("/v1/locks/")
+        self.state = WorkerState.NEW
         self.errors: collections.deque[Exception] = collections.deque()
-        self._has_responded = self._has_reported = False
+        self._has_responded = False
+        self._has_reported = False
         self._warnings: list[str] = []
         self._woken = threading.Event()
         # It protects changes of the list, and is taken before the mutex of any request.
         self._mutex = threading.RLock()
-        self._requests: list[WorkRequest] = []
+        self._requests: list[RequestT] = []
 
     # The caller's side.
 
-    def is_decided(self) -> bool:
-        return self._has_responded or self._has_reported or self.is_done()
+    def has_start_result(self) -> bool:
+        """Whether a node has accepted the worker, or there has been an error."""
+        return self._has_responded or self._has_reported or self.is_cleaned_up()
 
-    def is_done(self) -> bool:
-        return self.is_inherited() or (super().is_done() and not self.errors)
+    def is_stopping(self) -> bool:
+        """Whether the worker starts no more work."""
+        return self.state not in (WorkerState.NEW, WorkerState.RUNNING)
+
+    def is_cleaned_up(self) -> bool:
+        return self.is_inherited() or (self.state is WorkerState.ENDED and not self.errors)
 
     def has_news(self) -> bool:
-        return bool(self.errors) or self.is_done()
+        return bool(self.errors) or self.is_cleaned_up()
 
     def depends_on(self, caller: object) -> bool:
-        return caller is self.reporter or any(each.holder is caller and not each.is_over() for each in self._requests)
+        if caller is self.reporter:
+            return True
+        return any(each.holder is caller and not each.has_work_ended() for each in self._requests)
 
     def stop(self) -> None:
+        """Stops the worker as gently as its kind of work allows."""
         self.close()
 
     def close(self) -> None:
-        super().close()
+        if self.is_inherited():
+            return
+        self._stop_starting_work(WorkerState.STOPPING)
         for request in self._requests:
             request.close()
         self._wake()
 
     def raise_failure(self) -> None:
-        if self._failure is not None:
-            raise self._failure
+        if self.failure is not None:
+            raise self.failure
 
     @contextlib.contextmanager
     def next_error(self) -> Iterator[Exception]:
@@ -110,8 +132,8 @@ class Worker(Request):
             while self.errors:
                 self._report_error(self.errors.popleft())
 
-    def end_work(self, request: WorkRequest, error: BaseException | None) -> None:
-        is_stop = request.was_stopped() and isinstance(error, LockLost | ClientClosed | asyncio.CancelledError)
+    def end_work(self, request: RequestT, error: BaseException | None) -> None:
+        is_stop = request.was_interrupted() and isinstance(error, LockLost | ClientClosed | asyncio.CancelledError)
         if error is not None and not is_stop and not self._is_expected(request, error):
             failure = error if isinstance(error, Exception) else RuntimeError(f"the work ended with {error!r}")
             self._report_error(failure, request)
@@ -120,48 +142,67 @@ class Worker(Request):
             request.has_returned = True
         self._on_change(request)
 
+    def _stop_starting_work(self, state: WorkerState) -> None:
+        """Enters DRAINING or STOPPING, unless the worker is already beyond that state."""
+        with self._changed:
+            if self.state is WorkerState.NEW:
+                self._advance(WorkerState.ENDED)
+            elif self.state in (WorkerState.RUNNING, WorkerState.DRAINING):
+                self._advance(state)
+        self.work_calls.cancel()
+
+    def _advance(self, state: WorkerState) -> None:
+        with self._changed:
+            self.state = transition(self.state, to=state)
+            self._notify()
+
     # What a subclass provides.
 
+    @abstractmethod
     def _attend(self) -> None:
         """Calls the node and follows its responses, until the worker is stopped and its work has given up its locks."""
-        raise NotImplementedError
 
-    def _is_expected(self, request: WorkRequest, error: BaseException) -> bool:
+    def _is_expected(self, request: RequestT, error: BaseException) -> bool:
+        """Whether the error is part of normal operation, and needs no report."""
         return False
 
-    def _after_work(self, request: WorkRequest, error: BaseException | None) -> None:
-        raise NotImplementedError
+    @abstractmethod
+    def _after_work(self, request: RequestT, error: BaseException | None) -> None:
+        """Prepares the next call of the work. It is called under the worker's mutex."""
 
-    def _on_change(self, request: WorkRequest) -> None:
+    def _on_change(self, request: RequestT) -> None:
         """Called on any thread, possibly under the request's mutex."""
-        if request._loss is not None and not request.is_loss_reported:
+        if request.loss is not None and not request.is_loss_reported:
             request.is_loss_reported = True
-            self._report_error(request._loss, request)
+            self._report_error(request.loss, request)
 
     # The thread's side.
 
-    def _serve(self, delay: float) -> None:
+    def _serve(self) -> None:
+        with self._changed:
+            if self.is_stopping():
+                return
+            self._advance(WorkerState.RUNNING)
         try:
             self._attend()
         except Exception as error:
-            self._failure = error
+            self.failure = error
             # The call that started the worker raises an early failure. A later one may have no caller that waits.
-            if self.is_decided():
+            if self.has_start_result():
                 self._report_error(error)
             self.close()
         finally:
-            until = now() + self._timeout
+            until = now() + self.timeout
             for request in self._requests:
-                if not request.wait_for(request.is_over, until - now()) and not request.has_returned:
+                if not request.wait_for(request.has_work_ended, until - now()) and not request.has_returned:
                     logger.warning("the work under %r has lost its lock, and still has not returned", request.name)
-            self._is_running = False
-            self._notify()
+            self._advance(WorkerState.ENDED)
 
-    def _start_work(self, request: WorkRequest) -> None:
+    def _start_work(self, request: RequestT) -> None:
         with self._mutex:
-            self._requests = [*(each for each in self._requests if not each.is_over()), request]
-            request._listeners.add(lambda: self._on_change(request))
-            if self.is_finished():
+            self._requests = [*(each for each in self._requests if not each.has_work_ended()), request]
+            request.add_listener(lambda: self._on_change(request))
+            if self.is_stopping():
                 request.close()
             try:
                 self.launch(request)
@@ -202,6 +243,6 @@ class Worker(Request):
     def _sleep(self, duration: float) -> None:
         """Sleeps until the next call is due, or until there is something to tell the node."""
         least = min(duration, _CALL_INTERVAL_MIN)
-        self.retrying.sleep(least)
+        self.handover_calls.sleep(least)
         self._woken.wait(duration - least)
         self._woken.clear()

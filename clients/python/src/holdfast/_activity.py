@@ -1,0 +1,119 @@
+"""What requests and workers share: a thread that makes their calls, and a state that other threads can wait for.
+
+The application only changes that state and waits for it. So Ctrl-C, a canceled task and a blocked event loop cannot
+interrupt the protocol.
+"""
+
+import contextlib
+import math
+import os
+import threading
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Iterator
+
+from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now
+from ._connections import Forked, ProcessCancellation
+from ._transport import Json, Transport
+
+_running: set["Activity"] = set()
+
+
+def open_activities() -> list["Activity"]:
+    """Returns the requests and workers of all clients in this process that are not cleaned up."""
+    return [activity for activity in _running.copy() if not activity.is_cleaned_up()]
+
+
+def background_interval() -> float:
+    """Returns how long the thread of an activity may sleep between two readings of the clock."""
+    return check_interval(threads=len(_running))
+
+
+class Activity(ABC):
+    def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
+        self.transport = transport
+        self.name = name
+        self.fields = fields
+        self.timeout = timeout
+        # The error of the thread that the application must be told.
+        self.failure: Exception | None = None
+        self._pid = os.getpid()
+        # The first ends the calls that obtain or keep work, and the second those that hand it over.
+        self.work_calls = self.new_cancellation()
+        self.handover_calls = self.new_cancellation()
+        # The condition protects the state. It is reentrant, so that a signal handler can close the client.
+        self._changed = threading.Condition(threading.RLock())
+        self._listeners: set[Callable[[], object]] = set()
+
+    @abstractmethod
+    def close(self) -> None:
+        """Asks the work to stop, and does not wait for it."""
+
+    @abstractmethod
+    def is_cleaned_up(self) -> bool:
+        """Whether nothing is left that a closing client should wait for."""
+
+    @abstractmethod
+    def depends_on(self, caller: object) -> bool:
+        """Whether the activity cannot end while this thread or task waits for it."""
+
+    @abstractmethod
+    def _serve(self) -> None:
+        """Makes all the calls, on the activity's thread."""
+
+    def start(self) -> None:
+        """Raises RuntimeError if the process has run out of threads, or is exiting."""
+        threading.Thread(target=self._run, name=f"holdfast {self.name}", daemon=True).start()
+
+    def abandon(self) -> None:
+        """Gives up the handover, because the closing client waits no longer."""
+        self.handover_calls.cancel()
+
+    def is_inherited(self) -> bool:
+        """Whether the activity belongs to the parent of this process."""
+        # This also covers servers that fork in C without running the hooks of os.register_at_fork.
+        return os.getpid() != self._pid
+
+    def new_cancellation(self) -> ProcessCancellation:
+        return ProcessCancellation(self._pid)
+
+    def wait_for(self, condition: Callable[[], bool], timeout: float = math.inf) -> bool:
+        until = now() + timeout
+        # After a fork the mutex may be held by a thread that no longer exists, so look before taking it.
+        if condition():
+            return True
+        with self._changed:
+            while not condition():
+                if now() >= until:
+                    return False
+                self._changed.wait(min(until - now(), self.next_check()))
+        return True
+
+    def next_check(self) -> float:
+        """Returns how long a reader may sleep before it must read the clock again."""
+        return CLOCK_CHECK_INTERVAL
+
+    def add_listener(self, listener: Callable[[], object]) -> None:
+        """Calls the listener after every change, on any thread, and possibly under the mutex."""
+        self._listeners.add(listener)
+
+    @contextlib.contextmanager
+    def listening(self, listener: Callable[[], object]) -> Iterator[None]:
+        self.add_listener(listener)
+        try:
+            yield
+        finally:
+            self._listeners.discard(listener)
+
+    def _notify(self) -> None:
+        with self._changed:
+            self._changed.notify_all()
+        for listener in list(self._listeners):
+            listener()
+
+    def _run(self) -> None:
+        _running.add(self)
+        try:
+            with contextlib.suppress(Forked):
+                self._serve()
+        finally:
+            _running.discard(self)

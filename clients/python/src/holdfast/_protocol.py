@@ -1,0 +1,316 @@
+"""The calls of one request: it acquires the lock, renews it, and then releases it or withdraws.
+
+All of this runs on the request's thread. `docs/guides/writing-a-client.md` explains the rules.
+"""
+
+from __future__ import annotations
+
+import math
+import queue
+import secrets
+import threading
+from typing import TYPE_CHECKING
+
+from ._activity import background_interval
+from ._clock import backoff, now
+from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
+from ._lease import deadline_in
+from ._states import ProtocolState
+from ._transport import Call, Json, LaneName, Response, lock_path
+
+if TYPE_CHECKING:
+    from ._request import Request
+
+# The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
+_POLL = 3.0
+# The longest wait that one attempt may ask for. Each attempt extends the wait, so the total has no limit.
+_WAIT_MAX = 240.0
+# Leases do not run during an outage, so a grant can outlast its deadline. These limit how long the client waits for the
+# work under a lost lock, how long closing waits for that lock's release, and how long a release is retried.
+_LOST_WORK_WAIT = 300.0
+_LOST_RELEASE_GRACE = 1.0
+_RELEASE_RETRY = 3600.0
+
+
+def tokens_in(grant: Json) -> dict[str, int]:
+    return {each["lock"]: each["token"] for each in grant.get("locks", [grant])}
+
+
+class LockProtocol:
+    def __init__(self, request: Request) -> None:
+        self._request = request
+        self._name = request.name
+        self._lease = request.lease
+        self._transport = request.transport
+        self._id = ""
+        # Whether the cluster may have queued or granted a request with that ID.
+        self._may_exist = False
+        self._renew_at = math.inf
+
+    def run(self) -> None:
+        request = self._request
+        try:
+            self._acquire()
+            self._keep_alive()
+            if request.is_taken:
+                self._hand_over()
+        except Exception as error:
+            request.failure = error
+            if request.is_taken:
+                logger.warning("lock %r was not released, and expires after its TTL: %s", self._name, error)
+        except BaseException:
+            # gevent can raise KeyboardInterrupt in any thread. The caller must not continue as if it had the lock.
+            request.lose(LockLost("the client's thread was interrupted"))
+            raise
+        finally:
+            if not request.is_taken:
+                request.advance(ProtocolState.WITHDRAWING)
+                self._withdraw()
+
+    # Acquiring.
+
+    def _acquire(self) -> None:
+        wait_until = now() + self._request.wait
+        until = wait_until + self._request.timeout
+        while True:
+            self._id = secrets.token_hex(16)
+            try:
+                response = self._poll(wait_until, until)
+                self._accept(response, until)
+                return
+            except HoldfastError as error:
+                # The grant ended before the work could start, for example because its response was lost or late.
+                if error.code not in ("already_released", "lock_lost") or now() >= until:
+                    raise
+            self._withdraw()
+
+    def _acquire_path(self) -> str:
+        return f"{self._request.path}/acquire"
+
+    def _poll(self, wait_until: float, until: float) -> Response:
+        """Repeats the acquire until it is granted. The request ID keeps its queue position, at any node."""
+        request = self._request
+
+        def body(poll: float) -> Json:
+            # A wait that is over asks for 1 ms, because 0 would turn the retry into a try-lock.
+            wait_ms = 0 if request.wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
+            return request.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
+
+        # The poll outlasts a short wait, so that the node ends it with a rejection.
+        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=min(_POLL, request.wait + 0.25))
+        try:
+            while (response := self._call(call, until)).status == 202:
+                # Cluster time stops during an outage, so the cluster may consider the wait far from over.
+                if now() > wait_until + 1:
+                    raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {request.wait:g} seconds")
+                # A node that is shutting down ends a poll early.
+                request.work_calls.sleep(response.sent_at + 0.1 - now())
+        except BaseException as error:
+            # A rejection settles only the attempt that it responds to.
+            was_rejected = isinstance(error, HoldfastError) and "status" in error.details
+            self._may_exist = call.sent > (1 if was_rejected else 0)
+            raise
+        self._may_exist = True
+        return response
+
+    def _accept(self, response: Response, until: float) -> None:
+        """Makes a grant ready to use, and offers it to the caller."""
+        grant = response.body
+        self._request.cluster = response.cluster
+        self._lease.hold_limit = response.sent_at + grant.get("maxValidForMs", math.inf) / 1000
+        self._extend(response)
+        if grant.get("mustConfirm"):
+            self._call(self._token_call("confirm", grant), until)
+        if now() >= self._renew_at:
+            self._extend(self._renew(grant, until))
+        if now() >= self._lease.stop_at:
+            raise LockLost(f"the grant of lock {self._name!r} arrived so late that it may have expired")
+        logger.debug("acquired lock %r with token %d", self._name, tokens_in(grant)[self._name])
+        self._request.grant = grant
+        self._request.advance(ProtocolState.HOLDING)
+
+    def _withdraw(self) -> None:
+        """Cancels a request that may be queued, granted or still in flight. Otherwise it could block the lock."""
+        if not self._may_exist:
+            return
+        self._may_exist = False
+        try:
+            self._call_to_completion(Call("DELETE", f"{self._request.path}/requests/{self._id}", is_withdrawal=True))
+        except HoldfastError as error:
+            logger.warning("the request for lock %r was not withdrawn, and expires by itself: %s", self._name, error)
+
+    # Holding.
+
+    def _keep_alive(self) -> None:
+        """Renews the lease until the caller has left or the lock is lost."""
+        request = self._request
+        failures = 0
+        while not request.has_caller_left() and request.detect_loss() is None:
+            if now() < self._renew_at and not self._transport.router.claim_refresh():
+                interval = min(background_interval(), request.remaining() or math.inf)
+                request.work_calls.sleep(min(self._renew_at - now(), interval))
+                continue
+            try:
+                self._extend(self._renew(request.grant, self._lease.stop_at))
+                failures = 0
+            except LockLost as loss:
+                request.lose(loss)
+            except ClientClosed:
+                break
+            except Exception as error:
+                # The lease is still valid. A denied key may be replaced in its file before the deadline.
+                failures += 1
+                self._lease.renewal_failure = str(error)
+                self._renew_at = now() + backoff(failures, first=0.1, longest=1)
+                if failures == 1:
+                    logger.warning("could not renew lock %r: %s", self._name, error)
+
+    def _renew(self, grant: Json, until: float) -> Response:
+        return self._call(self._token_call("renew", grant), until)
+
+    def _extend(self, response: Response) -> None:
+        self._request.extend(deadline_in(response))
+        # This is the rule behind `renewInMs`, which older nodes omit.
+        # Near the maximum hold time a renewal no longer moves the deadline, and the next one would be due at once.
+        ttl = self._lease.ttl
+        self._renew_at = max(self._lease.deadline - ttl * 2 / 3, response.sent_at + ttl / 6)
+
+    # Releasing.
+
+    def _hand_over(self) -> None:
+        """Releases whatever is left of the grant, once its work has ended."""
+        request = self._request
+        if (loss := request.loss) is not None:
+            logger.warning("%s", loss.detail)
+            if loss.ended_by not in (None, "revoked") and len(request.names) == 1:
+                return
+            # A revoked lock stays held until its deadline, and passes on earlier if the work stops before that.
+            if loss.ended_by is None or not request.wait_for(request.has_caller_left, self._lease.deadline - now()):
+                self._release_lost()
+                return
+        if self._outlast_leftover(self._lease.deadline):
+            self._release()
+
+    def _outlast_leftover(self, until: float) -> bool:
+        """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
+        leftover = self._request.leftover
+        if leftover is None or leftover.wait(self._name, until):
+            return True
+        logger.warning("lock %r was left to expire, because a thread may still work under it", self._name)
+        return False
+
+    def _release(self) -> None:
+        request = self._request
+        request.advance(ProtocolState.RELEASING)
+        call = self._release_call()
+        try:
+            body = self._send_release(call).body
+            if stale := body.get("stale"):
+                raise LockLost("it had already ended", stale[0])
+        except LockLost as loss:
+            request.failure = None
+            # A lease that ran out while its release was on the way has protected all the work.
+            has_run_out = now() >= self._lease.deadline and loss.ended_by in ("expired", "max_hold", None)
+            if request.is_run or not has_run_out:
+                request.lose(loss)
+            return
+        request.failure = None
+        releases = body["released"] if "locks" in request.grant else [body]
+        if any(each.get("repeated") for each in releases) and call.sent == 1:
+            request.lose(LockLost("another client released it", {"endedBy": "released"}))
+        logger.debug("released lock %r", self._name)
+
+    def _send_release(self, call: Call) -> Response:
+        """Sends the release. After the client's timeout, it tells the caller of the failure and keeps trying."""
+        request = self._request
+        try:
+            return self._call_to_completion(call)
+        except Unavailable as error:
+            until = self._lease.deadline
+            if now() >= until:
+                raise
+            logger.warning("lock %r was not released, and the client retries until it expires: %s", self._name, error)
+            request.failure = error
+            request.advance(ProtocolState.RETRYING_RELEASE)
+            try:
+                return self._transport.call(call, until=until, cancellation=request.handover_calls)
+            except ClientClosed:
+                raise error from None
+
+    def _release_lost(self) -> None:
+        """Releases a grant that may still exist, once its work has returned. The caller does not wait for this."""
+        request = self._request
+        request.advance(ProtocolState.RELEASING_LOST)
+        until = now() + _LOST_WORK_WAIT
+        while not request.has_caller_left():
+            if request.handover_calls.is_canceled or now() >= until:
+                return
+            request.work_calls.sleep(background_interval())
+        if not self._outlast_leftover(until):
+            return
+        for duration in _LOST_RELEASE_GRACE, _RELEASE_RETRY:
+            try:
+                self._transport.call(self._release_call(), until=now() + duration, cancellation=request.handover_calls)
+                return
+            except HoldfastError as error:
+                logger.debug("the lost lock %r was not released: %s", self._name, error)
+                if not isinstance(error, Unavailable):
+                    return
+            request.advance(ProtocolState.RETRYING_LOST)
+
+    def _release_call(self) -> Call:
+        return self._token_call("release", self._request.grant, self._request.outcome)
+
+    # Sending calls.
+
+    def _token_call(self, action: str, grant: Json, fields: Json | None = None) -> Call:
+        path = f"{lock_path(grant['lock'])}/{action}"
+        token = {"token": grant["token"]}
+        lane: LaneName = "release" if action == "release" else "renew"
+        return Call("POST", path, token | (fields or {}), token, cluster=self._request.cluster, lane=lane)
+
+    def _call(self, call: Call, until: float) -> Response:
+        """Makes a call that is canceled when the caller leaves."""
+        return self._transport.call(call, until=until, cancellation=self._request.work_calls)
+
+    def _call_to_completion(self, call: Call) -> Response:
+        """Makes a call that gets the client's whole timeout, even if the client closes."""
+        until = now() + self._request.timeout
+        return self._transport.call(call, until=until, cancellation=self._request.new_cancellation())
+
+
+class MultiLockProtocol(LockProtocol):
+    """The locks of a multi-lock are renewed together, and the loss of one stops the work under all."""
+
+    def _acquire_path(self) -> str:
+        return "/v1/locks/acquire"
+
+    def _renew(self, grant: Json, until: float) -> Response:
+        """Renews the locks concurrently, and returns the response with the earliest deadline."""
+        results: queue.SimpleQueue[Response | BaseException] = queue.SimpleQueue()
+
+        def renew(one: Json) -> None:
+            try:
+                results.put(self._call(self._token_call("renew", one), until))
+            except LockLost as loss:
+                results.put(LockLost(loss.detail, {"lock": one["lock"]} | loss.details))
+            except BaseException as error:
+                results.put(error)
+
+        for one in grant["locks"]:
+            try:
+                threading.Thread(target=renew, args=(one,), name=f"holdfast {one['lock']}", daemon=True).start()
+            except RuntimeError:
+                # The process has run out of threads, or is exiting.
+                renew(one)
+        responses = []
+        for _ in grant["locks"]:
+            result = results.get()
+            if isinstance(result, BaseException):
+                raise result
+            responses.append(result)
+        return min(responses, key=deadline_in)
+
+    def _release_call(self) -> Call:
+        locks = [{"lock": name, "token": token} for name, token in self._request.tokens().items()]
+        return Call("POST", "/v1/locks/release", {"locks": locks}, cluster=self._request.cluster, lane="release")
