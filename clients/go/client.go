@@ -97,7 +97,8 @@ func (c *Client) Close() error {
 	timer.Stop()
 	end()
 	c.transport.router.close()
-	if hasAbandoned := c.hasAbandoned.Swap(false); hasAbandoned || !isInTime {
+	hasAbandoned := c.hasAbandoned.Swap(false)
+	if hasAbandoned || !isInTime {
 		waited := time.Since(began).Round(time.Millisecond)
 		return fmt.Errorf("holdfast: some locks or requests were not released within %v, and are left to expire", waited)
 	}

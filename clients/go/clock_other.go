@@ -27,7 +27,8 @@ func systemClock() time.Time {
 			// Round(0) strips the monotonic reading.
 			elapsed := now.Sub(last.checkedAt)
 			jump := now.Round(0).Sub(last.checkedAt) - elapsed
-			if total = last.total; jump > jitter {
+			total = last.total
+			if jump > jitter {
 				total += jump
 			} else if jump > -jitter && elapsed < jitter {
 				return now.Add(total) // Work that checks its context in a loop need not allocate.

@@ -227,10 +227,12 @@ func followFile[T any](option, path string, parse func([]byte) (T, error), log *
 	last.Store(&current)
 	return func() T {
 		value, err := load()
-		if hadWarned := hasWarned.Swap(err != nil); err == nil {
+		hadWarned := hasWarned.Swap(err != nil)
+		if err == nil {
 			last.Store(&value)
 			return value
-		} else if !hadWarned {
+		}
+		if !hadWarned {
 			log.Warn("holdfast: cannot reload a file, so its previous content stays in use", "file", path, "error", err)
 		}
 		return *last.Load()

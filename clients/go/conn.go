@@ -139,7 +139,8 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 		}
 	}()
 
-	if _, err = c.stream.Write(req.encode(c.host)); err == nil {
+	_, err = c.stream.Write(req.encode(c.host))
+	if err == nil {
 		sleep(ctx, req.readDelay)
 		_, err = c.reader.Peek(1)
 	}

@@ -137,7 +137,8 @@ func (e *endpoint) takeIdle(claim claim) *conn {
 	if len(e.trusted) > reserved {
 		return take(&e.trusted, len(e.trusted)-1-reserved)
 	}
-	if reserved -= len(e.trusted); claim.acceptsSuspect && len(e.suspect) > reserved {
+	reserved -= len(e.trusted)
+	if claim.acceptsSuspect && len(e.suspect) > reserved {
 		return take(&e.suspect, len(e.suspect)-1-reserved)
 	}
 	return nil
@@ -162,7 +163,8 @@ func (e *endpoint) put(c *conn, hasWorked bool) {
 	c.isPooled = true
 	switch {
 	case hasWorked:
-		if c.generation = e.generation; e.handOver(c) {
+		c.generation = e.generation
+		if e.handOver(c) {
 			return
 		}
 		e.trusted = append(e.trusted, c)

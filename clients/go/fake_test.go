@@ -212,7 +212,8 @@ func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 		if !s.isHeld() {
 			s.token, s.holder, s.ttl, s.revoked = s.token+1, r.RequestID, r.TTLMs.duration(), false
 		}
-		if body["token"] = s.token; r.Once != "" {
+		body["token"] = s.token
+		if r.Once != "" {
 			body["attempt"] = 1
 		}
 	case !s.isHeld() || r.Token != s.token:
@@ -224,7 +225,8 @@ func (s *fakeState) execute(r fakeRequest, waited time.Duration) (int, object) {
 		return http.StatusPreconditionFailed, problem("token_stale", "revoked")
 	}
 	s.expiry = time.Now().Add(s.ttl)
-	if body["validForMs"] = toMillis(waited + s.ttl); !s.isOldRelease && r.apiVersion == "7" {
+	body["validForMs"] = toMillis(waited + s.ttl)
+	if !s.isOldRelease && r.apiVersion == "7" {
 		body["renewInMs"] = toMillis(waited + s.ttl/4)
 	}
 	return http.StatusOK, body

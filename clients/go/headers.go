@@ -43,7 +43,8 @@ var (
 func parseHeaders(lines string) (Headers, error) {
 	headers := Headers{}
 	for line := range strings.Lines(lines) {
-		if line = strings.TrimSpace(line); line == "" {
+		line = strings.TrimSpace(line)
+		if line == "" {
 			continue
 		}
 		name, value, ok := strings.Cut(line, ":")

@@ -100,8 +100,9 @@ func (p *partitioner) runSession(ctx context.Context) (hasJoined bool, err error
 	closed := make(chan struct{})
 	p.tasks.Go(func() {
 		defer close(closed)
+		s.works.Wait()
 		// Later on, an unknown cluster may have been rebuilt, and the ID may belong to another session.
-		if s.works.Wait(); loss == nil || g.cluster != "" {
+		if loss == nil || g.cluster != "" {
 			s.close(ctx)
 		}
 	})
@@ -116,7 +117,8 @@ func (p *partitioner) runSession(ctx context.Context) (hasJoined bool, err error
 // noteChange brings the next heartbeat forward. It ends the heartbeats of a worker that
 // is ready to leave, even during an outage.
 func (s *session) noteChange(ctx context.Context) {
-	if s.notify(); ctx.Err() != nil && s.working.Load() == 0 {
+	s.notify()
+	if ctx.Err() != nil && s.working.Load() == 0 {
 		s.lease.stopRenewals()
 	}
 }
@@ -170,8 +172,12 @@ func (s *session) beat(ctx, beats context.Context) (askIn time.Duration, err err
 		body: func(bool) (any, time.Duration) { return body, 0 },
 	}
 	result, resp, err := post(beats, c, g.lease.deadline.Sub(c.now()), beat, func(r heartbeatResponse) bool { return r.Session == s.id })
-	if err != nil || !s.lease.extendLease(resp.sentAt.Add(resp.ValidFor.duration()), false) {
+	if err != nil {
 		return 0, err
+	}
+	isHeld := s.lease.extendLease(resp.sentAt.Add(resp.ValidFor.duration()), false)
+	if !isHeld {
+		return 0, nil
 	}
 	s.hasJoined, s.hasSucceeded = true, true
 	s.follow(ctx, result.Partitions, resp)
@@ -196,8 +202,11 @@ func (s *session) follow(ctx context.Context, assignments []assignment, resp *re
 			s.start(ctx, a, deadline, isHoldLimit)
 		case a.Reason == "revoked":
 			lock.loseUnlessFinished("revoked", "it was revoked")
-		case lock.extendLease(deadline, isHoldLimit) && a.Action != "run" && ctx.Err() == nil:
-			lock.stopWork(ErrMoved)
+		default:
+			isHeld := lock.extendLease(deadline, isHoldLimit)
+			if isHeld && a.Action != "run" && ctx.Err() == nil {
+				lock.stopWork(ErrMoved)
+			}
 		}
 	}
 	for _, lock := range missing {
@@ -281,7 +290,8 @@ func (l *lease) extendTo(deadline time.Time, isHoldLimit bool) {
 	if deadline.After(l.deadline) {
 		l.deadline = deadline
 	}
-	if l.holdLimit = (time.Time{}); isHoldLimit {
+	l.holdLimit = time.Time{}
+	if isHoldLimit {
 		l.holdLimit = l.deadline
 	}
 }

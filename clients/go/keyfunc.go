@@ -42,7 +42,8 @@ func (f *keyFetcher) key(ctx context.Context, patience time.Duration) (string, e
 	var err error
 	select {
 	case <-call.done:
-		if err = call.err; err == nil {
+		err = call.err
+		if err == nil {
 			return call.key, nil
 		}
 	case <-time.After(patience - time.Since(call.began)):
@@ -84,7 +85,8 @@ func (f *keyFetcher) currentCall() *keyCall {
 func (f *keyFetcher) run(call *keyCall) {
 	ctx, cancel := context.WithTimeout(f.running, attemptTimeout)
 	defer cancel()
-	if call.key, call.err = f.fetch(ctx); call.err == nil {
+	call.key, call.err = f.fetch(ctx)
+	if call.err == nil {
 		call.key, call.err = parseKey([]byte(call.key))
 	}
 	if call.err == nil {

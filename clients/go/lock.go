@@ -214,7 +214,8 @@ func (l *Lock) update(change func(*lockState)) lockState {
 	for {
 		old := l.state.Load()
 		next := *old
-		if change(&next); l.state.CompareAndSwap(old, &next) {
+		change(&next)
+		if l.state.CompareAndSwap(old, &next) {
 			return next
 		}
 	}
@@ -260,9 +261,12 @@ func (l *Lock) finish(workErr error) error {
 
 	// Leases do not run during an outage, so a grant that the client has given up may
 	// still exist. It would block the lock for another TTL.
-	if c := l.client; isFirst && loss != nil && loss.EndedBy == "" && l.grant.isBound && c.addPending() == nil {
-		c.cleanups.Go(func() { _ = l.releaseInBackground() }) // The loss is the result.
-		c.pending.Done()
+	if isFirst && loss != nil && loss.EndedBy == "" && l.grant.isBound {
+		c := l.client
+		if err := c.addPending(); err == nil {
+			c.cleanups.Go(func() { _ = l.releaseInBackground() }) // The loss is the result.
+			c.pending.Done()
+		}
 	}
 	return l.releaseErr
 }
@@ -322,7 +326,8 @@ func (l *Lock) renew(ctx context.Context) error {
 // settle ends the lock after its renewals, and reports the result to finish.
 func (l *Lock) settle() {
 	c := l.client
-	if l.releaseErr = l.release(); l.releaseErr != nil {
+	l.releaseErr = l.release()
+	if l.releaseErr != nil {
 		c.log.Warn("holdfast: a lock was lost or not released", "lock", l.grant.name, "error", l.releaseErr)
 	}
 	close(l.settled)

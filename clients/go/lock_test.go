@@ -261,7 +261,8 @@ func TestGrantThatExpiredOnItsWayIsNotUsed(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		f.fail(0, "", func(r fakeRequest) bool {
 			f.change(func(s *fakeState) {
-				if s.suspended = time.Minute; r.action == "renew" {
+				s.suspended = time.Minute
+				if r.action == "renew" {
 					s.holder = ""
 				}
 			})

@@ -44,7 +44,8 @@ func testModes(t *testing.T, c *Client) {
 	try := func(name string, want error, opts ...Option) *Lock {
 		t.Helper()
 		lock, err := c.TryAcquire(t.Context(), "billing/"+name, opts...)
-		if wantErr(t, err, want); err == nil {
+		wantErr(t, err, want)
+		if err == nil {
 			t.Cleanup(func() { wantErr(t, lock.Release(), nil) })
 		}
 		return lock

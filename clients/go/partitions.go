@@ -118,7 +118,8 @@ func (p *partitioner) serve(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			continue
 		}
-		if err = fmt.Errorf("work in group %q: %w", p.name, err); p.isFatal(err) {
+		err = fmt.Errorf("work in group %q: %w", p.name, err)
+		if p.isFatal(err) {
 			return err
 		}
 		p.report(err)
@@ -146,8 +147,9 @@ func (p *partitioner) keepWorking(lock *Lock) {
 		}
 		delay := retryDelay
 		if err != nil && stop.err == nil {
+			count := p.recordFailure(partition, outcomeOf(err, false).Cause, lasted)
 			// Work that has outlasted the longest delay needs no backoff.
-			if count := p.recordFailure(partition, outcomeOf(err, false).Cause, lasted); lasted <= 32*retryDelay {
+			if lasted <= 32*retryDelay {
 				delay <<= min(count-1, 5)
 			}
 			p.notify()

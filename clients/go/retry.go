@@ -155,11 +155,13 @@ func (r *retrier) delayAfter(report report) time.Duration {
 	if errors.Is(report.err, errStale) {
 		return 0
 	}
-	if r.wasBusy = report.retryAfter > 0; r.wasBusy {
+	r.wasBusy = report.retryAfter > 0
+	if r.wasBusy {
 		r.pause = min(cmp.Or(r.pause, report.retryAfter), report.retryAfter)
 		r.busy++
 	}
-	if r.tried = append(r.tried, report.endpoint); len(r.tried) < r.endpoints {
+	r.tried = append(r.tried, report.endpoint)
+	if len(r.tried) < r.endpoints {
 		return 0
 	}
 	// The delay stays short, because a disconnected waiter keeps its queue position for only 2 s.

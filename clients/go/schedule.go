@@ -119,7 +119,8 @@ func (s *scheduler) serve(ctx context.Context) error {
 		default:
 			failures = 0
 			askIn := next.AskInMs.duration()
-			if delay := s.follow(ctx, next.Run, sentAt.Add(next.WaitMs.duration())); delay > 0 {
+			delay := s.follow(ctx, next.Run, sentAt.Add(next.WaitMs.duration()))
+			if delay > 0 {
 				askIn = min(askIn, delay)
 			}
 			s.pause(ctx, askIn)
@@ -216,7 +217,8 @@ func (s *scheduler) execute(ctx, waiting context.Context, r *runRequest, waitUnt
 		return lock.finish(nil)
 	}
 	s.notify()
-	switch result := lock.run(s.work); {
+	result := lock.run(s.work)
+	switch {
 	case result.hasFailed():
 		return result.workErr
 	case result.loss != nil:

@@ -164,8 +164,9 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		<-ctx.Done()
 		return report{attempt: a, err: errSilent}
 	}
+	c.unresolved.Add(1)
 	// If the call ends after this check, it sees the count. Otherwise nothing is sent.
-	if c.unresolved.Add(1); ctx.Err() != nil {
+	if ctx.Err() != nil {
 		e.put(conn, true)
 		return report{attempt: a, err: errSilent}
 	}
@@ -239,7 +240,8 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 		return report{err: errForeign}
 	}
 	resp.cluster, resp.isQueued = cluster, raw.StatusCode == http.StatusAccepted
-	if resp.content = content; a.call.accepts(raw.StatusCode, resp) {
+	resp.content = content
+	if a.call.accepts(raw.StatusCode, resp) {
 		return report{resp: resp}
 	}
 	problem := parseProblem(raw.StatusCode, content)

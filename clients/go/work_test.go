@@ -251,7 +251,10 @@ func TestObserveLeavesASilentStream(t *testing.T) {
 		for leader, err := range c.Observe(t.Context(), "lock") {
 			if err != nil {
 				wantErr(t, err, ErrClosed)
-			} else if owners += leader.Owner; len(owners) == 2 {
+				continue
+			}
+			owners += leader.Owner
+			if len(owners) == 2 {
 				wantErr(t, c.Close(), nil)
 			}
 		}

@@ -146,7 +146,8 @@ func post[T any](ctx context.Context, c *Client, timeout time.Duration, call *ca
 		var candidate T // Attempts overlap, so each needs its own.
 		return json.Unmarshal(r.content, &candidate) == nil && matches(candidate)
 	}
-	if resp, err = c.callWithin(ctx, timeout, call); err == nil {
+	resp, err = c.callWithin(ctx, timeout, call)
+	if err == nil {
 		err = json.Unmarshal(resp.content, &result)
 	}
 	return result, resp, err

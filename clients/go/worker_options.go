@@ -9,7 +9,8 @@ import (
 // evaluate the cron expression of [Client.Schedule]. The default is UTC.
 func TimeZone(name string) Option {
 	return func(o *options) error {
-		if o.schedule.TimeZone = name; name == "" {
+		o.schedule.TimeZone = name
+		if name == "" {
 			return errors.New("the name of the TimeZone is empty")
 		}
 		return o.require(recipeSchedule, "TimeZone")

@@ -86,8 +86,10 @@ func (w *scriptedWorker) respondNormally() { w.script(func() { w.intercept = nil
 
 func (w *scriptedWorker) respond(r fakeRequest) (status int, body object, isScripted bool) {
 	var intercept func(fakeRequest) (int, object, bool)
-	if w.script(func() { intercept = w.intercept }); intercept != nil {
-		if status, body, isScripted = intercept(r); isScripted {
+	w.script(func() { intercept = w.intercept })
+	if intercept != nil {
+		status, body, isScripted = intercept(r)
+		if isScripted {
 			return status, body, true
 		}
 	}

@@ -121,7 +121,7 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('closes a lost session before its work has returned', 'partitions: release of a lost session', [
     'heartbeat.go',
-    'if s.works.Wait(); loss == nil',
-    'if loss == nil',
+    's.works.Wait()',
+    '',
   ]),
 ]
