@@ -24,13 +24,17 @@ type Client struct {
 	locks     sync.Map     // has each *Lock as a key
 	groups    sync.Map     // has the group of each *partitioner
 
-	// Close has two phases. The end of open stops all waits and all work. The
-	// end of running also stops renewals, releases and withdrawals.
-	open, running context.Context
-	beginClose    context.CancelCauseFunc
-	endClose      context.CancelCauseFunc
+	// Close has three phases. The end of scheduling stops only the schedules that drain.
+	// The end of open stops all waits and all work. The end of running also stops
+	// renewals, releases and withdrawals.
+	scheduling, open, running context.Context
 
-	mu      sync.Mutex     // orders additions to pending before the end of open
+	beginDrain context.CancelFunc
+	beginClose context.CancelCauseFunc
+	endClose   context.CancelCauseFunc
+
+	mu      sync.Mutex     // orders additions to drains and pending before the waits of Close
+	drains  sync.WaitGroup // schedules with the option Drain
 	pending sync.WaitGroup // acquires and locks
 	// cleanups are withdrawals and releases that no caller waits for. Only something
 	// that is pending may add one.
@@ -66,6 +70,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
+	c.scheduling, c.beginDrain = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancelCause(context.Background())
 	c.running, c.endClose = running, endClose
 	return c, nil
@@ -81,7 +86,12 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 // therefore not call Close itself. Calls that the client is still retrying in the
 // background get at most a third of that time. Close stops all goroutines of the
 // client, and may be called more than once.
+//
+// Before all of this, Close stops the schedules that have the option [Drain], and
+// waits for their runs in progress. The rest of the client keeps working meanwhile.
 func (c *Client) Close() error {
+	c.drainSchedules()
+
 	c.mu.Lock()
 	c.beginClose(ErrClosed)
 	c.mu.Unlock()

@@ -35,6 +35,7 @@ type options struct {
 	retryDenied bool
 
 	schedule      nextRunBody
+	drain         time.Duration
 	maxPartitions int
 	healthyAfter  time.Duration
 }

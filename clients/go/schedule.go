@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"sync/atomic"
 	"time"
 )
 
@@ -26,9 +27,11 @@ const (
 // that hangs then loses its lock, and later runs start beside it.
 //
 // When ctx ends or the client is closed, the work is told to stop, and another client
-// takes over its run. Schedule returns the cause when all work has returned. It also
-// ends if the schedule is invalid, or with [errors.ErrUnsupported] if the nodes are
-// older than release 0.7.0.
+// repeats its run. Set [Drain] to let the run finish instead. Schedule returns the cause
+// when all work has returned.
+//
+// Schedule also ends if the schedule is invalid, or with [errors.ErrUnsupported] if the
+// nodes are older than release 0.7.0.
 func (c *Client) Schedule(ctx context.Context, job, cron string, work Work, opts ...Option) error {
 	defaults := options{recipe: recipeSchedule, body: acquireBody{Confirm: true, RetryDelay: toMillis(15 * time.Second)}}
 	w, err := c.newWorker(job, work, defaults, opts)
@@ -93,7 +96,8 @@ type nextRun struct {
 type scheduler struct {
 	*worker
 	startedAt time.Time
-	request   *runRequest // the latest, or nil
+	request   *runRequest     // the latest, or nil
+	working   context.Context // the parent of the work's context, which outlasts a drain
 }
 
 // A runRequest ends with its work, or when the work loses its lock.
@@ -101,10 +105,24 @@ type runRequest struct {
 	run              string
 	active           context.Context
 	end, stopWaiting context.CancelFunc
+	isWorking        atomic.Bool
 	retryAt          time.Time // zero until the scheduler has seen the end
 }
 
 func (s *scheduler) serve(ctx context.Context) error {
+	if s.drain > 0 {
+		return s.serveAndDrain(ctx)
+	}
+	s.working = ctx
+	if err := s.requestRuns(ctx); err != nil {
+		return err
+	}
+	s.reportStop()
+	return nil
+}
+
+// requestRuns requests each run that the nodes name, until ctx ends or a call fails for good.
+func (s *scheduler) requestRuns(ctx context.Context) error {
 	c := s.client
 	for failures := 0; ctx.Err() == nil; {
 		next, sentAt, err := s.ask(ctx, c.timeout)
@@ -126,11 +144,15 @@ func (s *scheduler) serve(ctx context.Context) error {
 			s.pause(ctx, askIn)
 		}
 	}
+	return nil
+}
+
+// reportStop makes the last call, which reports the runs that this scheduler leaves undone.
+func (s *scheduler) reportStop() {
 	if s.hasSucceeded {
 		s.schedule.IsStopping = true
-		_, _, _ = s.ask(c.running, time.Second) // The next scheduler reports what this call could not.
+		_, _, _ = s.ask(s.client.running, time.Second) // The next scheduler reports what this call could not.
 	}
-	return nil
 }
 
 // ask finds out which run to request, and reports the runs that were missed.
@@ -182,7 +204,7 @@ func (s *scheduler) follow(ctx context.Context, run string, waitUntil time.Time)
 	s.tasks.Go(func() {
 		defer r.end()
 		defer stopWaiting()
-		if err := s.execute(ctx, waiting, r, waitUntil); err != nil {
+		if err := s.execute(waiting, r, waitUntil); err != nil {
 			s.reportRun(run, err)
 		}
 	})
@@ -194,7 +216,7 @@ func (s *scheduler) reportRun(run string, err error) {
 }
 
 // execute waits for a run and executes it. It returns a failure that is yet to be reported.
-func (s *scheduler) execute(ctx, waiting context.Context, r *runRequest, waitUntil time.Time) error {
+func (s *scheduler) execute(waiting context.Context, r *runRequest, waitUntil time.Time) error {
 	c := s.client
 	wait := max(waitUntil.Sub(c.now()), 0)
 	o := options{recipe: recipeOnce, body: s.body, maxWait: &wait}
@@ -208,7 +230,7 @@ func (s *scheduler) execute(ctx, waiting context.Context, r *runRequest, waitUnt
 		}
 		return err
 	}
-	lock := c.hold(ctx, grant, firstOnly(func(loss error) {
+	lock := c.hold(s.working, grant, firstOnly(func(loss error) {
 		s.reportRun(r.run, loss)
 		r.end()
 	}))
@@ -217,7 +239,14 @@ func (s *scheduler) execute(ctx, waiting context.Context, r *runRequest, waitUnt
 		return lock.finish(nil)
 	}
 	s.notify()
-	result := lock.run(s.work)
+	result := lock.run(func(ctx context.Context, lock *Lock) error {
+		r.isWorking.Store(true)
+		defer r.isWorking.Store(false)
+		return s.work(ctx, lock)
+	})
+	if result.workErr == nil && result.loss == nil && lock.outcome.Outcome != "done" {
+		s.warnOfRepeat(r.run)
+	}
 	switch {
 	case result.hasFailed():
 		return result.workErr

@@ -227,6 +227,8 @@ func TestWorkersRejectInvalidArguments(t *testing.T) {
 			"the work is nil":                          c.Schedule(ctx, "job", "@daily", nil),
 			"MaxWait does not apply to Schedule":       c.Schedule(ctx, "job", "@daily", succeed, MaxWait(0)),
 			"TimeZone is empty":                        c.Schedule(ctx, "job", "@daily", succeed, TimeZone("")),
+			"invalid Drain":                            c.Schedule(ctx, "job", "@daily", succeed, Drain(-time.Second)),
+			"Drain applies only to Schedule":           c.Partitions(ctx, "group", Count(1), succeed, Drain(time.Second)),
 			"invalid StartDeadline":                    c.Schedule(ctx, "job", "@daily", succeed, StartDeadline(time.Millisecond)),
 			"MaxPartitions applies only to Partitions": c.Schedule(ctx, "job", "@daily", succeed, MaxPartitions(1)),
 			"invalid number of partitions 0":           c.Partitions(ctx, "group", Names(), succeed),
