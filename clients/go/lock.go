@@ -86,9 +86,9 @@ func (l *Lock) ReadingToken() int64 { return l.grant.readingToken }
 // key. It returns "" for other locks.
 func (l *Lock) Run() string { return l.grant.run }
 
-// MarkDone makes [Client.Once] record the run as done however the work ends, unless
-// the lock is lost. Call it when the result is committed, so that a shutdown at that
-// moment does not repeat the run. It has no effect on other locks.
+// MarkDone makes [Client.Once] or [Client.Schedule] record the run as done however the
+// work ends, unless the lock is lost. Call it when the result is committed, so that a
+// later error or a shutdown does not repeat the run. It has no effect on other locks.
 func (l *Lock) MarkDone() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,9 +122,10 @@ func (l *Lock) Err() error {
 // follow each other in one outage share one [Config.Timeout]. Further calls return
 // the same result.
 //
-// Within [Client.Once], Release only ends the lock's context. The release itself
-// reports the outcome of the run, and so waits until the work has returned. Within
-// [Client.Partitions], it only returns an error.
+// Within [Client.Once] and [Client.Schedule], Release only ends the lock's context, and
+// does not complete the run: if the work then returns an error, the run is repeated.
+// Call [Lock.MarkDone] to prevent that. The lock is released when the work has returned.
+// Within [Client.Partitions], Release only returns an error.
 //
 // Release takes no context, because the caller's has often ended by then.
 func (l *Lock) Release() error {
