@@ -31,8 +31,9 @@ const (
 // when all work has returned.
 //
 // Schedule also ends if the schedule is invalid, or with [errors.ErrUnsupported] if the
-// nodes are older than release 0.7.0.
-func (c *Client) Schedule(ctx context.Context, job, cron string, work Work, opts ...Option) error {
+// nodes are older than release 0.7.0. It logs such an error as well as returning it.
+func (c *Client) Schedule(ctx context.Context, job, cron string, work Work, opts ...Option) (err error) {
+	defer func() { c.logWorkerFailure(ctx, recipeSchedule, job, err) }()
 	defaults := options{recipe: recipeSchedule, body: acquireBody{Confirm: true, RetryDelay: toMillis(15 * time.Second)}}
 	w, err := c.newWorker(job, work, defaults, opts)
 	if err != nil {

@@ -59,7 +59,16 @@ func (c *Client) newWorker(name string, work Work, o options, opts []Option) (*w
 	return w, nil
 }
 
-// run calls serve, which must return an error only if no retry can fix it.
+// logWorkerFailure logs why a worker has ended, unless it was told to. Workers often run
+// in a goroutine whose result is dropped, and the service would continue without them.
+func (c *Client) logWorkerFailure(ctx context.Context, r recipe, name string, err error) {
+	if err == nil || errors.Is(err, ErrClosed) || errors.Is(err, context.Cause(ctx)) {
+		return
+	}
+	c.log.Error(fmt.Sprintf("holdfast: %s has ended with an error, and runs no more work", r), "name", name, "error", err)
+}
+
+// run calls serve. An error of serve ends the worker, and is the cause with which its work is stopped.
 func (w *worker) run(parent context.Context, serve func(context.Context) error) error {
 	c := w.client
 	if err := c.addPending(); err != nil {

@@ -205,6 +205,27 @@ func TestWorkerEndsOnlyAfterAnErrorThatNoRetryFixes(t *testing.T) {
 	})
 }
 
+func TestWorkerLogsWhyItEndsUnlessItWasToldTo(t *testing.T) {
+	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, action string, start func(*Client, ...Option) <-chan error) {
+		c := w.client(Config{}, "a")
+		start(c, TTL(0))
+		wantText(t, string(w.state().log), "invalid TTL")
+		w.respondWith(http.StatusBadRequest, "invalid_request", func(r fakeRequest) bool { return r.action == action })
+		<-start(c)
+		failures := string(w.state().log)
+		wantText(t, failures, "invalid_request")
+
+		w.respondNormally()
+		closed := start(c)
+		wantErr(t, c.Close(), nil)
+		wantErr(t, <-closed, ErrClosed)
+		canceled := start(w.client(Config{}, "a"))
+		w.stop()
+		wantErr(t, <-canceled, context.Canceled)
+		wantEqual(t, "log", string(w.state().log), failures)
+	})
+}
+
 func TestWorkerStopsSoonDuringAnOutage(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, _ string, start func(*Client, ...Option) <-chan error) {
 		c := w.client(Config{}, "a")
