@@ -53,7 +53,7 @@ type APIError struct {
 	// Detail is an explanation for people.
 	Detail string
 
-	endedBy string // with the code "token_stale"
+	endedBy string // with the codes "token_stale" and "session_ended"
 }
 
 func (e *APIError) Error() string { return "holdfast: " + e.Code + ": " + e.Detail }

@@ -43,8 +43,16 @@ type heartbeatResponse struct {
 
 type assignment struct {
 	Partition, Action, Reason string
+	RevocationReason          string // the operator's, if any
 	Token                     int64
 	ValidForMs                millis
+}
+
+func (a assignment) describeRevocation() string {
+	if a.RevocationReason == "" {
+		return "it was revoked"
+	}
+	return fmt.Sprintf("it was revoked (%s)", a.RevocationReason)
 }
 
 // A session is one stay of a worker in its group. Each heartbeat renews it with all
@@ -91,6 +99,9 @@ func (p *partitioner) runSession(ctx context.Context) (hasJoined bool, err error
 	for _, lock := range s.running {
 		lock.loseUnlessFinished(ended.EndedBy, ended.Detail)
 		lock.stopWatching()
+		if ended.EndedBy == "revoked" {
+			s.setRevokedUntil(lock.grant.partition, lock.grant.lease.deadline)
+		}
 	}
 	var patience <-chan time.Time // A worker that has left has no work to wait for.
 	if loss != nil || err != nil {
@@ -201,7 +212,8 @@ func (s *session) follow(ctx context.Context, assignments []assignment, resp *re
 		case lock == nil:
 			s.start(ctx, a, deadline, isHoldLimit)
 		case a.Reason == "revoked":
-			lock.loseUnlessFinished("revoked", "it was revoked")
+			lock.loseUnlessFinished("revoked", a.describeRevocation())
+			s.setRevokedUntil(a.Partition, deadline)
 		default:
 			isHeld := lock.extendLease(deadline, isHoldLimit)
 			if isHeld && a.Action != "run" && ctx.Err() == nil {
@@ -211,6 +223,7 @@ func (s *session) follow(ctx context.Context, assignments []assignment, resp *re
 	}
 	for _, lock := range missing {
 		lock.loseUnlessFinished("", "the cluster no longer lists its grant")
+		s.setRevokedUntil(lock.grant.partition, time.Time{}) // A break ends a revoked grant early.
 	}
 }
 
@@ -226,14 +239,14 @@ func (s *session) start(ctx context.Context, a assignment, deadline time.Time, i
 		s.stopped = append(s.stopped, a.Token)
 		return
 	}
-	lostAt := new(atomic.Pointer[time.Time])
-	if _, isRunning := s.claims.LoadOrStore(a.Partition, lostAt); isRunning {
+	claim := new(partitionClaim)
+	if _, isRunning := s.claims.LoadOrStore(a.Partition, claim); isRunning {
 		return // A later response offers it again, until the earlier work has returned.
 	}
 	s.working.Add(1)
 	lock := c.watchLease(ctx, g, func() {}, func(loss error) {
 		now := c.now()
-		lostAt.Store(&now)
+		claim.lostAt.Store(&now)
 		if s.lease.currentLoss() == nil { // The loss of the session is reported only once.
 			s.reportPartition(a.Partition, loss)
 		}

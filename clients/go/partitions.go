@@ -18,7 +18,7 @@ const (
 	partitionsMax = 1000
 	// failuresMax is the most failures that a heartbeat may list.
 	failuresMax = 100
-	// hungAfter is how long work may take to return after the loss of its lock.
+	// hungAfter is how long work may take to return after the end of its grant.
 	hungAfter = 500 * time.Millisecond
 )
 
@@ -93,12 +93,25 @@ func (c *Client) Partitions(ctx context.Context, group string, list PartitionLis
 type partitioner struct {
 	*worker
 	list PartitionList
-	// claims has the partitions whose work is running or waits for its restart. Each
-	// value is an *atomic.Pointer to the time at which its lock was lost.
+	// claims has a *partitionClaim for each partition whose work is running or waits
+	// for its restart.
 	claims sync.Map
 
 	mu       sync.Mutex
 	failures map[string]failure
+}
+
+// A partitionClaim records from when a partition's work runs without a grant.
+type partitionClaim struct {
+	lostAt atomic.Pointer[time.Time] // nil while the lock is held
+	// A revoked grant lasts until its deadline, so that the work has time to stop. Only
+	// the goroutine of the heartbeats uses this field.
+	revokedUntil time.Time
+}
+
+func (c *partitionClaim) isHung(now time.Time) bool {
+	lostAt := c.lostAt.Load()
+	return lostAt != nil && now.Sub(*lostAt) >= hungAfter && now.Sub(c.revokedUntil) >= hungAfter
 }
 
 // A failure describes the consecutive failures of a partition, and the last of them.
@@ -173,13 +186,20 @@ func (p *partitioner) recordFailure(partition, cause string, lasted time.Duratio
 	return count
 }
 
+// setRevokedUntil records when the grant of a revoked partition ends.
+func (p *partitioner) setRevokedUntil(partition string, deadline time.Time) {
+	if claim, ok := p.claims.Load(partition); ok {
+		claim.(*partitionClaim).revokedUntil = deadline
+	}
+}
+
 // health returns the partitions whose work hangs, and the latest failures.
 func (p *partitioner) health() (hung []string, failures []failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.client.now()
 	for partition, claim := range p.claims.Range {
-		if lostAt := claim.(*atomic.Pointer[time.Time]).Load(); lostAt != nil && now.Sub(*lostAt) >= hungAfter {
+		if claim.(*partitionClaim).isHung(now) {
 			hung = append(hung, partition.(string))
 		}
 	}

@@ -149,6 +149,44 @@ func TestPartitionIsLost(t *testing.T) {
 	}
 }
 
+func TestRevokedWorkHangsOnlyAfterItsGrantHasEnded(t *testing.T) {
+	for name, test := range map[string]struct{ revoke, endGrant func(*scriptedWorker) }{
+		"partition": {
+			revoke: func(w *scriptedWorker) {
+				revoked := granted(7, "stop")
+				revoked.Reason, revoked.RevocationReason = "revoked", "bad release"
+				w.assign(revoked)
+			},
+			endGrant: func(w *scriptedWorker) { w.assign() },
+		},
+		"session": {
+			revoke: func(w *scriptedWorker) {
+				revoked := problem("session_ended", "")
+				revoked["revoked"], revoked["detail"] = true, "session s-1 was revoked (bad release)"
+				w.script(func() {
+					w.intercept = func(r fakeRequest) (int, object, bool) {
+						return http.StatusGone, revoked, decode[heartbeatBody](r).Session == "s-1"
+					}
+				})
+			},
+			endGrant: func(*scriptedWorker) { advance(workerTTL) },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+				call, _ := w.runningPartition()
+				test.revoke(w)
+				advance(workerTTL - 2*time.Second)
+				wantText(t, context.Cause(call.ctx).Error(), "was revoked (bad release)")
+				wantEqual(t, "hung within its lease", len(w.lastBeat().Hung), 0)
+				test.endGrant(w)
+				advance(3 * time.Second)
+				wantEqual(t, "hung afterwards", len(w.lastBeat().Hung), 1)
+			})
+		})
+	}
+}
+
 func TestHeartbeatsAreRenewals(t *testing.T) {
 	var silent atomic.Int32
 	for name, fault := range map[string]func(fakeRequest) (int, object, bool){

@@ -299,9 +299,15 @@ func hadNoEffect(err error) bool {
 
 // parseProblem returns nil unless the response is an error response of a node.
 func parseProblem(status int, content []byte) *APIError {
-	var problem struct{ Type, Code, Detail, EndedBy, ActualEndedBy string }
+	var problem struct {
+		Type, Code, Detail, EndedBy, ActualEndedBy string
+		Revoked                                    bool
+	}
 	if status < http.StatusBadRequest || json.Unmarshal(content, &problem) != nil || !strings.HasPrefix(problem.Type, "urn:holdfast:error:") {
 		return nil
+	}
+	if problem.Code == "session_ended" && problem.Revoked {
+		problem.EndedBy = "revoked"
 	}
 	return &APIError{Status: status, Code: problem.Code, Detail: problem.Detail, endedBy: cmp.Or(problem.ActualEndedBy, problem.EndedBy)}
 }

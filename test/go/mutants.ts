@@ -116,8 +116,8 @@ export const mutants: readonly GoMutant[] = [
   ]),
   mutant('starts a partition beside its hung work', 'partitions: work hangs', [
     'heartbeat.go',
-    'lostAt); isRunning {',
-    'lostAt); isRunning && false {',
+    'claim); isRunning {',
+    'claim); isRunning && false {',
   ]),
   mutant('closes a lost session before its work has returned', 'partitions: release of a lost session', [
     'heartbeat.go',
