@@ -16,6 +16,9 @@ const (
 	// longPoll is short, so that a waiter notices a silent node before it loses
 	// its queue position.
 	longPoll = 3 * time.Second
+	// firstPoll is shorter still, because a frozen node is as silent as a long poll, and
+	// would stall even the caller of a free lock. Brief waits still need only one request.
+	firstPoll = 250 * time.Millisecond
 	// waitPerAttempt is the longest wait that an attempt asks for. Each attempt
 	// extends the wait, so the total has no limit.
 	waitPerAttempt = 4 * time.Minute
@@ -174,12 +177,12 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 	matches := func(r *response) bool {
 		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
 	}
-	for {
+	for pollMax := firstPoll; ; pollMax = longPoll {
 		acquire := &call{
 			method:   http.MethodPost,
 			path:     path + "/acquire",
 			priority: ordinary,
-			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, isProbe) },
+			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, pollMax, isProbe) },
 			matches:  matches,
 		}
 		resp, err := c.transport.do(ctx, acquire)
@@ -197,7 +200,7 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 }
 
 // attemptBody returns the body of an attempt, and how long a node may hold it.
-func (a *acquisition) attemptBody(body acquireBody, isProbe bool) (any, time.Duration) {
+func (a *acquisition) attemptBody(body acquireBody, pollMax time.Duration, isProbe bool) (any, time.Duration) {
 	wait := waitPerAttempt
 	if a.maxWait != nil {
 		if *a.maxWait == 0 {
@@ -207,7 +210,7 @@ func (a *acquisition) attemptBody(body acquireBody, isProbe bool) (any, time.Dur
 		wait = min(wait, max(time.Millisecond, a.waitUntil.Sub(a.client.now())))
 	}
 	// The poll outlasts a short wait, so that the node ends it with a rejection.
-	poll := min(longPoll, wait+250*time.Millisecond)
+	poll := min(pollMax, wait+250*time.Millisecond)
 	if isProbe {
 		// Otherwise a second silent node would go unnoticed for another long poll.
 		poll = 100 * time.Millisecond

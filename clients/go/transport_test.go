@@ -611,6 +611,27 @@ func TestFailedLeaderIsNotTriedForEveryCall(t *testing.T) {
 	})
 }
 
+func TestFrozenLeaderDelaysAFreeLockOnlyBriefly(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.change(func(s *fakeState) { s.members, s.leader = "http://a,http://b", "http://b" })
+		c := f.client(Config{}, "a")
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+		f.fail(0, "", at("b"))
+		ended := inBackground(func() error { return c.WithLock(t.Context(), "lock", succeed) })
+		advance(2300 * time.Millisecond)
+		wantEqual(t, "nodes", f.nodesOf("acquire"), "aba")
+		wantErr(t, <-ended, nil)
+	})
+}
+
+func TestOnlyTheFirstPollIsShort(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.change(func(s *fakeState) { s.holder, s.expiry = "another", time.Now().Add(2*longPoll) })
+		wantErr(t, f.client(Config{}, "a").WithLock(t.Context(), "lock", succeed), nil)
+		wantEqual(t, "requests", len(f.received("acquire")), 3)
+	})
+}
+
 func TestHolderOutlivesItsConfiguredNode(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		f.change(func(s *fakeState) { s.members = "http://a" })
