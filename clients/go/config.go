@@ -54,6 +54,10 @@ type Config struct {
 	// that has reached a member directly also uses the other members, and
 	// prefers the leader.
 	IgnoreMembers bool
+	// IgnoreLeader keeps the client at its node while that responds, instead of moving
+	// to the leader. Calls then take one more network hop, but a large fleet spreads its
+	// connections over all nodes. The client still learns the other members.
+	IgnoreLeader bool
 	// Logger receives warnings about outages and lost locks. The default is
 	// [slog.Default].
 	Logger *slog.Logger

@@ -19,6 +19,7 @@ import (
 type router struct {
 	configured    []string
 	followMembers bool
+	followLeader  bool
 	needsTLS      bool // whether a learned address must prove its identity
 	now           clock
 	newEndpoint   func(origin string) *endpoint
@@ -40,6 +41,7 @@ func newRouter(origins []string, config Config, now clock, newEndpoint func(stri
 	r := &router{
 		configured:    origins,
 		followMembers: !config.IgnoreMembers,
+		followLeader:  !config.IgnoreLeader,
 		needsTLS:      config.hasKey() || len(config.Headers) > 0 || !slices.ContainsFunc(origins, isCleartext),
 		now:           now,
 		newEndpoint:   newEndpoint,
@@ -106,7 +108,8 @@ func (r *router) learn(origin string, header http.Header) (cluster string, ok bo
 	}
 	// Calling the leader saves a network hop, but its address may be unreachable from here.
 	now := r.now()
-	if leader := header.Get("Holdfast-Leader"); r.members != nil && (leader != r.leaderHeader || now.After(r.followAt)) {
+	leader := header.Get("Holdfast-Leader")
+	if r.followLeader && r.members != nil && (leader != r.leaderHeader || now.After(r.followAt)) {
 		r.leaderHeader, r.followAt = leader, now.Add(5*time.Minute)
 		r.move(parseOrigin(leader, "http"), 0)
 	}

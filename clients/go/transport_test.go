@@ -624,6 +624,17 @@ func TestFrozenLeaderDelaysAFreeLockOnlyBriefly(t *testing.T) {
 	})
 }
 
+func TestClientThatIgnoresTheLeaderStillFailsOverToAMember(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		f.change(func(s *fakeState) { s.members, s.leader = "http://a,http://b", "http://b" })
+		c := f.client(Config{IgnoreLeader: true}, "a")
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+		f.fail(0, "", at("a"))
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed, MaxWait(time.Second)), nil)
+		wantEqual(t, "nodes", f.nodesOf("release"), "ab")
+	})
+}
+
 func TestOnlyTheFirstPollIsShort(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		f.change(func(s *fakeState) { s.holder, s.expiry = "another", time.Now().Add(2*longPoll) })
