@@ -41,7 +41,8 @@ type Config struct {
 	// endpoints must then use https. Its RootCAs, if any, replace CAFile.
 	TLS *tls.Config `json:"-"`
 	// Headers are added to every request, for example to pass a gateway. If it is
-	// nil, the default is HOLDFAST_HEADERS, with one "Name: value" per line.
+	// nil, the default is HOLDFAST_HEADERS, with one "Name: value" per line, or the
+	// file in that format which HOLDFAST_HEADERS_FILE names. [New] reads it once.
 	Headers Headers
 	// Owner is the name under which operators see this client. The default is
 	// the host name and the process ID.
@@ -75,7 +76,7 @@ func (c Config) withDefaults() (_ Config, err error) {
 		c.CAFile = cmp.Or(c.CAFile, env("HOLDFAST_CA_FILE"))
 	}
 	if c.Headers == nil {
-		c.Headers, err = parseHeaders(env("HOLDFAST_HEADERS"))
+		c.Headers, err = headersFromEnvironment(env)
 	}
 	host, _ := os.Hostname() // The process ID alone is still a label.
 	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))

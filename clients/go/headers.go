@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,8 +40,30 @@ var (
 	reservedHeaders   = []string{"Host", "Connection", "Upgrade", "Content-Length", "Content-Type", "Transfer-Encoding", "Accept-Encoding"}
 )
 
-// parseHeaders parses the value of HOLDFAST_HEADERS.
-func parseHeaders(lines string) (Headers, error) {
+// headersFromEnvironment returns the default headers. No error contains the name of the
+// file, because the variable may have been set to the headers themselves.
+func headersFromEnvironment(env func(name string) string) (Headers, error) {
+	lines, path := env("HOLDFAST_HEADERS"), env("HOLDFAST_HEADERS_FILE")
+	if path == "" {
+		return parseHeaders("HOLDFAST_HEADERS", lines)
+	}
+	if lines != "" {
+		return nil, errors.New("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
+	}
+	content, err := os.ReadFile(path)
+	if err != nil {
+		// The error is an [os.PathError], whose cause omits the path.
+		return nil, fmt.Errorf("cannot read HOLDFAST_HEADERS_FILE: %w", errors.Unwrap(err))
+	}
+	lines = strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
+	if lines == "" {
+		return nil, errors.New("invalid HOLDFAST_HEADERS_FILE: the file contains no header")
+	}
+	return parseHeaders("HOLDFAST_HEADERS_FILE", lines)
+}
+
+// parseHeaders parses the lines that an environment variable provides.
+func parseHeaders(variable, lines string) (Headers, error) {
 	headers := Headers{}
 	for line := range strings.Lines(lines) {
 		line = strings.TrimSpace(line)
@@ -49,7 +72,7 @@ func parseHeaders(lines string) (Headers, error) {
 		}
 		name, value, ok := strings.Cut(line, ":")
 		if _, isRepeated := headers[name]; !ok || isRepeated {
-			return nil, errors.New(`invalid HOLDFAST_HEADERS: each line must have the form "Name: value", and a name of its own`)
+			return nil, fmt.Errorf(`invalid %s: each line must have the form "Name: value", and a name of its own`, variable)
 		}
 		headers[name] = strings.TrimSpace(value)
 	}
