@@ -38,7 +38,7 @@ from ._options import (
 from ._request import Request
 from ._threads import BlockThreads
 from ._transport import Json
-from ._worker import Worker, WorkRequest
+from ._worker import Worker, WorkRequest, current_work
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -203,7 +203,7 @@ class AsyncClient(BaseClient):
         **options: Unpack[ScheduleOptions],
     ) -> None:
         """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed."""
-        await self._run_worker(self._scheduler(job, cron, options), work, on_error)
+        await _WorkerTasks(self, self._scheduler(job, cron, options), work, on_error).run()
 
     async def partitions(
         self,
@@ -215,7 +215,7 @@ class AsyncClient(BaseClient):
         **options: Unpack[PartitionOptions],
     ) -> None:
         """Runs `work` in a task for each partition of this worker's share, until canceled or closed."""
-        await self._run_worker(self._partition_worker(group, partitions, options), work, on_error)
+        await _WorkerTasks(self, self._partition_worker(group, partitions, options), work, on_error).run()
 
     async def inspect(self, name: str) -> LockInfo:
         """Returns the current holders and waiters of a lock."""
@@ -233,68 +233,18 @@ class AsyncClient(BaseClient):
             yield change[0]
 
     async def close(self) -> None:
-        """Ends all waits, cancels all work, and waits up to the client's `timeout` for the locks to be released."""
-        activities = self._begin_close(asyncio.current_task())
-        until = now() + self._timeout
-        for activity in activities:
-            await _wait_for(activity, activity.is_cleaned_up, until - now())
-        self._end_close(activities)
-
-    async def _run_worker(
-        self, worker: Worker[Any], work: Callable[[AsyncLock], object], on_error: ErrorHandler | None
-    ) -> None:
-        reject_generator(work)
-        loop = asyncio.get_running_loop()
-        context = contextvars.copy_context()
-        # The event loop keeps only weak references to its tasks.
-        tasks: dict[asyncio.Task[None], WorkRequest] = {}
-
-        async def attempt(request: WorkRequest, lock: AsyncLock) -> None:
-            try:
-                await _execute(work, lock)
-            except (asyncio.CancelledError, ClientClosed) as error:
-                # A shutdown that cancels all tasks closes the worker a moment later.
-                await _wait_for(request, request.must_stop, _SHUTDOWN_WAIT)
-                request.fail_unless_stopped(error)
-                raise
-
-        async def execute(request: WorkRequest) -> None:
-            try:
-                async with self._hold(request) as lock:
-                    await attempt(request, lock)
-            except ClientClosed:
-                # The end of `asyncio.run` would log it as unhandled.
-                if not request.was_interrupted():
-                    raise
-
-        def start(request: WorkRequest) -> None:
-            task = loop.create_task(execute(request), name=request.name)
-            tasks[task] = request
-            task.add_done_callback(end)
-
-        def end(task: asyncio.Task[None]) -> None:
-            worker.end_work(tasks.pop(task), asyncio.CancelledError() if task.cancelled() else task.exception())
-
-        async def report() -> None:
-            while await _wait_for(worker, worker.has_news) and on_error is not None and worker.errors:
-                with worker.next_error() as error:
-                    if inspect.isawaitable(result := on_error(error)):
-                        await result
-
-        worker.on_error = on_error
-        worker.reporter = asyncio.current_task()
-        worker.launch = lambda request: loop.call_soon_threadsafe(start, request, context=context)
+        """Drains the schedules that have `drain`, cancels all work, and waits up to `timeout` for the releases."""
+        if self._close_after_own_run():
+            return
         try:
-            self._start(worker)
-            await report()
-        except asyncio.CancelledError:
-            worker.close()
-            await report()
-            raise
+            while schedulers := self._begin_drains():
+                await _wait_for(schedulers[0], schedulers[0].has_drained)
         finally:
-            worker.close()
-            worker.drop_handler()
-        worker.raise_failure()
+            activities = self._begin_close(asyncio.current_task())
+            until = now() + self._timeout
+            for activity in activities:
+                await _wait_for(activity, activity.is_cleaned_up, until - now())
+            self._end_close(activities)
 
     async def _read(self, name: str) -> Json:
         call = read_call(name)
@@ -334,6 +284,94 @@ class AsyncClient(BaseClient):
             with contextlib.suppress(LockBusy):
                 lock = await stack.enter_async_context(self._hold(request))
             yield lock
+
+
+class _WorkerTasks:
+    """Runs each call of a worker's work in a task, and its error handler in the task that awaits `run`."""
+
+    def __init__(
+        self,
+        client: AsyncClient,
+        worker: Worker[Any],
+        work: Callable[[AsyncLock], object],
+        on_error: ErrorHandler | None,
+    ) -> None:
+        reject_generator(work)
+        self._client = client
+        self._worker = worker
+        self._work = work
+        self._on_error = on_error
+        # The event loop keeps only weak references to its tasks.
+        self._tasks: dict[asyncio.Task[None], WorkRequest] = {}
+
+    async def run(self) -> None:
+        loop = asyncio.get_running_loop()
+        context = contextvars.copy_context()
+        worker = self._worker
+        worker.on_error = self._on_error
+        worker.reporter = asyncio.current_task()
+        worker.launch = lambda request: loop.call_soon_threadsafe(self._start_task, request, context=context)
+        try:
+            self._client._start(worker)
+            await self._report_until_end()
+        except asyncio.CancelledError:
+            await self._shut_down()
+            raise
+        finally:
+            worker.close()
+            worker.drop_handler()
+        worker.raise_failure()
+
+    async def _shut_down(self) -> None:
+        self._worker.shut_down()
+        try:
+            await self._report_until_end()
+        except asyncio.CancelledError:
+            # A second cancellation ends the drain, but the interrupted run must still be handed over.
+            if not self._worker.has_drained():
+                self._worker.close()
+                await self._report_until_end()
+            raise
+
+    async def _report_until_end(self) -> None:
+        while True:
+            await _wait_for(self._worker, self._worker.has_news)
+            if self._on_error is None or not self._worker.errors:
+                return
+            with self._worker.next_error() as error:
+                result = self._on_error(error)
+                if inspect.isawaitable(result):
+                    await result
+
+    def _start_task(self, request: WorkRequest) -> None:
+        task = asyncio.create_task(self._hold_and_work(request), name=request.name)
+        self._tasks[task] = request
+        task.add_done_callback(self._end_task)
+
+    def _end_task(self, task: asyncio.Task[None]) -> None:
+        error = asyncio.CancelledError() if task.cancelled() else task.exception()
+        self._worker.end_work(self._tasks.pop(task), error)
+
+    async def _hold_and_work(self, request: WorkRequest) -> None:
+        current_work.set(request)
+        try:
+            async with self._client._hold(request) as lock:
+                await self._call_work(request, lock)
+        except ClientClosed:
+            # The end of `asyncio.run` would log it as unhandled.
+            if not request.was_interrupted():
+                raise
+
+    async def _call_work(self, request: WorkRequest, lock: AsyncLock) -> None:
+        try:
+            await _execute(self._work, lock)
+        except (asyncio.CancelledError, ClientClosed) as error:
+            # A shutdown that cancels all tasks stops the worker a moment later, when nothing is left to drain.
+            await _wait_for(request, request.must_stop, _SHUTDOWN_WAIT)
+            if not request.must_stop() and not self._worker.has_drained():
+                self._worker.close()
+            request.fail_unless_stopped(error)
+            raise
 
 
 @contextlib.contextmanager

@@ -13,7 +13,7 @@ from datetime import date
 from typing import TYPE_CHECKING, Any
 
 from ._blocks import NEEDS_ASYNC_CLIENT, Block, LockBlock, completed
-from ._clock import Duration, now
+from ._clock import Duration
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy
@@ -32,7 +32,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
-from ._worker import Worker, WorkRequest
+from ._worker import Worker, WorkRequest, current_work
 
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
@@ -83,16 +83,22 @@ class Running:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        # Ctrl-C must not have to wait for a whole run.
+        # Ctrl-C must not have to wait for a whole run, unless the schedule has asked for that.
         if kind is not None:
-            self._worker.close()
+            self._worker.shut_down()
         self.stop()
 
     def stop(self) -> None:
         """Lets a run in progress finish, or asks the work of all partitions to stop, and waits for the handover."""
         self._worker.stop()
-        if not self._worker.depends_on(threading.current_thread()):
+        if self._worker.depends_on(threading.current_thread()):
+            return
+        try:
             self._worker.wait_for(self._worker.is_cleaned_up)
+        except BaseException:
+            if not self._worker.has_drained():
+                self._worker.close()
+            raise
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True once it has stopped, or False after the timeout. Raises the error that ended it, if any."""
@@ -239,12 +245,13 @@ class Client(BaseClient):
         return leaders(self._process.transport, name, self._cancellation())
 
     def close(self) -> None:
-        """Ends all waits, asks all work to stop, and waits up to `timeout` for the locks to be released."""
-        activities = self._begin_close(threading.current_thread())
-        until = now() + self._timeout
-        for activity in activities:
-            activity.wait_for(activity.is_cleaned_up, until - now())
-        self._end_close(activities)
+        """Ends all waits, asks all work to stop, and waits up to `timeout` for the locks to be released.
+
+        Before that, each schedule with `drain` finishes its run in progress. If such a run makes this call, the call
+        returns at once, and the client closes after the drain.
+        """
+        if not self._close_after_own_run():
+            self._close_blocking()
 
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
@@ -254,6 +261,7 @@ class Client(BaseClient):
             raise TypeError(NEEDS_ASYNC_CLIENT)
 
         def execute(request: WorkRequest) -> None:
+            current_work.set(request)
             try:
                 with self._hold(request) as lock:
                     try:
@@ -297,7 +305,7 @@ class Client(BaseClient):
             worker.wait_for(worker.has_start_result)
             worker.raise_failure()
         except BaseException:
-            worker.close()
+            worker.shut_down()
             raise
         return Running(worker)
 

@@ -20,6 +20,7 @@ from ._options import (
     HoldOptions,
     PartitionOptions,
     ScheduleOptions,
+    drain_seconds,
     hold_fields,
     lock_names,
     partition_fields,
@@ -30,10 +31,11 @@ from ._options import (
 from ._partitions import PartitionWorker
 from ._request import Request
 from ._routing import Router
-from ._schedule import Scheduler
+from ._schedule import Scheduler, begin_drains
 from ._settings import Credentials, FilePath, parse_endpoints
 from ._threads import trace_context
 from ._transport import Call, Json, Transport
+from ._worker import close_all, current_work
 
 T = TypeVar("T")
 
@@ -127,7 +129,9 @@ class BaseClient:
 
     def _scheduler(self, job: str, cron: str, options: ScheduleOptions) -> Scheduler:
         plan, fields = schedule_fields(cron, options)
-        return Scheduler(self._process.transport, job, self._defaults() | fields, plan=plan, timeout=self._timeout)
+        fields = self._defaults() | fields
+        drain = drain_seconds(options)
+        return Scheduler(self._process.transport, job, fields, plan=plan, drain=drain, timeout=self._timeout)
 
     def _partition_worker(self, group: str, listed: int | Iterable[str], options: PartitionOptions) -> PartitionWorker:
         fields = self._defaults() | partition_fields(listed, options)
@@ -174,6 +178,36 @@ class BaseClient:
     def _call(self, call: Call, cancellation: Cancellation) -> Json:
         return self._process.transport.call(call, until=now() + self._timeout, cancellation=cancellation).body
 
+    def _begin_drains(self) -> list[Scheduler]:
+        process = self._process
+        with process.mutex:
+            activities = list(process.activities)
+        return begin_drains(activities)
+
+    def _close_after_own_run(self) -> bool:
+        """Closes the client in the background if the caller is a run that must drain first. Returns whether it is."""
+        own = current_work.get()
+        if own is None or not any(each.run_in_progress() is own for each in self._begin_drains()):
+            return False
+        try:
+            # It is not a daemon, so that the process does not exit before its locks are released.
+            threading.Thread(target=self._close_blocking, name="holdfast close", daemon=False).start()
+        except RuntimeError as error:
+            logger.warning("the client stays open after its drain, because it cannot start a thread: %s", error)
+        return True
+
+    def _close_blocking(self) -> None:
+        try:
+            # The client still works during the drain, so another schedule may start meanwhile.
+            while schedulers := self._begin_drains():
+                schedulers[0].wait_for(schedulers[0].has_drained)
+        finally:
+            activities = self._begin_close(threading.current_thread())
+            until = now() + self._timeout
+            for activity in activities:
+                activity.wait_for(activity.is_cleaned_up, until - now())
+            self._end_close(activities)
+
     def _begin_close(self, caller: object) -> list[Activity]:
         """Stops all calls and work. Returns the activities to wait for, which excludes the caller's own blocks."""
         process = self._process
@@ -183,8 +217,7 @@ class BaseClient:
             cancellations = list(process.cancellations)
         for cancellation in cancellations:
             cancellation.cancel()
-        for activity in activities:
-            activity.close()
+        close_all(activities)
         return [activity for activity in activities if not activity.depends_on(caller)]
 
     def _end_close(self, activities: list[Activity]) -> None:
@@ -230,6 +263,14 @@ class BaseLock:
         """Returns how many seconds the work may continue without a renewal. Once it is 0, it stays 0."""
         self._request.add_user()
         return self._request.remaining()
+
+    def mark_done(self) -> None:
+        """Records the run of `once` or `schedule` as done however its work ends, unless the lock is lost.
+
+        Call it when the result is committed, so that a shutdown or a later exception does not repeat the run. The lock
+        stays held. Raises LockLost or ClientClosed if it is too late. It has no effect on other locks.
+        """
+        self._request.mark_done()
 
     def _proclaim(self, value: object, cancellation: Cancellation) -> None:
         self.check()

@@ -12,6 +12,8 @@ from ._activity import open_activities
 from ._clock import now
 from ._errors import ClientClosed, logger
 from ._request import Request
+from ._schedule import begin_drains
+from ._worker import close_all
 
 _GRACE = 3.0
 _exiting_thread: threading.Thread | None = None
@@ -23,6 +25,20 @@ def is_too_late() -> bool:
 
 
 @atexit.register
+def _on_exit() -> None:
+    try:
+        _drain()
+    finally:
+        _hand_over()
+
+
+def _drain() -> None:
+    for scheduler in begin_drains(open_activities()):
+        run = scheduler.run_in_progress()
+        if run is not None and _can_end(run):
+            scheduler.wait_for(scheduler.has_drained)
+
+
 def _hand_over() -> None:
     global _exiting_thread
     activities = [each for each in open_activities() if not isinstance(each, Request) or _can_end(each)]
@@ -31,8 +47,7 @@ def _hand_over() -> None:
     _exiting_thread = threading.current_thread()
     report = threading.excepthook
     threading.excepthook = lambda failure: None if failure.exc_type is ClientClosed else report(failure)
-    for activity in activities:
-        activity.close()
+    close_all(activities)
     until = now() + _GRACE
     for activity in activities:
         is_cleaned_up = activity.wait_for(activity.is_cleaned_up, until - now())

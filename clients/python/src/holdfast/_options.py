@@ -67,6 +67,8 @@ class ScheduleOptions(RunOptions, total=False):
     """Each run starts up to this long after its scheduled time, with the same delay on every host."""
     start_deadline: Duration | None
     """A run that has not started this long after it was due is missed. Default: when the next run is due."""
+    drain: Duration | None
+    """However the scheduler is stopped, a run in progress gets this long to finish before it is interrupted."""
 
 
 class PartitionOptions(TypedDict, total=False):
@@ -148,6 +150,11 @@ def schedule_fields(cron: str, options: ScheduleOptions) -> tuple[Json, Json]:
     )
     run = cast(RunOptions, {name: value for name, value in options.items() if name in RunOptions.__annotations__})
     return plan, {name: value for name, value in run_fields("", run).items() if name != "once"}
+
+
+def drain_seconds(options: ScheduleOptions) -> float | None:
+    drain = options.get("drain")
+    return None if drain is None else seconds("drain", drain, maximum=_TEN_YEARS)
 
 
 def _check_run_options(options: RunOptions) -> None:

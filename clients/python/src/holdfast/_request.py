@@ -30,6 +30,11 @@ _EXIT_WARNING = (
     "run %r of job %r is not done and can be executed again, because sys.exit() interrupted its work. "
     "To complete a run, return from the work; call a Click command with standalone_mode=False"
 )
+_REPEAT_WARNING = (
+    "run %r of job %r is not done and can be executed again, because its work returned after it was told to stop. "
+    "Set or increase the drain option of schedule() to let a run finish at shutdown, "
+    "or call lock.mark_done() when the work is complete"
+)
 
 
 def open_requests() -> list["Request"]:
@@ -149,6 +154,18 @@ class Request(Activity):
         if (threads := self.threads) is not None:
             threads.add_user()
 
+    def mark_done(self) -> None:
+        if not self.is_run:
+            return
+        if self.is_inherited():
+            self.check()
+        with self._changed:
+            # A thread that has outlived its block can still complete the run, because the release waits for it.
+            if self.detect_loss() is None and self.protocol_state is ProtocolState.HOLDING:
+                self.outcome = DONE
+            elif self.loss is not None or self.outcome != DONE:
+                self.check()
+
     # The caller leaves.
 
     def finish(self, error: BaseException | None) -> None:
@@ -187,9 +204,13 @@ class Request(Activity):
 
     def _record_outcome(self, error: BaseException | None) -> None:
         reason = self.stop_reason() or error
+        if self.outcome == DONE and self.loss is None:
+            return
         self.outcome = run_outcome(reason)
         if is_clean_exit(reason):
             logger.warning(_EXIT_WARNING, self.fields["once"], self.name)
+        elif error is None and isinstance(reason, ClientClosed):
+            logger.warning(_REPEAT_WARNING, self.fields["once"], self.name)
 
     def _leave(self, state: CallerState) -> None:
         self.caller_state = transition(self.caller_state, to=state)

@@ -3,12 +3,14 @@
 import contextlib
 import math
 import time
+from collections.abc import Iterable
 from datetime import datetime
 
-from ._clock import backoff, now
+from ._activity import Activity
+from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
 from ._connections import Cancellation
 from ._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
-from ._states import WorkerState
+from ._states import CallerState, WorkerState
 from ._transport import Call, Json, Response, Transport
 from ._worker import Worker, WorkRequest
 
@@ -36,21 +38,62 @@ class RunRequest(WorkRequest):
 
 
 class Scheduler(Worker[RunRequest]):
-    def __init__(self, transport: Transport, name: str, fields: Json, *, plan: Json, timeout: float) -> None:
+    def __init__(
+        self, transport: Transport, name: str, fields: Json, *, plan: Json, drain: float | None, timeout: float
+    ) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
         self._plan = plan
         self._started_at = now()
         self._current: RunRequest | None = None
         self._repeat_at = -math.inf
+        self.drain_limit = drain
+        self._drain_until = math.inf
+
+    # The caller's side.
+
+    def run_in_progress(self) -> RunRequest | None:
+        """Returns the request whose work is running under its lock, and has not been asked to stop."""
+        request = self._current
+        if request is None or request.caller_state is not CallerState.WORKING or request.was_interrupted():
+            return None
+        return request
 
     def stop(self) -> None:
-        """Lets a run in progress finish."""
+        """Lets a run in progress finish. Without the `drain` option, it has no time limit."""
         if self.is_inherited():
             return
+        if self.drain_limit is not None:
+            self._drain_until = min(self._drain_until, now() + self.drain_limit)
         self._stop_starting_work(WorkerState.DRAINING)
+        self._withdraw()
+        self._wake()
+
+    def shut_down(self) -> None:
+        if self.drain_limit is None:
+            self.close()
+        else:
+            self.stop()
+
+    def has_drained(self) -> bool:
+        if self.drain_limit is None or self.is_inherited():
+            return True
+        return self.state is not WorkerState.DRAINING or self.run_in_progress() is None
+
+    def close(self) -> None:
+        request = self.run_in_progress()
+        if request is not None and not self.has_drained():
+            if now() >= self._drain_until:
+                cause = f"it did not finish within drain={self.drain_limit:g} seconds"
+            else:
+                cause = "its drain was ended early"
+            logger.warning("run %r of job %r is interrupted, because %s", request.fields["once"], self.name, cause)
+        super().close()
+
+    def _withdraw(self) -> None:
         if self._current is not None:
             self._current.withdraw()
-        self._wake()
+
+    # The thread's side.
 
     def _attend(self) -> None:
         failures = 0
@@ -64,6 +107,7 @@ class Scheduler(Worker[RunRequest]):
                 failures = 1 if isinstance(error, Unavailable) else failures + 1
                 pause = backoff(failures, first=1, longest=8)
             self._sleep(pause)
+        self._drain()
         while self._is_busy() and not self.handover_calls.is_canceled:
             self._sleep(1)
         if self._has_responded:
@@ -71,6 +115,16 @@ class Scheduler(Worker[RunRequest]):
                 self._ask(self.new_cancellation(), _LAST_CALL_TIMEOUT, stopping=True)
             except HoldfastError as error:
                 logger.warning("job %r stopped without learning whether it missed a run: %s", self.name, error)
+
+    def _drain(self) -> None:
+        # `stop` may not have withdrawn the request yet, and no run may start once this loop has found none.
+        self._withdraw()
+        while self.run_in_progress() is not None and not self.is_inherited():
+            if now() >= self._drain_until:
+                self.close()
+            else:
+                self._sleep(min(self._drain_until - now(), CLOCK_CHECK_INTERVAL))
+        super()._drain()
 
     def _ask(self, cancellation: Cancellation, timeout: float, **more: object) -> Response:
         def body(_poll: float) -> Json:
@@ -125,3 +179,11 @@ class Scheduler(Worker[RunRequest]):
     def _on_change(self, request: RunRequest) -> None:
         super()._on_change(request)
         self._wake()
+
+
+def begin_drains(activities: Iterable[Activity]) -> list[Scheduler]:
+    """Stops all schedulers that have the `drain` option, and returns those whose runs have yet to finish."""
+    schedulers = [each for each in activities if isinstance(each, Scheduler) and each.drain_limit is not None]
+    for scheduler in schedulers:
+        scheduler.stop()
+    return [scheduler for scheduler in schedulers if not scheduler.has_drained()]

@@ -9,7 +9,8 @@ import collections
 import contextlib
 import threading
 from abc import abstractmethod
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from contextvars import ContextVar
 from typing import Generic, TypeVar
 
 from ._activity import Activity
@@ -54,6 +55,9 @@ class WorkRequest(Request):
 
 
 RequestT = TypeVar("RequestT", bound=WorkRequest)
+
+# The request whose work the current code is part of. The tasks that the work starts inherit it.
+current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", default=None)
 
 
 class Worker(Activity, Generic[RequestT]):
@@ -101,6 +105,14 @@ class Worker(Activity, Generic[RequestT]):
     def stop(self) -> None:
         """Stops the worker as gently as its kind of work allows."""
         self.close()
+
+    def shut_down(self) -> None:
+        """Stops the worker and interrupts its work, after a drain if it has that option."""
+        self.close()
+
+    def has_drained(self) -> bool:
+        """False while the `drain` option protects a run from the shutdown."""
+        return True
 
     def close(self) -> None:
         if self.is_inherited():
@@ -162,6 +174,10 @@ class Worker(Activity, Generic[RequestT]):
     def _attend(self) -> None:
         """Calls the node and follows its responses, until the worker is stopped and its work has given up its locks."""
 
+    def _drain(self) -> None:
+        """Waits for the work that the stopped worker leaves alone, and enters STOPPING."""
+        self._stop_starting_work(WorkerState.STOPPING)
+
     def _is_expected(self, request: RequestT, error: BaseException) -> bool:
         """Whether the error is part of normal operation, and needs no report."""
         return False
@@ -190,7 +206,8 @@ class Worker(Activity, Generic[RequestT]):
             # The call that started the worker raises an early failure. A later one may have no caller that waits.
             if self.has_start_result():
                 self._report_error(error)
-            self.close()
+            self.shut_down()
+            self._drain()
         finally:
             until = now() + self.timeout
             for request in self._requests:
@@ -246,3 +263,9 @@ class Worker(Activity, Generic[RequestT]):
         self.handover_calls.sleep(least)
         self._woken.wait(duration - least)
         self._woken.clear()
+
+
+def close_all(activities: Iterable[Activity]) -> None:
+    """Closes the workers first, so that they can tell which work they interrupt, and do not replace it."""
+    for activity in sorted(activities, key=lambda each: not isinstance(each, Worker)):
+        activity.close()

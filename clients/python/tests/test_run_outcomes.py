@@ -1,0 +1,81 @@
+"""A run whose work is complete is recorded as done, despite a shutdown, a later exception or an outage."""
+
+import asyncio
+import threading
+
+import pytest
+
+import holdfast
+from support.waiting import until, until_async
+
+
+def is_done(operator, job):
+    [run] = operator.runs(job)
+    return run["state"] == "done"
+
+
+def test_a_marked_run_is_done_although_its_work_raises(client, operator, name):
+    def work(lock):
+        lock.mark_done()
+        assert operator.holders(name)
+        raise KeyError
+
+    with pytest.raises(KeyError):
+        client.once(name, "only", work)
+    assert is_done(operator, name)
+
+
+def test_work_can_mark_its_run_after_it_was_told_to_stop(client, operator, name, caplog):
+    def work(lock):
+        client.close()
+        lock.mark_done()
+
+    assert client.once(name, "only", work).ran
+    assert is_done(operator, name)
+    assert "executed again" not in caplog.text
+
+
+def test_a_lost_lock_overrules_the_mark(client, clock, operator, name):
+    def work(lock):
+        lock.mark_done()
+        operator.send("revoke", name)
+        clock.advance(300)
+        lock.lost.wait()
+        with pytest.raises(holdfast.LockLost):
+            lock.mark_done()
+
+    with pytest.raises(holdfast.LockLost):
+        client.once(name, "only", work)
+    assert not is_done(operator, name)
+
+
+def test_a_mark_after_the_release_is_rejected(client, name):
+    def work(lock):
+        raise KeyError(lock)
+
+    with pytest.raises(KeyError) as caught:
+        client.once(name, "only", work)
+    with pytest.raises(holdfast.LockLost, match="was released"):
+        caught.value.args[0].mark_done()
+
+
+def test_a_mark_has_no_effect_on_another_lock(client, operator, name):
+    with client.lock(name) as lock:
+        lock.mark_done()
+    assert operator.is_free(name)
+
+
+async def test_a_thread_that_outlives_its_canceled_block_can_mark_the_run(async_client, operator, name, monkeypatch):
+    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    began = threading.Event()
+
+    def work(lock):
+        began.set()
+        until(task.done)
+        lock.mark_done()
+
+    task = asyncio.create_task(async_client.once(name, "only", lambda lock: asyncio.to_thread(work, lock)))
+    await until_async(began.is_set)
+    await async_client.close()
+    assert isinstance(task.exception(), holdfast.ClientClosed)
+    assert is_done(operator, name)
