@@ -36,7 +36,7 @@ func (r *replica) serve(ctx context.Context) {
 
 	var workers sync.WaitGroup
 	workers.Go(func() { check(client.Partitions(ctx, "orders", holdfast.Count(partitions), r.consume)) })
-	workers.Go(func() { check(client.Schedule(ctx, "report", "*/2 * * * * *", r.report)) })
+	workers.Go(func() { check(client.Schedule(ctx, "report", "*/2 * * * * *", r.report, holdfast.Drain(time.Minute))) })
 	workers.Wait()
 }
 
@@ -59,7 +59,6 @@ func (r *replica) report(_ context.Context, lock *holdfast.Lock) error {
 		log.Fatalf("run %s was executed twice", lock.Run())
 	}
 	fmt.Printf("%s writes the report for %s\n", r.name, lock.PlannedAt().Format(time.TimeOnly))
-	lock.MarkDone() // A shutdown at this moment must not repeat the run.
 	r.executed.Add(1)
 	return nil
 }

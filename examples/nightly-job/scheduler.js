@@ -18,7 +18,7 @@ async function writeReport({ run, token, signal }) {
 
 // Last night's run was missed, so the catch-up window makes it due immediately.
 const when = { cron: '30 2 * * *', timeZone }
-const schedule = client.schedule(job, when, writeReport, { catchUpMs: 48 * 3_600_000, retryMs: 500 })
+const schedule = client.schedule(job, when, writeReport, { catchUpMs: 48 * 3_600_000, retryMs: 500, drainMs: 90_000 })
 
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void schedule.stop().then(() => client.close()))
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => void client.close())
 say({ next: schedule.next })

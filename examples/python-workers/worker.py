@@ -24,10 +24,10 @@ def report(lock: holdfast.Lock) -> None:
     say(run=lock.run)
 
 
-# Leaving the `with` statement hands over each shard as soon as its work has returned.
+# Leaving the `with` statement lets a run finish, and hands over each shard as soon as its work has returned.
 for number in signal.SIGTERM, signal.SIGINT:
     signal.signal(number, lambda *_: sys.exit(0))
 
 with holdfast.Client(owner=sys.argv[1], ttl=6) as client:
-    client.schedule("shard-report", "*/2 * * * * *", report)
+    client.schedule("shard-report", "*/2 * * * * *", report, drain=60)
     client.partitions("shards", 4, consume).wait()
