@@ -26,6 +26,9 @@ export function blocksOf(page: string): readonly Block[] {
 /** test/redis runs the programs of this page, which need Redis libraries. */
 export const redisGuide = 'docs/guides/redis.md'
 
+/** test/drill runs the recipes of this page, which run until they are stopped. */
+export const deploymentGuide = 'docs/guides/deploying.md'
+
 /** The reference pages that continue a guide for developers. */
 const developerReference = ['redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
@@ -37,7 +40,9 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  const blocks = [...pages, ...developerReference].filter((page) => page !== redisGuide).flatMap(blocksOf)
+  const blocks = [...pages, ...developerReference]
+    .filter((page) => page !== redisGuide && page !== deploymentGuide)
+    .flatMap(blocksOf)
   // test/generators runs the commands that generate clients.
   return blocks.filter(({ text }) => !text.includes('openapi.json'))
 }
