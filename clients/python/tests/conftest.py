@@ -1,18 +1,22 @@
 """The fixtures of all tests. The tests share one real node, so each uses lock names of its own."""
 
 import asyncio
+import contextlib
 import os
+import random
+import socket
 import time
 import uuid
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from types import ModuleType
 
 import pytest
 
 import holdfast
 from support.clock import Clock
-from support.nodes import Operator, run_node
+from support.nodes import Operator, SecureNode, run_node, run_secure_node
 from support.postgres import Postgres, run_postgres
+from support.stubs import Request, Stub
 from support.waiting import TIMEOUT, in_thread
 
 
@@ -76,6 +80,44 @@ def _set_up_clock_first(request: pytest.FixtureRequest) -> None:
     """If the test replaces the clock, the replacement must stay until the client has closed."""
     if "clock" in request.fixturenames:
         request.getfixturevalue("clock")
+
+
+@pytest.fixture
+def serve() -> Iterator[Callable[[Callable[[Request], None]], Stub]]:
+    """A function that starts a stub of a node or gateway."""
+    with contextlib.ExitStack() as stubs:
+        yield lambda respond: stubs.enter_context(contextlib.closing(Stub(respond)))
+
+
+@pytest.fixture
+def in_order(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Makes each client start at its first endpoint instead of a random one."""
+    monkeypatch.setattr(random, "choice", lambda endpoints: endpoints[0])
+
+
+@pytest.fixture
+def on_connect(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[int], None]], list[int]]:
+    """A function that has `action(port)` called before each new connection. It returns the growing list of ports."""
+
+    def register(action: Callable[[int], None]) -> list[int]:
+        ports: list[int] = []
+        original = socket.socket.connect
+
+        def connect(self: socket.socket, address: tuple[str, int]) -> None:
+            ports.append(address[1])
+            action(address[1])
+            original(self, address)
+
+        monkeypatch.setattr(socket.socket, "connect", connect)
+        return ports
+
+    return register
+
+
+@pytest.fixture(scope="session")
+def secure_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecureNode]:
+    with run_secure_node(tmp_path_factory.mktemp("secure-node")) as node:
+        yield node
 
 
 @pytest.fixture(scope="session")

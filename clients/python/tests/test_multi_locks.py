@@ -22,7 +22,12 @@ def test_a_multi_lock_waits_for_all_its_locks_renews_each_and_releases_them(clie
     with pytest.raises(holdfast.LockBusy, match=r"^lock_held"):
         client.acquire_all(names, wait=0)
     assert operator.holders(first) == []
-    releasing = in_thread(operator.send, "release", second, token=token)
+
+    def make_way():
+        until(lambda: operator.inspect(second).get("severalCount"))
+        operator.send("release", second, token=token)
+
+    releasing = in_thread(make_way)
     with client.lock_all(iter(names)) as lock:
         clock.advance(300)
         until(lambda: lock.remaining() > 300)

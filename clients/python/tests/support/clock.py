@@ -26,6 +26,12 @@ class Clock:
         """Stops the clock for a minute, so that a defect ends in a timeout of the client instead of a hang."""
         self._state = (self.read(), time.monotonic() + TIMEOUT)
 
+    def run_if(self, condition: bool) -> None:
+        if condition:
+            self.start()
+        else:
+            self.stop()
+
     def advance(self, seconds: float) -> None:
         value, runs_from = self._state
         self._state = (value + seconds, runs_from)

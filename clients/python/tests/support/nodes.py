@@ -8,6 +8,7 @@ import ssl
 import subprocess
 import urllib.parse
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -95,6 +96,31 @@ def run_node(directory: Path, *flags: str, ca_file: Path | None = None) -> Itera
     with contextlib.closing(ServerProcess(command, log=directory / "node.log")) as node:
         node.wait_until(Operator(url, ca_file=ca_file).is_ready)
         yield url
+
+
+@dataclass(frozen=True)
+class SecureNode:
+    """A node that requires TLS and access keys. `key` may hold the locks below `billing/`."""
+
+    url: str
+    key: str
+    ca_file: Path
+
+    @property
+    def environment(self) -> dict[str, str]:
+        return {"HOLDFAST_ENDPOINTS": self.url, "HOLDFAST_KEY": self.key, "HOLDFAST_CA_FILE": str(self.ca_file)}
+
+
+@contextlib.contextmanager
+def run_secure_node(directory: Path) -> Iterator[SecureNode]:
+    access_file = directory / "access.json"
+    ca_file = directory / "ca.pem"
+    run_cli("tls", "ca", "--dir", directory)
+    run_cli("tls", "cert", "n1", "--host", "127.0.0.1", "--dir", directory)
+    key = run_cli("key", "add", "billing", "--hold", "billing/", "--file", access_file)
+    flags = [f"--http-cert={directory}/n1.pem", f"--http-key={directory}/n1.key", f"--access-file={access_file}"]
+    with run_node(directory, *flags, ca_file=ca_file) as url:
+        yield SecureNode(url, key, ca_file)
 
 
 def run_cli(*arguments: str | os.PathLike[str]) -> str:

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any, TypeVar
 
+import holdfast
+
 T = TypeVar("T")
 
 TIMEOUT = 60.0
@@ -29,6 +31,12 @@ async def until_async(condition: Callable[[], T]) -> T:
         assert time.monotonic() < deadline, "the condition was not met in time"
         await asyncio.sleep(_POLL_INTERVAL)
     return result
+
+
+def wait_for_heartbeat(running: holdfast.Running) -> None:
+    """Waits for the next successful heartbeat of a partition worker. The clock must be running."""
+    stop_at = running._worker._session.stop_at
+    until(lambda: running._worker._session.stop_at != stop_at)
 
 
 def in_thread(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:

@@ -1,0 +1,151 @@
+"""How the client uses connections when one address leads to several nodes, or the cluster is slow.
+
+The conformance suite has the cases that every client must pass.
+"""
+
+import contextlib
+import socket
+import threading
+
+import pytest
+
+import holdfast
+from holdfast._connections import Cancellation
+from holdfast._lanes import Lane
+from support.stubs import Request, stay_silent
+from support.waiting import TIMEOUT, in_thread, until
+
+pytestmark = pytest.mark.usefixtures("clock")
+
+
+def succeed_and_close(request):
+    request.succeed({"Connection": "close"})
+
+
+def call_concurrently(client, node, count):
+    """Makes calls that all overlap, so that each needs a connection of its own."""
+    arrived = threading.Barrier(count, timeout=TIMEOUT)
+
+    def respond(request):
+        arrived.wait()
+        request.succeed()
+
+    node.respond = respond
+    calls = [in_thread(client.leader, "a") for _ in range(count)]
+    assert [call.result() for call in calls] == [None] * count
+    node.respond = Request.succeed
+
+
+def test_one_silent_connection_discards_the_whole_pool(serve, clock):
+    node = serve(Request.succeed)
+    unanswered = []
+
+    def respond(request):
+        if request.connection_number < 6:
+            unanswered.append(request)
+        else:
+            request.succeed()
+
+    with holdfast.Client(node.url, timeout=600) as client:
+        call_concurrently(client, node, 6)
+        node.respond = respond
+        clock.start()
+        assert client.leader("a") is None
+        calls = [in_thread(client.leader, "a") for _ in range(6)]
+        assert [call.result() for call in calls] == [None] * 6
+        assert client.leader("a") is None
+    assert len(unanswered) == 1
+
+
+def test_a_late_response_is_used_and_a_call_has_at_most_two_connections(serve, clock, on_connect):
+    second_closed = threading.Event()
+
+    def respond(request):
+        if request.connection_number == 0:
+            second_closed.wait()
+            request.succeed()
+        elif request.connection_number == 1:
+            request.rfile.read()
+            second_closed.set()
+
+    ports = on_connect(lambda _port: clock.run_if(len(ports) <= 2))
+    with holdfast.Client(serve(respond).url, timeout=600) as client:
+        assert client.leader("a") is None
+    assert len(ports) == 3
+
+
+def test_a_connection_to_a_node_without_a_leader_is_replaced(serve, clock, on_connect):
+    def respond(request):
+        if request.connection_number == 0:
+            request.reject(503, "no_leader")
+        else:
+            request.succeed()
+
+    ports = on_connect(lambda _port: clock.run_if(len(ports) == 1))
+    with holdfast.Client(serve(respond).url, timeout=600) as client:
+        assert client.leader("a") is None
+
+
+def test_an_overloaded_cluster_gets_at_most_one_new_connection_per_second_from_a_call(serve, clock, monkeypatch):
+    monkeypatch.setattr(Cancellation, "sleep", lambda _self, duration: clock.advance(duration))
+    node = serve(lambda request: request.reject(503, "overloaded"))
+    with holdfast.Client(node.url, timeout=10) as client, pytest.raises(holdfast.Unavailable, match=r"^overloaded"):
+        client.leader("a")
+    assert len(node.connections) <= 11
+
+
+def addresses_of(*nodes):
+    """Returns a result of `socket.getaddrinfo`."""
+    return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", node.server_address) for node in nodes]
+
+
+def test_after_silence_the_client_uses_the_next_address_of_a_dns_name(serve, clock, on_connect, monkeypatch):
+    hung = serve(stay_silent)
+    healthy = serve(succeed_and_close)
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: addresses_of(hung, healthy))
+    ports = on_connect(lambda port: clock.run_if(port == hung.port))
+    with holdfast.Client(hung.url, timeout=600) as client:
+        assert client.leader("a") is None
+        assert client.leader("a") is None
+    assert ports.count(hung.port) == 1
+
+
+def test_the_last_addresses_stay_in_use_while_lookups_fail_or_hang_until_one_succeeds(serve, monkeypatch):
+    first = serve(succeed_and_close)
+    second = serve(succeed_and_close)
+    may_return = threading.Event()
+    hung_threads = []
+
+    def fail(*_, **__):
+        raise socket.gaierror(socket.EAI_AGAIN, "no DNS")
+
+    def hang(*_, **__):
+        hung_threads.append(threading.current_thread())
+        may_return.wait()
+        return addresses_of(second)
+
+    with holdfast.Client(first.url, timeout=1) as client:
+        for look_up in socket.getaddrinfo, fail, hang, hang:
+            monkeypatch.setattr(socket, "getaddrinfo", look_up)
+            client.leader("a")
+        assert (len(first.connections), len(second.connections)) == (4, 0)
+        assert until(lambda: len(hung_threads)) == 1
+        may_return.set()
+        while not second.connections:
+            client.leader("a")
+
+
+def test_a_lane_admits_32_calls_at_once_96_more_after_half_of_their_time_and_then_none(clock, monkeypatch):
+    lane = Lane()
+    cancellation = Cancellation()
+    monkeypatch.setattr(cancellation, "check", lambda: clock.advance(400))
+    monkeypatch.setattr("holdfast._lanes.check_interval", lambda threads: 0)
+    waits = []
+    with contextlib.ExitStack() as calls, pytest.raises(holdfast.Unavailable, match=r"^unreachable"):
+        for _ in range(1000):
+            began = holdfast.now()
+            calls.enter_context(lane.entered(began + 700, cancellation))
+            waits.append(round(holdfast.now() - began))
+    assert waits == [0] * 32 + [400] * 96
+    with lane.entered(0, cancellation):
+        pass
