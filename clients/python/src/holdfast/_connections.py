@@ -1,4 +1,4 @@
-"""HTTP connections to one endpoint.
+"""The pool of connections to one endpoint, and the cancellation of calls that use them.
 
 An endpoint may be a load balancer, or a DNS name with several addresses, so its connections can lead to different
 nodes. A connection that fails therefore says little about a new one, or about one that works.
@@ -8,18 +8,17 @@ gateway allows, or every one that is left while DNS is down.
 """
 
 import contextlib
-import http.client
-import io
 import math
 import os
 import socket
 import threading
 import weakref
-from collections.abc import Iterator, Mapping
-from typing import Any, cast
+from collections.abc import Iterator
+from typing import Any
 
 from ._clock import now
 from ._errors import ClientClosed, logger
+from ._http import Connection
 from ._settings import Credentials, Endpoint
 
 _IDLE_CONNECTIONS_MAX = 8
@@ -78,62 +77,6 @@ class ProcessCancellation(Cancellation):
         super().check()
 
 
-class Connection:
-    """Unlike `http.client.HTTPConnection`, it can wait for a response again after a timeout."""
-
-    def __init__(self, connected: socket.socket, endpoint: Endpoint, address: object) -> None:
-        self.socket = connected
-        self.address = address
-        self.opened_at = now()
-        self.was_idle = False
-        self._host = endpoint.authority.removesuffix(":443" if endpoint.scheme == "https" else ":80")
-
-    def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
-        """Sends a request. The path and the headers must already be valid."""
-        fields = {"Host": self._host, "Accept-Encoding": "identity", **headers}
-        if content:
-            fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
-        head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-        self.socket.sendall(f"{method} {path} HTTP/1.1\r\n{head}\r\n".encode() + content)
-
-    def receive(self, *, wait: float, read_timeout: float) -> http.client.HTTPResponse | None:
-        """Returns the response, or None if it has not begun to arrive within `wait`."""
-        self.socket.settimeout(max(wait, 0.001))
-        try:
-            beginning = self.socket.recv(io.DEFAULT_BUFFER_SIZE)
-        except TimeoutError:
-            return None
-        response = http.client.HTTPResponse(cast(socket.socket, _ResponseStream(beginning, self.socket, read_timeout)))
-        try:
-            response.begin()
-        except BaseException:
-            response.close()
-            raise
-        return response
-
-    def close(self) -> None:
-        self.socket.close()
-
-
-class _ResponseStream(io.RawIOBase):
-    """Gives the HTTP parser the bytes that have already been received, and then the rest."""
-
-    def __init__(self, beginning: bytes, rest: socket.socket, timeout: float) -> None:
-        self._beginning, self._rest, self._timeout = io.BytesIO(beginning), rest, timeout
-
-    def makefile(self, _mode: str) -> io.BufferedIOBase:
-        return io.BufferedReader(self)
-
-    def readable(self) -> bool:
-        return True
-
-    def readinto(self, buffer: Any) -> int:
-        if count := self._beginning.readinto(buffer):
-            return count
-        self._rest.settimeout(self._timeout)
-        return self._rest.recv_into(buffer)
-
-
 class Pool:
     """Opens connections to one endpoint, and keeps some for reuse."""
 
@@ -173,7 +116,8 @@ class Pool:
             try:
                 return Connection(self._open(families[address], address, timeout), self.endpoint, address)
             except OSError as error:
-                self._address_failures[address], failure = now(), error
+                self._address_failures[address] = now()
+                failure = error
                 if isinstance(error, TimeoutError):
                     break
         raise failure

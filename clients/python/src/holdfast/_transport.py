@@ -10,7 +10,6 @@ client's own waiters cannot use up a gateway's rate limit.
 import contextlib
 import http.client
 import json
-import math
 import random
 import ssl
 import time
@@ -21,8 +20,9 @@ from email.utils import parsedate_to_datetime
 from typing import Any, Literal
 
 from ._clock import backoff, now
-from ._connections import Cancellation, Connection, Pool
+from ._connections import Cancellation, Pool
 from ._errors import LockLost, Unavailable, logger, rejection
+from ._http import CONTENT_BYTES_MAX, Connection, HttpResponse
 from ._lanes import Lane
 from ._routing import Router
 from ._settings import Credentials, Endpoint
@@ -31,7 +31,8 @@ Json = dict[str, Any]
 LaneName = Literal["renew", "release"]
 
 _RESPONSE_TIMEOUT = 2.0
-_RESPONSE_BYTES_MAX = 16 << 20
+# An idle event stream has a heartbeat every three seconds.
+_STREAM_TIMEOUT = 10.0
 _HEDGE_POLL = 0.1
 # Two open attempts are read in turns, because `select` cannot tell a response from other TLS records.
 _HEDGE_TURN = 0.02
@@ -107,7 +108,8 @@ class Transport:
 
     def call(self, call: Call, *, until: float, cancellation: Cancellation) -> Response:
         """Returns a successful response, raises a rejection, or raises Unavailable once the time `until` has passed."""
-        began, failures = now(), 0
+        began = now()
+        failures = 0
         with (
             self._lanes[call.lane].entered(until, cancellation) if call.lane else contextlib.nullcontext(),
             contextlib.closing(_Exchange(self, call, cancellation)) as exchange,
@@ -118,33 +120,23 @@ class Transport:
                 rounds = failures // len(self.router.pools)
                 # One silent node must not use up all the time. Later rounds wait longer, in case all nodes are slow.
                 patience = min(_RESPONSE_TIMEOUT + min(rounds, 3), max(0.25, (until - now()) / 2))
+
                 self._check_issuer(call)
                 response = exchange.attempt(pool, patience)
                 self._check_issuer(call)
-                if response and _is_outdated(call, response.body):
-                    exchange.skip_outdated(response)
-                elif response:
-                    if not _is_denial(response.body):
-                        call.sent -= bool(exchange.denials)
-                        return self._accept(call, response)
-                    # All denied attempts count as one rejection, or as none if another node overrules them.
-                    call.sent -= bool(exchange.denials)
-                    exchange.denials[response.endpoint] = response
+                if response and exchange.settle(response):
+                    return self._accept(call, response)
+
+                failures += 1
                 self.router.fail_over(pool)
                 if denial := exchange.final_denial(is_late=now() >= until):
                     return self._accept(call, denial)
-                causes = "; ".join(f"{where}: {why}" for where, why in exchange.causes.items())
                 if now() >= until:
-                    raise Unavailable(exchange.code, f"no node completed {call.method} {call.path} in time ({causes})")
-                if now() - began > _WARN_AFTER and now() - (self._warned_at or -math.inf) > _WARN_INTERVAL:
-                    self._warned_at = now()
-                    logger.warning("the cluster is unavailable, and the client keeps trying (%s)", causes)
-                # The delay stays short, because the cluster keeps the queue position of a disconnected waiter for 2 s.
-                failures += 1
+                    raise exchange.unavailable()
+                if now() - began > _WARN_AFTER:
+                    self._warn_of_outage(exchange.describe_causes())
                 if failures >= len(self.router.pools):
-                    delay = backoff(rounds + 1, first=0.025, longest=0.4)
-                    pause = min(self.router.current.resume_at - now(), (until - now()) / 4) if call.lane else 0
-                    cancellation.sleep(min(until - now(), max(delay, pause)))
+                    cancellation.sleep(self._retry_delay(call, rounds, time_left=until - now()))
 
     def event_types(self, path: str, cancellation: Cancellation) -> Iterator[str]:
         """Yields the type of each server-sent event. When the stream ends, the client moves to another node."""
@@ -155,15 +147,15 @@ class Transport:
                 cancellation.using(connection.socket),
             ):
                 connection.send("GET", path, self.headers())
-                # An idle stream has a heartbeat every three seconds.
-                stream = connection.receive(wait=10, read_timeout=10)
-                if stream is None:
+                try:
+                    stream = connection.stream(_STREAM_TIMEOUT)
+                except TimeoutError:
                     pool.avoid(connection, reserved=False)
-                    raise TimeoutError("timed out")
+                    raise
                 with stream:
                     if stream.status != 200:
                         logger.warning("%s responded to GET %s with status %d", pool.endpoint, path, stream.status)
-                    while line := stream.readline(_RESPONSE_BYTES_MAX):
+                    while line := stream.readline(CONTENT_BYTES_MAX):
                         if line.startswith(b"event:"):
                             yield line.removeprefix(b"event:").strip().decode()
         except _NETWORK_ERRORS as error:
@@ -175,18 +167,39 @@ class Transport:
 
     def _urgent_pool(self, failures: int) -> Pool:
         """Starts where a reserved connection is open, because the failures of other calls do not concern it."""
-        pools = [self.router.current, *([] if failures else self.router.pools.values())]
-        return next((pool for pool in pools if pool.has_reserve), pools[0])
+        current = self.router.current
+        if failures or current.has_reserve:
+            return current
+        return next((pool for pool in self.router.pools.values() if pool.has_reserve), current)
 
     def _unpaused_pool(self, until: float, cancellation: Cancellation) -> Pool:
-        while (pool := self.router.current).resume_at > (moment := now()) and moment < until:
+        """Returns an endpoint that has not asked for a pause. If all have, it waits for one until the time `until`."""
+        while True:
+            pool = self.router.current
+            moment = now()
+            if pool.resume_at <= moment or moment >= until:
+                return pool
             pool = min(self.router.pools.values(), key=lambda each: (max(each.resume_at, moment), each.failed_at))
             if pool.resume_at <= moment:
-                break
+                return pool
             # The jitter lets urgent calls go first, and lets the next rejection stop the calls that wake up later.
             cancellation.sleep(min(until, pool.resume_at + random.uniform(0.05, 0.5)) - moment)
             cancellation.check()
-        return pool
+
+    def _retry_delay(self, call: Call, rounds: int, *, time_left: float) -> float:
+        # The delay stays short, because the cluster keeps the queue position of a disconnected waiter for 2 s.
+        delay = backoff(rounds + 1, first=0.025, longest=0.4)
+        if call.lane:
+            # An urgent call observes a pause only as far as its deadline leaves room for more attempts.
+            pause = min(self.router.current.resume_at - now(), time_left / 4)
+            delay = max(delay, pause)
+        return min(delay, time_left)
+
+    def _warn_of_outage(self, causes: str) -> None:
+        warned_at = self._warned_at
+        if warned_at is None or now() - warned_at > _WARN_INTERVAL:
+            self._warned_at = now()
+            logger.warning("the cluster is unavailable, and the client keeps trying (%s)", causes)
 
     def _check_issuer(self, call: Call) -> None:
         """Ends a call about a grant of a replaced cluster. In the new one, its token may belong to another holder."""
@@ -209,7 +222,7 @@ class _Exchange:
     """The attempts of one call.
 
     A silent node may only be slow, so the first overdue attempt stays open beside the later ones, and the first
-    response wins. A call never has more than two connections.
+    response wins. Such a later attempt is a hedge. A call never has more than two connections.
     """
 
     def __init__(self, transport: Transport, call: Call, cancellation: Cancellation) -> None:
@@ -219,15 +232,18 @@ class _Exchange:
         self._is_urgent = call.lane is not None
         self._open: list[_Attempt] = []
         # Why each endpoint has failed, and the error code for the whole call.
-        self.causes: dict[Endpoint, str] = {}
-        self.code = "unreachable"
-        self.denials: dict[Endpoint, Response] = {}
+        self._causes: dict[Endpoint, str] = {}
+        self._code = "unreachable"
+        self._denials: dict[Endpoint, Response] = {}
         # The endpoints that have accepted no connection since the first denial.
         self._unreachable: set[Endpoint] = set()
         self._outdated: set[Endpoint] = set()
 
     def attempt(self, pool: Pool, patience: float) -> Response | None:
-        """Makes one attempt. Returns a definite response to it or to the overdue attempt, or None if it failed."""
+        """Makes one attempt. Returns a definite response to it or to the overdue attempt, or None if it failed.
+
+        `patience` is the time that a node has to accept a connection, and to respond once the long poll is over.
+        """
         self._cancellation.check()
         self.close(keep=1)
         is_hedge = bool(self._open)
@@ -242,8 +258,21 @@ class _Exchange:
             return self._wait(self._send(pool, self._connect(pool, patience), poll), poll, patience)
         except _NETWORK_ERRORS as error:
             self._cancellation.check()
-            self.causes[pool.endpoint] = _describe(error)
+            self._causes[pool.endpoint] = _describe(error)
         return self._late_response(patience) if is_hedge and self._open else None
+
+    def settle(self, response: Response) -> bool:
+        """Records a response. Returns True if it ends the call, and False if another node may respond differently."""
+        if _is_outdated(self._call, response.body):
+            self._skip_outdated(response)
+            return False
+        if self._denials:
+            # All denied attempts count as one rejection, or as none if another node overrules them.
+            self._call.sent -= 1
+        if _is_denial(response.body):
+            self._denials[response.endpoint] = response
+            return False
+        return True
 
     def final_denial(self, *, is_late: bool) -> Response | None:
         """Returns a denial once it ends the call.
@@ -251,31 +280,40 @@ class _Exchange:
         A node with an old access file denies a key that the others accept, so the call first asks other endpoints. It
         stops once most have denied it, and therefore does not search for a node that still accepts a revoked key.
         """
-        if not self.denials:
+        if not self._denials:
             return None
-        others = self._transport.router.pools.keys() - self.denials.keys()
-        is_final = len(self.denials) > len(others) or others <= self._unreachable
-        return next(iter(self.denials.values())) if is_final or (is_late and self.code == "unreachable") else None
+        others = self._transport.router.pools.keys() - self._denials.keys()
+        is_final = len(self._denials) > len(others) or others <= self._unreachable
+        if is_final or (is_late and self._code == "unreachable"):
+            return next(iter(self._denials.values()))
+        return None
 
-    def skip_outdated(self, response: Response) -> None:
-        """Records a node that does not know the call. Raises once no endpoint is left that might."""
-        detail = f"{self._call.path} needs Holdfast {self._call.since} or later on all nodes"
-        if "%2F" in self._call.path:
-            detail += f", or {_ENCODED_SLASH.format('decoded')}"
-        self.causes[response.endpoint] = detail
-        self._outdated.add(response.endpoint)
-        if self._outdated >= self._transport.router.pools.keys():
-            raise rejection(response.body | {"detail": detail})
+    def describe_causes(self) -> str:
+        return "; ".join(f"{endpoint}: {cause}" for endpoint, cause in self._causes.items())
+
+    def unavailable(self) -> Unavailable:
+        detail = f"no node completed {self._call.method} {self._call.path} in time ({self.describe_causes()})"
+        return Unavailable(self._code, detail)
 
     def close(self, keep: int = 0) -> None:
         while len(self._open) > keep:
             self._open.pop().connection.close()
 
+    def _skip_outdated(self, response: Response) -> None:
+        """Records a node that does not know the call. Raises once no endpoint is left that might."""
+        detail = f"{self._call.path} needs Holdfast {self._call.since} or later on all nodes"
+        if "%2F" in self._call.path:
+            detail += f", or {_ENCODED_SLASH.format('decoded')}"
+        self._causes[response.endpoint] = detail
+        self._outdated.add(response.endpoint)
+        if self._outdated >= self._transport.router.pools.keys():
+            raise rejection(response.body | {"detail": detail})
+
     def _connect(self, pool: Pool, patience: float) -> Connection:
         try:
             return pool.connect(patience)
         except _NETWORK_ERRORS:
-            if self.denials:
+            if self._denials:
                 self._unreachable.add(pool.endpoint)
             raise
 
@@ -318,37 +356,59 @@ class _Exchange:
 
     def _receive(self, attempt: _Attempt, wait: float, patience: float) -> Response | None:
         """Returns None if the attempt is still open after `wait`. Raises a network error if it must be retried."""
-        pool, connection, is_reusable = attempt.pool, attempt.connection, False
         try:
-            with self._cancellation.using(connection.socket):
-                reply = connection.receive(wait=wait, read_timeout=patience)
-                if reply is None:
-                    return None
-                with reply:
-                    body = _parse(reply.status, reply.read(_RESPONSE_BYTES_MAX), self._call.expect)
-            if reply.status in (429, 503) and (body is None or body["code"] == "overloaded"):
-                pool.resume_at = max(pool.resume_at, now() + _pause(reply.getheader("Retry-After", "")))
-            if body is None:
-                is_reusable = reply.status == 429 and not reply.will_close
-                raise ValueError(_describe_foreign(reply.status, self._call.path))
-            cluster, members = reply.getheader("Holdfast-Cluster"), reply.getheader("Holdfast-Members")
-            if is_misdirected := body.get("code") == "wrong_cluster":
-                self._call.sent -= 1
-                # Some proxies strip the header. The ID from the body is sent back in one, so it must be plain text.
-                if cluster is None and str(body.get("clusterId", "")).isalnum():
-                    cluster = str(body["clusterId"])
-            self._transport.router.record_response(pool.endpoint, cluster=cluster, members=members)
-            if is_misdirected:
-                raise ValueError(f"it belongs to cluster {cluster}, not to {attempt.cluster}")
+            with self._cancellation.using(attempt.connection.socket):
+                reply = attempt.connection.receive(wait=wait, read_timeout=patience)
         except _NETWORK_ERRORS as error:
-            self._open.remove(attempt)
-            if is_reusable:
-                pool.put_back(connection, reserved=self._is_urgent)
-                raise
-            connection.close()
-            if not self._cancellation.is_canceled and not (connection.was_idle and isinstance(error, ConnectionError)):
-                pool.avoid(connection, reserved=self._is_urgent)
+            self._discard(attempt, is_stale=attempt.connection.was_idle and isinstance(error, ConnectionError))
             raise
+        return None if reply is None else self._conclude(attempt, reply)
+
+    def _conclude(self, attempt: _Attempt, reply: HttpResponse) -> Response:
+        """Ends an attempt that has a response. Raises ValueError if the call must be retried."""
+        pool = attempt.pool
+        body = _parse(reply.status, reply.content, self._call.expect)
+        if reply.status in (429, 503) and (body is None or body["code"] == "overloaded"):
+            pool.resume_at = max(pool.resume_at, now() + _pause(reply.headers.get("retry-after", "")))
+        if body is None:
+            # A gateway's rate limit says nothing about the node behind the connection.
+            if reply.status == 429 and not reply.will_close:
+                self._recycle(attempt, reply, body={})
+            else:
+                self._discard(attempt)
+            raise ValueError(_describe_foreign(reply.status, self._call.path))
+        try:
+            cluster = self._identify_cluster(attempt, reply, body)
+        except ValueError:
+            self._discard(attempt)
+            raise
+        self._recycle(attempt, reply, body)
+        if reply.status >= 500:
+            self._code = str(body["code"])
+            raise ValueError(f"{self._code}: {body.get('detail')}")
+        if reply.status == 401 and attempt.headers != self._transport.headers():
+            raise ValueError("the key was rotated during the call")
+        return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster)
+
+    def _identify_cluster(self, attempt: _Attempt, reply: HttpResponse, body: Json) -> str | None:
+        """Returns the cluster that has responded, and tells the router. Raises ValueError if it is the wrong one."""
+        cluster = reply.headers.get("holdfast-cluster")
+        is_misdirected = body.get("code") == "wrong_cluster"
+        if is_misdirected:
+            self._call.sent -= 1
+            # Some proxies strip the header. The ID from the body is sent back in one, so it must be plain text.
+            if cluster is None and str(body.get("clusterId", "")).isalnum():
+                cluster = str(body["clusterId"])
+        members = reply.headers.get("holdfast-members")
+        self._transport.router.record_response(attempt.pool.endpoint, cluster=cluster, members=members)
+        if is_misdirected:
+            raise ValueError(f"it belongs to cluster {cluster}, not to {attempt.cluster}")
+        return cluster or attempt.cluster
+
+    def _recycle(self, attempt: _Attempt, reply: HttpResponse, body: Json) -> None:
+        """Returns the connection of an attempt to its pool, unless later calls should try a new one."""
+        pool = attempt.pool
+        connection = attempt.connection
         self._open.remove(attempt)
         if reply.will_close:
             connection.close()
@@ -358,12 +418,13 @@ class _Exchange:
         is_suspect = reply.status >= 500 or _is_denial(body) or _is_outdated(self._call, body)
         if is_suspect and (now() - connection.opened_at > _RECONNECT_AFTER or reply.will_close):
             pool.avoid(connection, reserved=self._is_urgent)
-        if reply.status >= 500:
-            self.code = str(body["code"])
-            raise ValueError(f"{self.code}: {body.get('detail')}")
-        if reply.status == 401 and attempt.headers != self._transport.headers():
-            raise ValueError("the key was rotated during the call")
-        return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster or attempt.cluster)
+
+    def _discard(self, attempt: _Attempt, *, is_stale: bool = False) -> None:
+        """Closes the connection of a failed attempt. A stale one was closed while idle, which is no fault of a node."""
+        self._open.remove(attempt)
+        attempt.connection.close()
+        if not is_stale and not self._cancellation.is_canceled:
+            attempt.pool.avoid(attempt.connection, reserved=self._is_urgent)
 
 
 def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json | None:
@@ -388,9 +449,10 @@ def _describe_foreign(status: int, path: str) -> str:
 def _pause(retry_after: str) -> float:
     """Converts the value of `Retry-After`, a number of seconds or a date, to the length of a pause."""
     with contextlib.suppress(ValueError, OverflowError):
-        asked = (
-            int(retry_after) if retry_after.isdigit() else parsedate_to_datetime(retry_after).timestamp() - time.time()
-        )
+        if retry_after.isdigit():
+            asked: float = int(retry_after)
+        else:
+            asked = parsedate_to_datetime(retry_after).timestamp() - time.time()
         return min(max(asked, _PAUSE_DEFAULT), _PAUSE_MAX)
     return _PAUSE_DEFAULT
 

@@ -1,0 +1,84 @@
+"""HTTP/1.1 on one connection: writes requests and parses responses."""
+
+import http.client
+import io
+import socket
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, cast
+
+from ._clock import now
+from ._settings import Endpoint
+
+CONTENT_BYTES_MAX = 16 << 20
+_RECEIVE_BYTES = 8192
+
+
+@dataclass(frozen=True)
+class HttpResponse:
+    status: int
+    # The names are in lowercase, and the values of a repeated header are joined with commas.
+    headers: Mapping[str, str]
+    content: bytes
+    will_close: bool
+
+
+class Connection:
+    """Unlike `http.client.HTTPConnection`, it can wait for a response again after a timeout."""
+
+    def __init__(self, connected: socket.socket, endpoint: Endpoint, address: object) -> None:
+        self.socket = connected
+        self.address = address
+        self.opened_at = now()
+        self.was_idle = False
+        self._host = endpoint.authority.removesuffix(":443" if endpoint.scheme == "https" else ":80")
+
+    def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
+        """Sends a request. The path and the headers must already be valid."""
+        fields = {"Host": self._host, "Accept-Encoding": "identity", **headers}
+        if content:
+            fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
+        head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
+        self.socket.sendall(f"{method} {path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+
+    def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
+        """Returns the whole response, or None if it has not begun to arrive within `wait`."""
+        self.socket.settimeout(max(wait, 0.001))
+        try:
+            beginning = self.socket.recv(_RECEIVE_BYTES)
+        except TimeoutError:
+            return None
+        with self.stream(read_timeout, beginning) as response:
+            headers = {name.lower(): response.getheader(name, "") for name in response.headers}
+            return HttpResponse(response.status, headers, response.read(CONTENT_BYTES_MAX), response.will_close)
+
+    def stream(self, read_timeout: float, beginning: bytes = b"") -> http.client.HTTPResponse:
+        """Reads the head of a response, of which `beginning` has already arrived. The caller must close the result."""
+        self.socket.settimeout(read_timeout)
+        response = http.client.HTTPResponse(cast(socket.socket, _ResponseStream(beginning, self.socket)))
+        try:
+            response.begin()
+        except BaseException:
+            response.close()
+            raise
+        return response
+
+    def close(self) -> None:
+        self.socket.close()
+
+
+class _ResponseStream(io.RawIOBase):
+    """Gives `http.client` the bytes that have already been received, and then the rest."""
+
+    def __init__(self, beginning: bytes, rest: socket.socket) -> None:
+        self._beginning = io.BytesIO(beginning)
+        self._rest = rest
+
+    def makefile(self, _mode: str) -> io.BufferedIOBase:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self._beginning.readinto(buffer) or self._rest.recv_into(buffer)
