@@ -28,6 +28,7 @@ class Router:
         # A learned address gets the key only after its certificate has been checked.
         self._needs_tls = bool(credentials.headers()) or all(each.scheme == "https" for each in endpoints)
         self._mutex = threading.RLock()
+        # The cluster that each configured endpoint last reported.
         self._clusters: dict[Endpoint, str] = {}
         self._members_header: str | None = None
         self._members: list[Endpoint] = []
@@ -63,9 +64,10 @@ class Router:
     def claim_refresh(self) -> bool:
         """Returns True to one caller when the member list is old. That caller should make a call, of any kind."""
         with self._mutex:
-            if is_due := now() >= self._refresh_at:
-                self._refresh_at = now() + _REFRESH_INTERVAL
-            return is_due
+            if now() < self._refresh_at:
+                return False
+            self._refresh_at = now() + _REFRESH_INTERVAL
+            return True
 
     def has_left(self, cluster: str | None) -> bool:
         """Whether the client has switched from this cluster to another, which ends all its grants."""
@@ -75,11 +77,8 @@ class Router:
         """Learns from the headers of a response. Raises ValueError if the response must not be used."""
         with self._mutex:
             self._check_cluster(endpoint, cluster)
-            if self._follow_members and cluster and members and (members != self._members_header or not self._members):
-                listed = self._parse_members(members)
-                if self._members or endpoint in listed:
-                    self._members_header = members
-                    self._set_members(listed)
+            if self._follow_members and cluster and members:
+                self._learn_members(endpoint, members)
             if endpoint in self._members:
                 self._doubtful.discard(endpoint)
             self._refresh_at = now() + _REFRESH_INTERVAL if self._members else math.inf
@@ -100,6 +99,15 @@ class Router:
         if cluster != self.cluster:
             raise ValueError(f"it belongs to cluster {cluster}, not to {self.cluster}")
 
+    def _learn_members(self, responder: Endpoint, header: str) -> None:
+        if self._members and header == self._members_header:
+            return
+        listed = self._parse_members(header)
+        has_reached_member = bool(self._members) or responder in listed
+        if has_reached_member:
+            self._members_header = header
+            self._set_members(listed)
+
     def _parse_members(self, header: str) -> list[Endpoint]:
         members: list[Endpoint] = []
         for url in header.split(",")[:_MEMBERS_MAX]:
@@ -108,11 +116,12 @@ class Router:
         return [member for member in members if member.scheme == "https" or not self._needs_tls]
 
     def _set_members(self, members: list[Endpoint]) -> None:
-        doubtful = {*self._doubtful, *(set(self._members) - set(members)), *(members - self.pools.keys())}
+        removed = set(self._members) - set(members)
+        untried = set(members) - set(self.pools)
         self._members = members
         self.pools = {
             each: self.pools.get(each) or Pool(each, self._credentials) for each in self._configured + members
         }
-        self._doubtful = doubtful.intersection(self.pools)
+        self._doubtful = (self._doubtful | removed | untried).intersection(self.pools)
         if self.current.endpoint not in self.pools:
             self.current = self.pools[random.choice(members or self._configured)]

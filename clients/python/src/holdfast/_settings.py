@@ -16,7 +16,17 @@ from ._errors import logger
 
 FilePath = str | os.PathLike[str]
 
-_ENDPOINT = re.compile(r"(?:(https?)://)?(?:([\w-]+(?:\.[\w-]+)*\.?)|\[([\da-f:.]+)\])(?::(\d{1,5}))?/?", re.I | re.A)
+_ENDPOINT = re.compile(
+    r"""
+    (?: (?P<scheme> https? ) :// )?
+    (?P<host> [\w-]+ (?: \.[\w-]+ )* \.?  # a name or an IPv4 address
+            | \[ [\da-f:.]+ \] )          # an IPv6 address
+    (?: : (?P<port> \d{1,5} ) )?
+    /?
+    """,
+    re.ASCII | re.IGNORECASE | re.VERBOSE,
+)
+_DEFAULT_PORTS = {"http": 80, "https": 443}
 _KEY = re.compile(r"\A(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)\Z", re.ASCII)
 _KEY_DESCRIPTION = "one access key (hf_...) or one JWT"
 _HEADER_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
@@ -56,10 +66,12 @@ def parse_endpoints(endpoints: str | Iterable[str] | None) -> list[Endpoint]:
 def _parse_endpoint(entry: str, default_scheme: str) -> Endpoint:
     match = _ENDPOINT.fullmatch(entry)
     # An address with neither a scheme nor a port is more likely a fragment of a mistyped list than a node on port 80.
-    if match is None or not (match[1] or match[4]) or not 0 < int(match[4] or 1) < 65_536:
-        raise ValueError(f"invalid endpoint {entry[:80]!r}: write a scheme, host and port, like http://10.0.0.1:7100")
-    scheme = (match[1] or default_scheme).lower()
-    return Endpoint(scheme, (match[2] or match[3]).lower(), int(match[4] or (443 if scheme == "https" else 80)))
+    if match and (match["scheme"] or match["port"]):
+        scheme = (match["scheme"] or default_scheme).lower()
+        port = int(match["port"] or _DEFAULT_PORTS[scheme])
+        if 0 < port < 65_536:
+            return Endpoint(scheme, match["host"].strip("[]").lower(), port)
+    raise ValueError(f"invalid endpoint {entry[:80]!r}: write a scheme, host and port, like http://10.0.0.1:7100")
 
 
 class Credentials:
@@ -69,7 +81,8 @@ class Credentials:
         self, *, key: str | None, key_file: FilePath | None, ca_file: FilePath | None, headers: Mapping[str, str] | None
     ) -> None:
         if key is None and key_file is None:
-            key, key_file = _variable("HOLDFAST_KEY"), _variable("HOLDFAST_KEY_FILE")
+            key = _variable("HOLDFAST_KEY")
+            key_file = _variable("HOLDFAST_KEY_FILE")
         if key and key_file:
             raise ValueError("give either key (HOLDFAST_KEY) or key_file (HOLDFAST_KEY_FILE), not both")
         if key and not _KEY.search(key.strip()):
@@ -94,10 +107,7 @@ def _extra_headers(given: Mapping[str, str] | None, *, has_key: bool) -> dict[st
     """Validates the headers. An invalid name is not quoted either, because it may be a misplaced value."""
     option = "headers (HOLDFAST_HEADERS)"
     if given is None:
-        lines = [line.strip() for line in (_variable("HOLDFAST_HEADERS") or "").split("\n") if line.strip()]
-        if not all(":" in line for line in lines):
-            raise ValueError("HOLDFAST_HEADERS must have one header in each line, as 'Name: value'")
-        pairs = [(name, value) for name, _, value in (line.partition(":") for line in lines)]
+        pairs = _headers_from_environment()
     elif isinstance(given, Mapping) and all(isinstance(each, str) for pair in given.items() for each in pair):
         pairs = list(given.items())
     else:
@@ -116,6 +126,21 @@ def _extra_headers(given: Mapping[str, str] | None, *, has_key: bool) -> dict[st
     return headers
 
 
+def _headers_from_environment() -> list[tuple[str, str]]:
+    return _parse_headers(_variable("HOLDFAST_HEADERS") or "", source="HOLDFAST_HEADERS")
+
+
+def _parse_headers(text: str, *, source: str) -> list[tuple[str, str]]:
+    pairs = []
+    for line in text.split("\n"):
+        name, colon, value = line.strip().partition(":")
+        if colon:
+            pairs.append((name, value))
+        elif name:
+            raise ValueError(f"{source} must have one header in each line, as 'Name: value'")
+    return pairs
+
+
 @functools.lru_cache(maxsize=8)
 def _tls_context(certificates: str | None, _kind: type) -> ssl.SSLContext:
     """The class is part of the cache key, because gevent replaces it and cannot use an earlier context."""
@@ -131,7 +156,9 @@ class _File:
     def __init__(self, option: str, path: FilePath, form: re.Pattern[str], description: str) -> None:
         if re.search(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN", os.fspath(path)):
             raise ValueError(f"{option} must be the name of a file, not its content")
-        self._option, self._form, self._description = option, form, description
+        self._option = option
+        self._form = form
+        self._description = description
         self._path = Path(path).absolute()
         self._content = self._load()
         # A pipe, such as `<(command)`, can be read only once.
@@ -141,7 +168,8 @@ class _File:
     def read(self) -> str:
         try:
             if self._is_reloadable:
-                self._content, self._has_warned = self._load(), False
+                self._content = self._load()
+                self._has_warned = False
         except ValueError as error:
             if not self._has_warned:
                 logger.warning("%s; its previous content stays in use", error)
@@ -150,15 +178,19 @@ class _File:
 
     def _load(self) -> str:
         try:
-            data = self._path.read_bytes()
+            text = _read_text(self._path)
         except OSError as error:
             raise ValueError(f"{self._option}: cannot read {self._path}: {error.strerror}") from error
-        # PowerShell writes UTF-16.
-        text = data.decode("utf-16" if data.startswith(codecs.BOM_UTF16_LE) else "utf-8-sig", errors="replace")
         found = self._form.findall(text.strip())
         if not found:
             raise ValueError(f"{self._option}: {self._path} must contain {self._description}")
         return "\n".join(found)
+
+
+def _read_text(path: Path) -> str:
+    data = path.read_bytes()
+    # PowerShell writes UTF-16.
+    return data.decode("utf-16" if data.startswith(codecs.BOM_UTF16_LE) else "utf-8-sig", errors="replace")
 
 
 def _variable(name: str) -> str | None:
