@@ -2,6 +2,7 @@
 
 import threading
 import time
+import traceback
 from email.utils import formatdate
 from urllib.parse import urlsplit
 
@@ -69,6 +70,36 @@ def headers_sent(serve, **options):
 
 def test_a_client_without_a_key_can_send_its_own_authorization(serve):
     assert headers_sent(serve, headers={"Authorization": "secret"})["Authorization"] == "secret"
+
+
+def test_headers_come_from_a_file_unless_the_option_is_given(serve, tmp_path, monkeypatch):
+    file = tmp_path / "headers"
+    file.write_text("X-Other: 1\r\n\nX-Gateway-Key: from: file\n")
+    monkeypatch.setenv("HOLDFAST_HEADERS_FILE", str(file))
+    monkeypatch.setenv("HOLDFAST_HEADERS", "")
+    assert headers_sent(serve)["X-Gateway-Key"] == "from: file"
+    assert "X-Gateway-Key" not in headers_sent(serve, headers={})
+
+
+@pytest.mark.parametrize(
+    ("content", "variable", "message"),
+    [
+        ("X: secret", "Y: secret", "not both"),
+        (None, "", "cannot read the file in HOLDFAST_HEADERS_FILE: No such file"),
+        ("\n", "", "contains no header"),
+        ("secret", "", "HOLDFAST_HEADERS_FILE must have one header in each line"),
+        ("Host: secret", "", "HOLDFAST_HEADERS_FILE.*sets Host itself"),
+    ],
+)
+def test_an_invalid_file_is_rejected_without_its_name_or_content(tmp_path, monkeypatch, content, variable, message):
+    file = tmp_path / "secret"
+    if content is not None:
+        file.write_text(content)
+    monkeypatch.setenv("HOLDFAST_HEADERS_FILE", str(file))
+    monkeypatch.setenv("HOLDFAST_HEADERS", variable)
+    with pytest.raises(ValueError, match=message) as failure:
+        holdfast.Client("localhost:1")
+    assert "secret" not in "".join(traceback.format_exception(failure.value))
 
 
 def test_the_error_names_a_proxy_that_decodes_the_slash_in_a_name(serve, url):

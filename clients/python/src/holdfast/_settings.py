@@ -105,7 +105,7 @@ class Credentials:
 
 def _extra_headers(given: Mapping[str, str] | None, *, has_key: bool) -> dict[str, str]:
     """Validates the headers. An invalid name is not quoted either, because it may be a misplaced value."""
-    option = "headers (HOLDFAST_HEADERS)"
+    option = "headers (HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE)"
     if given is None:
         pairs = _headers_from_environment()
     elif isinstance(given, Mapping) and all(isinstance(each, str) for pair in given.items() for each in pair):
@@ -127,7 +127,21 @@ def _extra_headers(given: Mapping[str, str] | None, *, has_key: bool) -> dict[st
 
 
 def _headers_from_environment() -> list[tuple[str, str]]:
-    return _parse_headers(_variable("HOLDFAST_HEADERS") or "", source="HOLDFAST_HEADERS")
+    text = _variable("HOLDFAST_HEADERS")
+    path = _variable("HOLDFAST_HEADERS_FILE")
+    if path is None:
+        return _parse_headers(text or "", source="HOLDFAST_HEADERS")
+    if text is not None:
+        raise ValueError("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
+    source = "the file in HOLDFAST_HEADERS_FILE"
+    try:
+        pairs = _parse_headers(_read_text(Path(path)), source=source)
+    except OSError as error:
+        # The original error quotes the path, which may be a misplaced header.
+        raise ValueError(f"cannot read {source}: {error.strerror}") from None
+    if not pairs:
+        raise ValueError(f"{source} contains no header")
+    return pairs
 
 
 def _parse_headers(text: str, *, source: str) -> list[tuple[str, str]]:
