@@ -70,3 +70,79 @@ def test_after_one_silent_learned_member_the_client_returns_to_the_node_that_it_
     with holdfast.Client(node.url, timeout=600) as client:
         assert client.leader("a") is None
     assert [ports.count(member.port) for member in silent] == [1, 1, 0]
+
+
+@pytest.fixture
+def nodes(serve):
+    """Three members of one cluster, of which the last is the leader."""
+    nodes = [serve(stay_silent) for _ in range(3)]
+    announce_leader(nodes, nodes[2].url)
+    return nodes
+
+
+def announce_leader(nodes, url):
+    headers = membership(*urls_of(nodes)) | {"Holdfast-Leader": url}
+    for node in nodes:
+        node.respond = lambda request: request.succeed(headers)
+
+
+def urls_of(nodes):
+    return [node.url for node in nodes]
+
+
+def spread_of_five_calls(client, nodes):
+    """Returns the number of requests that each node gets."""
+    for node in nodes:
+        node.methods.clear()
+    for _ in range(5):
+        client.leader("a")
+    return [len(node.methods) for node in nodes]
+
+
+def test_the_client_follows_each_new_leader(nodes):
+    with holdfast.Client(urls_of(nodes)) as client:
+        assert spread_of_five_calls(client, nodes) == [1, 0, 4]
+        announce_leader(nodes, f"{nodes[1].url.upper()}/")
+        assert spread_of_five_calls(client, nodes) == [0, 4, 1]
+
+
+def test_without_follow_leader_the_client_stays_at_a_node_until_it_fails(nodes):
+    with holdfast.Client(nodes[0].url, follow_leader=False) as client:
+        client.leader("a")
+        nodes[0].respond = Request.disconnect
+        assert spread_of_five_calls(client, nodes[1:]) == [5, 0]
+    with holdfast.Client(urls_of(nodes[1:]), follow_leader=False) as client:
+        assert spread_of_five_calls(client, nodes[1:]) == [5, 0]
+
+
+@pytest.mark.parametrize("follow_members", [True, False])
+def test_a_leader_that_is_not_configured_and_has_never_responded_is_not_followed(nodes, follow_members):
+    with holdfast.Client(urls_of(nodes[:2]), follow_members=follow_members) as client:
+        assert spread_of_five_calls(client, nodes) == [5, 0, 0]
+
+
+@pytest.mark.parametrize("address", ["", "no URL", "http://127.0.0.1:99999"])
+def test_an_invalid_address_of_the_leader_is_ignored(nodes, address):
+    announce_leader(nodes, address)
+    with holdfast.Client(urls_of(nodes)) as client:
+        assert spread_of_five_calls(client, nodes) == [5, 0, 0]
+
+
+@pytest.mark.parametrize(
+    "fail",
+    [
+        pytest.param(Request.disconnect, id="unreachable"),
+        pytest.param(lambda request: request.reject(503, "overloaded"), id="overloaded"),
+        pytest.param(lambda request: request.reject(401, "unauthenticated"), id="old access file"),
+        pytest.param(lambda request: request.succeed({"Holdfast-Cluster": "theirs"}), id="another cluster"),
+    ],
+)
+def test_a_leader_that_has_failed_is_followed_again_only_after_five_minutes(nodes, clock, fail):
+    nodes[2].respond = fail
+    with holdfast.Client(urls_of(nodes)) as client:
+        assert spread_of_five_calls(client, nodes) == [5, 0, 1]
+        announce_leader(nodes, nodes[2].url)
+        clock.advance(299)
+        assert spread_of_five_calls(client, nodes) == [5, 0, 0]
+        clock.advance(2)
+        assert spread_of_five_calls(client, nodes) == [1, 0, 4]

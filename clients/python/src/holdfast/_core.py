@@ -84,6 +84,7 @@ class BaseClient:
         ttl: Duration = 30,
         timeout: Duration = 15,
         follow_members: bool = True,
+        follow_leader: bool = True,
         delegates_work: bool = True,
     ) -> None:
         """Creates a client. It connects when it is first used.
@@ -98,11 +99,13 @@ class BaseClient:
             ttl: How long a lock outlives a crashed holder, unless the call gives its own `ttl`.
             timeout: How long a call is retried during an outage, in addition to its `wait`.
             follow_members: Whether to also use the addresses that the cluster reports for its members.
+            follow_leader: Whether to call the leader directly. Otherwise the client stays at a node until it fails.
             delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
         """
         self._endpoints = parse_endpoints(endpoints)
         self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file, headers=headers)
         self._follow_members = follow_members
+        self._follow_leader = follow_leader
         self._delegates_work = delegates_work
         self._owner = owner
         self._ttl = seconds("ttl", ttl, minimum=1)
@@ -116,7 +119,12 @@ class BaseClient:
     def _process(self) -> Process:
         pid = os.getpid()
         if pid not in self._processes:
-            router = Router(self._endpoints, self._credentials, follow_members=self._follow_members)
+            router = Router(
+                self._endpoints,
+                self._credentials,
+                follow_members=self._follow_members,
+                follow_leader=self._follow_leader,
+            )
             self._processes.setdefault(pid, Process(Transport(router, self._credentials)))
         return self._processes[pid]
 

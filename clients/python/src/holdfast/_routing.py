@@ -1,10 +1,10 @@
-"""Chooses the endpoint for each attempt, follows membership changes, and detects responses from the wrong cluster.
+"""Chooses the endpoint for each attempt, follows the leader and the membership, and detects the wrong cluster.
 
 Responses list the members, so that a client outlives the nodes that it was configured with. It uses that list only
 after it has reached a member directly: behind a proxy, the members' addresses may lead nowhere.
 """
 
-import contextlib
+import functools
 import math
 import random
 import threading
@@ -18,13 +18,19 @@ _REFRESH_INTERVAL = 20.0
 # An address that may lead nowhere can cost a whole timeout, so the client does not try two of them in a row, and
 # skips one for this long after it has failed.
 _SKIP_DOUBTFUL = 5.0
+# The other nodes may reach a leader that this client cannot, so the client does not follow it for this long after a
+# failure. Each return to such a leader can cost a timeout.
+_SKIP_FAILED_LEADER = 300.0
 
 
 class Router:
-    def __init__(self, endpoints: list[Endpoint], credentials: Credentials, *, follow_members: bool) -> None:
+    def __init__(
+        self, endpoints: list[Endpoint], credentials: Credentials, *, follow_members: bool, follow_leader: bool
+    ) -> None:
         self._configured = endpoints
         self._credentials = credentials
         self._follow_members = follow_members
+        self._follow_leader = follow_leader
         # A learned address gets the key only after its certificate has been checked.
         self._needs_tls = bool(credentials.headers()) or all(each.scheme == "https" for each in endpoints)
         self._mutex = threading.RLock()
@@ -36,7 +42,7 @@ class Router:
         self._doubtful: set[Endpoint] = set()
         self._refresh_at = math.inf
         self.pools = {endpoint: Pool(endpoint, credentials) for endpoint in endpoints}
-        # All calls use this pool until it fails. Clients start at different nodes, which spreads the load.
+        # All calls use this pool until it fails, or until a response names another leader.
         self.current = self.pools[random.choice(endpoints)]
         # The ID of the cluster that the client uses, once a node has responded.
         self.cluster: str | None = None
@@ -60,6 +66,16 @@ class Router:
                 pools = list(self.pools.values())
                 after = pools.index(failed) + 1
                 self.current = min(pools[after:] + pools[:after], key=rank)
+
+    def record_leader(self, url: str) -> None:
+        """Moves to the leader, which saves a hop in each call, unless its address may lead nowhere."""
+        leader = _parse_advertised(url)
+        if not self._follow_leader or leader is None or leader == self.current.endpoint:
+            return
+        with self._mutex:
+            pool = self.pools.get(leader)
+            if pool and leader not in self._doubtful and now() - pool.failed_at > _SKIP_FAILED_LEADER:
+                self.current = pool
 
     def claim_refresh(self) -> bool:
         """Returns True to one caller when the member list is old. That caller should make a call, of any kind."""
@@ -109,10 +125,7 @@ class Router:
             self._set_members(listed)
 
     def _parse_members(self, header: str) -> list[Endpoint]:
-        members: list[Endpoint] = []
-        for url in header.split(",")[:_MEMBERS_MAX]:
-            with contextlib.suppress(ValueError):
-                members.append(parse_endpoints(url)[0])
+        members = filter(None, map(_parse_advertised, header.split(",")[:_MEMBERS_MAX]))
         return [member for member in members if member.scheme == "https" or not self._needs_tls]
 
     def _set_members(self, members: list[Endpoint]) -> None:
@@ -125,3 +138,12 @@ class Router:
         self._doubtful = (self._doubtful | removed | untried).intersection(self.pools)
         if self.current.endpoint not in self.pools:
             self.current = self.pools[random.choice(members or self._configured)]
+
+
+@functools.lru_cache(maxsize=64)
+def _parse_advertised(url: str) -> Endpoint | None:
+    """Parses an address that every response repeats. Returns None if the client cannot use it."""
+    try:
+        return parse_endpoints(url)[0]
+    except ValueError:
+        return None

@@ -388,6 +388,8 @@ class _Exchange:
             raise ValueError(f"{self._code}: {body.get('detail')}")
         if reply.status == 401 and attempt.headers != self._transport.headers():
             raise ValueError("the key was rotated during the call")
+        if reply.status < 400 and "holdfast-leader" in reply.headers:
+            self._transport.router.record_leader(reply.headers["holdfast-leader"])
         return Response(reply.status, body, attempt.sent_at, pool.endpoint, cluster)
 
     def _identify_cluster(self, attempt: _Attempt, reply: HttpResponse, body: Json) -> str | None:
