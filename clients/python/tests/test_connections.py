@@ -4,6 +4,7 @@ The conformance suite has the cases that every client must pass.
 """
 
 import contextlib
+import gc
 import socket
 import threading
 
@@ -34,6 +35,59 @@ def call_concurrently(client, node, count):
     calls = [in_thread(client.leader, "a") for _ in range(count)]
     assert [call.result() for call in calls] == [None] * count
     node.respond = Request.succeed
+
+
+def expiry_threads():
+    return {thread for thread in threading.enumerate() if thread.name == "holdfast idle connections"}
+
+
+def test_up_to_64_connections_are_kept_for_the_next_burst(serve):
+    node = serve(Request.succeed)
+    with holdfast.Client(node.url) as client:
+        call_concurrently(client, node, 70)
+        call_concurrently(client, node, 70)
+    assert len(node.connections) == 70 + 6
+
+
+def test_after_each_burst_an_idle_client_keeps_eight_connections_and_no_thread(serve, clock):
+    node = serve(Request.succeed)
+    with holdfast.Client(node.url) as client:
+        for _ in range(2):
+            call_concurrently(client, node, 12)
+            clock.advance(11)
+            until(lambda: node.open_connections == 8)
+            until(lambda: not expiry_threads())
+    assert len(node.connections) == 12 + 4
+
+
+def test_a_client_that_cannot_start_a_thread_keeps_no_surplus(serve, monkeypatch):
+    start = threading.Thread.start
+
+    def refuse_client_threads(thread):
+        if thread.name.startswith("holdfast"):
+            raise RuntimeError("can't start new thread")
+        start(thread)
+
+    monkeypatch.setattr(threading.Thread, "start", refuse_client_threads)
+    node = serve(Request.succeed)
+    with holdfast.Client(node.url) as client:
+        call_concurrently(client, node, 12)
+        until(lambda: node.open_connections == 8)
+
+
+@pytest.mark.parametrize("ending", ["closed", "dropped"])
+def test_no_connection_or_thread_outlives_a_client(serve, ending):
+    node = serve(Request.succeed)
+    client = holdfast.Client(node.url)
+    call_concurrently(client, node, 12)
+    assert expiry_threads()
+    if ending == "closed":
+        client.close()
+    else:
+        del client
+        gc.collect()
+    until(lambda: node.open_connections == 0)
+    until(lambda: not expiry_threads())
 
 
 def test_one_silent_connection_discards_the_whole_pool(serve, clock):

@@ -122,8 +122,8 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('closes working connections when a new one fails', 'own waiters behind a connection limit', [
     '_connections.py',
-    'self._reserved if reserved else []',
-    'self._reserved',
+    'if reserved:',
+    'if True:',
   ]),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
   mutant('ends a campaign after a denial', 'key that arrives late', [

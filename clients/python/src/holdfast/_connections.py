@@ -13,16 +13,20 @@ import os
 import socket
 import threading
 import weakref
+from collections import deque
 from collections.abc import Iterator
 from typing import Any
 
-from ._clock import now
+from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import ClientClosed, logger
 from ._http import Connection
 from ._settings import Credentials, Endpoint
 
-_IDLE_CONNECTIONS_MAX = 8
-_RESERVED_CONNECTIONS_MAX = 64
+# With 64 threads over TLS, keeping 64 connections instead of 8 gives a third more throughput.
+_IDLE_CONNECTIONS_MAX = 64
+# Connections count toward quotas, so only a few outlast the idle timeout.
+_LASTING_CONNECTIONS = 8
+_IDLE_TIMEOUT = 10.0
 
 
 class Cancellation:
@@ -77,6 +81,79 @@ class ProcessCancellation(Cancellation):
         super().check()
 
 
+class _IdleConnections:
+    """A stack of connections that no call uses. Those beyond the `lasting` newest are closed after the idle timeout.
+
+    A thread runs only while there is such a surplus, so a client with few concurrent calls has none.
+    """
+
+    def __init__(self, *, lasting: int) -> None:
+        self._lasting = lasting
+        self._pid = os.getpid()
+        self._changed = threading.Condition()
+        # Each connection with the time at which it expires, oldest first.
+        self._stack: deque[tuple[Connection, float]] = deque()
+        self._capacity = _IDLE_CONNECTIONS_MAX
+        self._has_expiry_thread = False
+
+    def __len__(self) -> int:
+        return len(self._stack)
+
+    def take(self) -> Connection | None:
+        with self._changed:
+            if not self._stack:
+                return None
+            connection, _ = self._stack.pop()
+            return connection
+
+    def put(self, connection: Connection) -> None:
+        with self._changed:
+            if len(self._stack) >= self._capacity:
+                connection.close()
+                return
+            connection.was_idle = True
+            self._stack.append((connection, now() + _IDLE_TIMEOUT))
+            if len(self._stack) > self._lasting and not self._has_expiry_thread:
+                self._start_expiry_thread()
+
+    def clear(self) -> None:
+        with self._changed:
+            while self._stack:
+                self._close_oldest()
+            self._changed.notify()
+
+    def close(self) -> None:
+        """Closes all connections, including those that are put back later."""
+        if os.getpid() != self._pid:
+            # A child closes its copies when it exits. The thread that held the mutex during the fork is gone.
+            self._changed = threading.Condition()
+        self._capacity = 0
+        self.clear()
+
+    def _start_expiry_thread(self) -> None:
+        try:
+            threading.Thread(target=self._expire_surplus, name="holdfast idle connections", daemon=True).start()
+        except RuntimeError:
+            # The process has run out of threads, or is exiting.
+            self._close_oldest()
+        else:
+            self._has_expiry_thread = True
+
+    def _expire_surplus(self) -> None:
+        with self._changed:
+            while len(self._stack) > self._lasting:
+                _, expires_at = self._stack[0]
+                if now() >= expires_at:
+                    self._close_oldest()
+                else:
+                    self._changed.wait(CLOCK_CHECK_INTERVAL)
+            self._has_expiry_thread = False
+
+    def _close_oldest(self) -> None:
+        connection, _ = self._stack.popleft()
+        connection.close()
+
+
 class Pool:
     """Opens connections to one endpoint, and keeps some for reuse."""
 
@@ -87,9 +164,11 @@ class Pool:
         self.resume_at = -math.inf
         self._credentials = credentials
         self._mutex = threading.RLock()
-        self._idle: list[Connection] = []
-        self._reserved: list[Connection] = []
-        self._close_idle = weakref.finalize(self, _close_all, self._idle, self._reserved)
+        self._idle = _IdleConnections(lasting=_LASTING_CONNECTIONS)
+        # These have no timeout, because the next renewals may be hours away and must not depend on new connections.
+        self._reserved = _IdleConnections(lasting=_IDLE_CONNECTIONS_MAX)
+        weakref.finalize(self, self._idle.close)
+        weakref.finalize(self, self._reserved.close)
         # The family of each address from the last successful lookup.
         self._families: dict[object, int] = {}
         self._lookup: threading.Thread | None = None
@@ -101,9 +180,9 @@ class Pool:
         return bool(self._reserved)
 
     def take_idle(self, *, reserved: bool) -> Connection | None:
-        with self._mutex:
-            idle = self._reserved if reserved and self._reserved else self._idle
-            return idle.pop() if idle else None
+        if reserved and (connection := self._reserved.take()):
+            return connection
+        return self._idle.take()
 
     def connect(self, timeout: float) -> Connection:
         """Opens a connection, and prefers the address that has gone longest without a failure."""
@@ -123,24 +202,21 @@ class Pool:
         raise failure
 
     def put_back(self, connection: Connection, *, reserved: bool) -> None:
-        idle, limit = (self._reserved, _RESERVED_CONNECTIONS_MAX) if reserved else (self._idle, _IDLE_CONNECTIONS_MAX)
-        with self._mutex:
-            if self._close_idle.alive and len(idle) < limit:
-                connection.was_idle = True
-                idle.append(connection)
-            else:
-                connection.close()
+        idle = self._reserved if reserved else self._idle
+        idle.put(connection)
 
     def avoid(self, connection: Connection, *, reserved: bool) -> None:
         """Steers later calls away from the node behind a connection. Any idle connection may lead there too."""
         with self._mutex:
             self._address_failures[connection.address] = now()
-            _close_all(self._idle, self._reserved if reserved else [])
+        self._idle.clear()
+        if reserved:
+            self._reserved.clear()
 
     def close(self) -> None:
         """Closes the idle connections. Later calls still work, but do not keep theirs."""
-        with self._mutex:
-            self._close_idle()
+        self._idle.close()
+        self._reserved.close()
 
     def _resolve(self, *, patience: float) -> dict[object, int]:
         """Returns the previous addresses if the lookup fails or is slow. A late result serves the next connection."""
@@ -180,9 +256,3 @@ class Pool:
                 opened = self._credentials.tls_context().wrap_socket(opened, server_hostname=self.endpoint.host)
             cleanup.pop_all()
             return opened
-
-
-def _close_all(*lists: list[Connection]) -> None:
-    for connections in lists:
-        while connections:
-            connections.pop().close()
