@@ -144,3 +144,9 @@ def django_db(postgres: Postgres) -> Iterator[ModuleType]:
         django.setup()
     yield django.db
     django.db.connections.close_all()
+
+
+@pytest.fixture
+def draw() -> random.Random:
+    """The random numbers of a property test. Set PROPERTY_SEED to draw other values."""
+    return random.Random(os.environ.get("PROPERTY_SEED", "1"))

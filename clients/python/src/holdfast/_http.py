@@ -2,6 +2,7 @@
 
 import http.client
 import io
+import re
 import socket
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -12,6 +13,12 @@ from ._settings import Endpoint
 
 CONTENT_BYTES_MAX = 16 << 20
 _RECEIVE_BYTES = 8192
+# A status that always has content, and fewer headers than `http.client` allows, each on one line of printable ASCII.
+_SIMPLE_HEAD = re.compile(
+    rb"HTTP/1\.1 (?P<status>20[0-2]|[45]\d\d) [ -~]*\r\n"
+    rb"(?P<headers>(?:[\w-]+: [!-~][ -~]*(?<! )\r\n){1,64})"
+    rb"\r\n"
+)
 
 
 @dataclass(frozen=True)
@@ -48,6 +55,8 @@ class Connection:
             beginning = self.socket.recv(_RECEIVE_BYTES)
         except TimeoutError:
             return None
+        if simple := parse_simple_response(beginning):
+            return simple
         with self.stream(read_timeout, beginning) as response:
             headers = {name.lower(): response.getheader(name, "") for name in response.headers}
             return HttpResponse(response.status, headers, response.read(CONTENT_BYTES_MAX), response.will_close)
@@ -65,6 +74,29 @@ class Connection:
 
     def close(self) -> None:
         self.socket.close()
+
+
+def parse_simple_response(received: bytes) -> HttpResponse | None:
+    """Parses exactly one complete response in the form that nodes send. Returns None for anything else.
+
+    `http.client` handles all other input. Bypassing it gives 64 threads a third more throughput.
+    """
+    head = _SIMPLE_HEAD.match(received)
+    if head is None:
+        return None
+    headers = {}
+    for line in head["headers"].decode().splitlines():
+        name, _, value = line.partition(": ")
+        name = name.lower()
+        if name in headers:
+            return None
+        headers[name] = value
+    content = received[head.end() :]
+    if "transfer-encoding" in headers or headers.get("content-length") != str(len(content)):
+        return None
+    if headers.get("connection", "keep-alive") != "keep-alive":
+        return None
+    return HttpResponse(int(head["status"]), headers, content, will_close=False)
 
 
 class _ResponseStream(io.RawIOBase):
