@@ -1,9 +1,14 @@
 """Which node the client calls."""
 
+import json
+from unittest import mock
+
 import pytest
 
 import holdfast
+from holdfast._http import Connection
 from support.stubs import Request, stay_silent
+from support.waiting import in_thread, until
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
 
@@ -146,3 +151,37 @@ def test_a_leader_that_has_failed_is_followed_again_only_after_five_minutes(node
         assert spread_of_five_calls(client, nodes) == [5, 0, 0]
         clock.advance(2)
         assert spread_of_five_calls(client, nodes) == [1, 0, 4]
+
+
+def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_poll(serve, url, name, clock):
+    frozen = serve(stay_silent)
+
+    def receive(connection, **timeouts):
+        """Lets the clock advance only by the client's waits for the frozen node."""
+        if connection.address != frozen.server_address:
+            return original(connection, **timeouts)
+        clock.advance(timeouts["wait"])
+        return None
+
+    original = Connection.receive
+    began = holdfast.now()
+    with mock.patch.object(Connection, "receive", receive), holdfast.Client([frozen.url, url]) as client:
+        client.acquire(name)
+        assert holdfast.now() - began == pytest.approx(2.25)
+
+
+def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
+    polls = []
+
+    def record(request):
+        if request.path.endswith("/acquire"):
+            polls.append(json.loads(request.content)["pollMs"])
+        request.forward(url)
+
+    token = operator.acquire(name)
+    with holdfast.Client(serve(record).url, ttl=600) as client:
+        acquiring = in_thread(client.acquire, name)
+        until(lambda: len(polls) >= 2)
+        operator.send("release", name, token=token)
+        acquiring.result()
+    assert polls[:2] == [250, 3000]

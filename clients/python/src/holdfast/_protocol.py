@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 # The duration of one long poll. It is short, so that a waiter notices a silent node before it loses its queue position.
 _POLL = 3.0
+# The poll until a node has queued the request. A free lock needs no wait, so silence soon reveals a frozen leader.
+_FIRST_POLL = 0.25
 # The longest wait that one attempt may ask for. Each attempt extends the wait, so the total has no limit.
 _WAIT_MAX = 240.0
 # Leases do not run during an outage, so a grant can outlast its deadline. These limit how long the client waits for the
@@ -96,13 +98,14 @@ class LockProtocol:
             wait_ms = 0 if request.wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
             return request.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
 
-        # The poll outlasts a short wait, so that the node ends it with a rejection.
-        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=min(_POLL, request.wait + 0.25))
+        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=_FIRST_POLL)
         try:
             while (response := self._call(call, until)).status == 202:
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
                 if now() > wait_until + 1:
                     raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {request.wait:g} seconds")
+                # The poll outlasts a short wait, so that the node ends it with a rejection.
+                call.poll = min(_POLL, request.wait + 0.25)
                 # A node that is shutting down ends a poll early.
                 request.work_calls.sleep(response.sent_at + 0.1 - now())
         except BaseException as error:
