@@ -41,6 +41,8 @@ interface ServiceFlags extends HoldLimitFlags {
   readonly forwardReload: boolean
   readonly owner?: string
   readonly retryDelay?: number
+  /** Only `schedule` has this flag, because the command of a partition never finishes. */
+  readonly drain?: number
 }
 
 interface ScheduleFlags extends ServiceFlags {
@@ -61,8 +63,8 @@ interface WorkFlags extends ServiceFlags {
 export function addSchedule(program: Command): void {
   const command = withExamples(
     program.command('schedule'),
-    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin -- ./report.sh",
-    "holdfast schedule sync '*/5 * * * *' --max-hold 4m --catch-up 5m -- ./sync.sh",
+    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin --drain 10m -- ./report.sh",
+    "holdfast schedule sync '*/5 * * * *' --max-hold 4m --drain 4m --catch-up 5m -- ./sync.sh",
   )
     .summary('run a command on a cron schedule, on one host at a time')
     .description(
@@ -72,6 +74,11 @@ export function addSchedule(program: Command): void {
     .argument('<name>', 'job name')
     .argument('<cron>', 'cron expression, in quotes')
     .option('--time-zone <zone>', 'IANA time zone of the cron expression', plainText, 'UTC')
+    .option(
+      '--drain <duration>',
+      'at shutdown, let a running command finish for up to this time; a second signal ends the wait (default: 0)',
+      duration({ maxMs: ttlMaxMs }),
+    )
     .option(
       '--catch-up <duration>',
       'at startup, also execute the latest run if it was due within this time (default: 30s if the run before it was executed)',
@@ -146,7 +153,8 @@ const scheduleDetails = `
 A run is done when the command exits with 0. HOLDFAST_ONCE has the name of the
 run, which is its scheduled time in UTC, and HOLDFAST_ATTEMPT the attempt.
 Failed attempts and missed runs are reported on stderr. A run that is stopped
-by a signal to holdfast passes to another host.
+by a signal to holdfast is executed again, so set --drain to let it finish
+first. With systemd, that needs KillMode=mixed.
 `
 
 const workDetails = `
@@ -175,7 +183,7 @@ async function schedule(
       'usage',
       "expected a name and a cron expression in quotes before --, as in: holdfast schedule NAME '0 2 * * *' -- ls. Nothing was started",
     )
-  const { client, runner, options } = await openService(cluster, words, flags)
+  const { client, runner, options } = await openService(cluster, name, words, flags)
   const execute = async (lock: ClientLock, subject: string): Promise<void> => {
     if ((await runner.execute({ lock, subject })) === 'expiring')
       throw new Error('the command was stopped because the lock was being lost')
@@ -213,7 +221,7 @@ async function work(cluster: Cluster, group: string, words: readonly string[], f
       'usage',
       'expected a group, and no other argument, before --, as in: holdfast work GROUP --names eu,us -- ls. Nothing was started',
     )
-  const { client, runner, options } = await openService(cluster, words, flags)
+  const { client, runner, options } = await openService(cluster, group, words, flags)
   const execute = (lock: ClientLock, partition: string): Promise<unknown> =>
     runner.execute({ lock, subject: `partition ${partition}`, variables: { HOLDFAST_PARTITION: partition } })
   const worker = withFlagNames(() =>
@@ -237,7 +245,7 @@ function isMiscounted(words: readonly string[]): boolean {
   return dashes !== -1 && words.length !== process.argv.length - dashes - 1
 }
 
-async function openService(cluster: Cluster, words: readonly string[], flags: ServiceFlags) {
+async function openService(cluster: Cluster, name: string, words: readonly string[], flags: ServiceFlags) {
   const { output } = cluster
   const signals = cluster.keepUntilClosed(new SignalHandler({ ignoresHangup: isUnderNohup || flags.forwardReload }))
   const { ttl: ttlMs, maxHold: maxHoldMs, grace: graceMs, linger: lingerMs, forwardReload: forwardsReload } = flags
@@ -248,11 +256,10 @@ async function openService(cluster: Cluster, words: readonly string[], flags: Se
   const onTrouble = ({ kind, message }: Trouble): void => {
     if (kind !== 'paused') output.remark(printable(message))
   }
-  return {
-    client: cluster.openClient({ ttlMs, owner: flags.owner, onTrouble }),
-    runner: new CommandRunner({ prepared, signals, output }),
-    options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: signals.ended },
-  }
+  const client = cluster.openClient({ ttlMs, owner: flags.owner, onTrouble })
+  const probeKey = process.env['HOLDFAST_KEY_FILE']?.trim() ? () => client.inspect(name) : null
+  const runner = new CommandRunner({ prepared, drainMs: flags.drain ?? 0, probeKey, signals, output })
+  return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }
 }
 
 const flagNames: Readonly<Record<string, string>> = {

@@ -134,7 +134,7 @@ export function limitOption(): Option {
 export function graceOption(): Option {
   return new Option(
     '--grace <duration>',
-    'time between SIGTERM and SIGKILL when the lock is being lost (default: 5s, or a third of --ttl if that is less)',
+    'time between SIGTERM and SIGKILL whenever holdfast stops a command or its leftover processes; at most half of --ttl (default: 5s, or a third of --ttl if that is less)',
   ).argParser(duration({ minMs: 0 }))
 }
 

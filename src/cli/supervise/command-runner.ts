@@ -1,20 +1,26 @@
 // Runs one command again and again as the work of a schedule or a partition group, possibly several times at once.
 // `schedule` and `work` use it. The client acquires and releases the locks, and each process is supervised as under `run`.
 import { once } from 'node:events'
-import { categoryOf, describeFailure } from '../../client/internal.ts'
+import { categoryOf, describeFailure, systemClock, systemTimers } from '../../client/internal.ts'
 import type { ClientLock } from '../../client/internal.ts'
 import { Failure } from '../common/failures.ts'
 import type { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
+import { isKeyRejection, KeyRotation } from './key-rotation.ts'
 import { warnOfZombies } from './pid1.ts'
+import { Shutdown } from './shutdown.ts'
 import type { SignalHandler } from './signals.ts'
 import { startSupervised } from './supervised-command.ts'
 import type { SupervisedCommand } from './supervised-command.ts'
 import { startWatchdog, waitForRenewal } from './under-lock.ts'
 import type { PreparedCommand } from './under-lock.ts'
+import type { WatchdogLink } from './watchdog-link.ts'
 
 export interface RunnerOptions {
   readonly prepared: Omit<PreparedCommand, 'mark' | 'watchdog'>
+  readonly drainMs: number
+  /** Sends a request with the key. Null if the key does not come from a file, and so cannot change. */
+  readonly probeKey: (() => Promise<unknown>) | null
   readonly signals: SignalHandler
   readonly output: Output
 }
@@ -29,12 +35,25 @@ export interface Execution {
 export class CommandRunner {
   readonly #options: RunnerOptions
   readonly #running = new Set<SupervisedCommand>()
+  readonly #shutdown: Shutdown
+  readonly #keyRotation: KeyRotation | null
   /** The error that ends this process. */
   #fatal: unknown = null
 
   constructor(options: RunnerOptions) {
+    const { drainMs, probeKey, signals, output } = options
+    const warn = (message: string): void => output.remark(message)
+    const time = { ...systemTimers, clock: systemClock }
+    const hasRunningCommands = (): boolean => this.#running.size > 0
     this.#options = options
-    options.signals.deliverTo((signal) => this.#handle(signal))
+    this.#shutdown = new Shutdown({ requested: signals.ended, drainMs, timers: time, warn })
+    this.#keyRotation = probeKey && new KeyRotation({ probe: probeKey, hasRunningCommands, time, warn })
+    signals.deliverTo((signal) => this.#handle(signal))
+  }
+
+  /** Aborts when the commands must stop. The client stops them through their locks, so each gets its grace period. */
+  get interrupted(): AbortSignal {
+    return this.#shutdown.interrupted
   }
 
   /**
@@ -61,6 +80,7 @@ export class CommandRunner {
     const end = await supervised.end()
     this.#running.delete(supervised)
     if (end.kind === 'ended') {
+      await this.#throwIfSignaledDirectly(guard.watchdog, warn)
       if (end.code !== 0) throw new Error(`exit code ${end.code}`)
       return 'done'
     }
@@ -68,6 +88,11 @@ export class CommandRunner {
       this.#fail(new Failure('lost', `${printable(lock.name)} was lost, but its command could not be stopped`))
     else
       warn(`${supervised.isKilled ? 'killed with SIGKILL' : 'stopped'}, because ${printable(this.#whyStopped(lock))}`)
+    if (lock.run !== null && supervised.exitCode === 0 && this.#isShutdown(lock))
+      warn(
+        'the command exited with 0 after SIGTERM, so its run does not count as done and may be executed again. ' +
+          'To let a run finish, set --drain to more than it takes',
+      )
     lock.signal.throwIfAborted()
     return 'expiring'
   }
@@ -75,7 +100,8 @@ export class CommandRunner {
   /** Prints an error of the work or the client. A service manager sees only exit codes, so a denial ends this process. */
   report(error: unknown, subject: string | null): void {
     const category = categoryOf(error)
-    if (category === 'denied' || category === 'invalid') this.#fail(error)
+    if (isKeyRejection(error)) void this.#failUnlessKeyIsLate(error)
+    else if (category === 'denied' || category === 'invalid') this.#fail(error)
     else this.#options.output.remark(printable(`${subject === null ? '' : `${subject}: `}${describeFailure(error)}`))
   }
 
@@ -83,16 +109,39 @@ export class CommandRunner {
   async serve(service: { stop(): Promise<void> }, ended: Promise<void>): Promise<number> {
     const { signals, output } = this.#options
     using _zombies = warnOfZombies((message) => output.remark(message))
+    using _shutdown = this.#shutdown
     if (!signals.ended.aborted) await Promise.race([once(signals.ended, 'abort'), ended])
     await service.stop()
     if (this.#fatal !== null) throw this.#fatal
     return signals.code ?? 0
   }
 
-  #whyStopped({ signal }: ClientLock): string {
-    if (!signal.aborted) return 'its lock was not renewed in time, or is about to reach --max-hold'
-    const isShutdown = categoryOf(signal.reason) === 'canceled' && this.#options.signals.ended.aborted
-    return isShutdown ? 'holdfast is shutting down' : describeFailure(signal.reason)
+  /**
+   * By default, systemd sends SIGTERM to every process of a service, which defeats a drain: the command may have stopped
+   * halfway, whatever its exit code. The watchdog reveals such a signal, because it has its own session like the command.
+   */
+  async #throwIfSignaledDirectly(watchdog: WatchdogLink, warn: (message: string) => void): Promise<void> {
+    const { drainMs, signals } = this.#options
+    if (drainMs === 0 || !(await watchdog.wasSignaled()) || !signals.ended.aborted) return
+    warn(
+      'the signal was also sent to the child processes of holdfast, so the run does not count as done. ' +
+        'For --drain, signal only holdfast itself; with systemd, set KillMode=mixed',
+    )
+    this.#shutdown.interrupt()
+    throw this.interrupted.reason
+  }
+
+  #whyStopped(lock: ClientLock): string {
+    if (!lock.signal.aborted) return 'its lock was not renewed in time, or is about to reach --max-hold'
+    return this.#isShutdown(lock) ? 'holdfast is shutting down' : describeFailure(lock.signal.reason)
+  }
+
+  #isShutdown({ signal }: ClientLock): boolean {
+    return categoryOf(signal.reason) === 'canceled' && this.interrupted.aborted
+  }
+
+  async #failUnlessKeyIsLate(rejection: unknown): Promise<void> {
+    if (this.#keyRotation === null || !(await this.#keyRotation.awaitValidKey())) this.#fail(rejection)
   }
 
   #fail(error: unknown): void {
@@ -100,11 +149,12 @@ export class CommandRunner {
     this.#options.signals.end(null)
   }
 
-  /** A termination signal stops the commands through their locks, so that each gets SIGTERM and its grace period. */
   #handle(signal: NodeJS.Signals): void {
     const { signals } = this.#options
-    if (signals.isTermination(signal)) signals.end(signal)
-    else if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
+    if (signals.isTermination(signal)) {
+      signals.end(signal)
+      this.#shutdown.onSignal(signal)
+    } else if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
     else for (const command of this.#running) command.deliver(signal)
   }
 }

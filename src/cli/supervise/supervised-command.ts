@@ -133,6 +133,11 @@ export class SupervisedCommand {
     return this.#isKilled
   }
 
+  /** The exit code of the main process. Null while it runs, or if a signal ended it. */
+  get exitCode(): number | null {
+    return this.#child.exitCode
+  }
+
   /** Resolves when all of the command's processes have exited, or the lock has ended and some cannot be killed. */
   async end(): Promise<CommandResult> {
     using _groupSignals = this.#groupSignals

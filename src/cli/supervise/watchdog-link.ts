@@ -1,16 +1,19 @@
 // Starts the watchdog process and sends it messages over a pipe. If the watchdog dies early or stops responding, a new
 // one is started and the messages are replayed, so the command is unguarded only until then.
 import type { ChildProcess } from 'node:child_process'
+import { finished } from 'node:stream/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { backoffMs } from '../../client/shared/backoff.ts'
 import { monitorLiveness } from '../../client/shared/liveness.ts'
 import type { Deadline } from './deadline.ts'
 import type { Leader } from './process-tree.ts'
-import { killReport, writeMessage } from './watchdog-messages.ts'
+import { killReport, signalReport, writeMessage } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
 import { takeWatchdog } from './watchdog-process.ts'
 
 const restartBackoff = { firstMs: 200, maxMs: 5000 }
+/** Bounds the wait for the last output of a watchdog that hangs. */
+const exitMaxMs = 2000
 
 export class WatchdogLink {
   readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
@@ -19,6 +22,7 @@ export class WatchdogLink {
   #replacements = 0
   #isDone = false
   #hasKilled = false
+  #wasSignaled = false
 
   private constructor(mark: string, warn: (message: string) => void) {
     this.#warn = warn
@@ -51,6 +55,13 @@ export class WatchdogLink {
     await nextTurn()
     await nextTurn()
     return this.#hasKilled
+  }
+
+  /** Whether the watchdog has received a termination signal. It waits for the watchdog's exit, so call `done` first. */
+  async wasSignaled(): Promise<boolean> {
+    const { stdout } = this.#process
+    if (stdout) await finished(stdout, { writable: false, signal: AbortSignal.timeout(exitMaxMs) }).catch(() => {})
+    return this.#wasSignaled
   }
 
   sendLeader(leader: Leader): void {
@@ -113,6 +124,7 @@ export class WatchdogLink {
     watchdog.stdout?.on('data', (output: Buffer) => {
       responses++
       this.#hasKilled ||= output.includes(killReport)
+      this.#wasSignaled ||= output.includes(signalReport)
     })
     watchdog.once('error', (error) => replace(`failed (${error.message})`))
     watchdog.once('exit', (code, signal) => replace(`ended (${signal ?? `exit code ${code}`})`))

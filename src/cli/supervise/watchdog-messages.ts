@@ -19,6 +19,8 @@ export type WatchdogMessage =
 
 /** What the watchdog writes back before it kills the command at a deadline. */
 export const killReport = 'killing\n'
+/** What the watchdog writes back when it receives a termination signal. */
+export const signalReport = 'signaled\n'
 
 export function writeMessage(message: WatchdogMessage): string {
   switch (message.kind) {

@@ -6,7 +6,7 @@ import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
 import { ProcessTree, scanEveryMs, trackEveryMs, watchdogTitle } from './process-tree.ts'
-import { killReport, readMessage } from './watchdog-messages.ts'
+import { killReport, readMessage, signalReport } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
 
 /**
@@ -28,8 +28,9 @@ let timer: NodeJS.Timeout | null = null
 let unread = ''
 
 process.title = watchdogTitle
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2', 'SIGPIPE', 'SIGTSTP'] as const)
-  process.on(signal, () => {})
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)
+  process.on(signal, () => process.stdout.write(signalReport))
+for (const signal of ['SIGUSR1', 'SIGUSR2', 'SIGPIPE', 'SIGTSTP'] as const) process.on(signal, () => {})
 process.stdin.setEncoding('utf8')
 process.stdin.on('data', read)
 process.stdin.on('end', endOfPipe)
@@ -68,11 +69,14 @@ function handle(message: WatchdogMessage): void {
       process.stdout.write('pong\n')
       return
     case 'done':
-      process.exit(0)
+      tree = null
+      // Node.js handles signals after I/O, and one that has already arrived must still be reported.
+      setImmediate(() => process.exit(0))
   }
 }
 
 function endOfPipe(): void {
+  if (tree === null) return
   isRunGone = true
   kill()
 }

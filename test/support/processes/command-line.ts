@@ -45,6 +45,11 @@ export class RunningProcess {
   async waitForOutput(text: string | RegExp): Promise<void> {
     await until(`it says ${String(text)}; it said ${this.out} ${this.err}`, async () => new RegExp(text).test(this.out))
   }
+
+  /** Waits for this text on stderr. */
+  async waitForError(text: string | RegExp): Promise<void> {
+    await until(`it reports ${String(text)}; it said ${this.err}`, async () => new RegExp(text).test(this.err))
+  }
 }
 
 /**
