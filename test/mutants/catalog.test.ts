@@ -57,8 +57,8 @@ t.test('a mistake in the text of a mutant is rejected, so that no edit or tag is
 t.test('an edit that matches twice or not at all is rejected', async (t) => {
   const edit = { file: 'src/x.ts', find: 'a', put: '$&' }
   t.equal(edited('bab', [edit]), 'b$&b', 'the replacement is plain text, not a pattern')
-  t.throws(() => edited('aba', [edit]), { message: /src\/x\.ts contains 2 times: a/ })
-  t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a/ })
+  t.throws(() => edited('aba', [edit]), { message: /src\/x\.ts contains 2 times: a\n.* exactly once/ })
+  t.throws(() => edited('b', [edit]), { message: /src\/x\.ts contains 0 times: a\n.* from build\/src\/x\.js/ })
 })
 
 t.test('every numbered bug of other systems has a mutant, or the README says why not', async (t) => {

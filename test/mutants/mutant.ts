@@ -38,11 +38,17 @@ export function edited(text: string, edits: readonly Edit[]): string {
   let result = text
   for (const { file, find, put } of edits) {
     const count = text.split(find).length - 1
-    assert(count === 1, `${file} contains ${count} times: ${find}`)
+    assert(count === 1, `${file} contains ${count} times: ${find}\n${mismatchAdvice(file, count)}`)
     // Pass a function, because `$` is special in replacement strings.
     result = result.replace(find, () => put)
   }
   return result
+}
+
+function mismatchAdvice(file: string, count: number): string {
+  if (count > 1) return 'An edit must match exactly once. Add the lines around it.'
+  if (compiledPath(file) === file) return 'Copy the text from that file again, with its indentation.'
+  return `An edit applies to the compiled text, which has semicolons and no types. Copy it from ${compiledPath(file)}.`
 }
 
 /** The edits of a mutant, grouped by file. */
