@@ -1,7 +1,9 @@
-// Collects the coverage of a test run (coverage-recorder.mjs) and prints it with c8.
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+// Collects the coverage of a test run (coverage-recorder.mjs) and prints it with c8, and with coverage.py for Python.
+import { spawnSync } from 'node:child_process'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { cache } from '../system-packages.mjs'
 import { run } from './runner.mjs'
 
 /**
@@ -20,10 +22,25 @@ export async function withCoverage(runTests) {
       ...['--exclude', '**/worker-text.js'],
       ...typeOnlyFiles().flatMap((file) => ['--exclude', file]),
     ]).status
-    return testStatus || reportStatus
+    const pythonStatus = reportPython(join(directory, 'python'))
+    return testStatus || reportStatus || pythonStatus
   } finally {
     rmSync(directory, { recursive: true, force: true })
   }
+}
+
+/**
+ * Prints what test/python/pytest.ts has recorded, if it ran.
+ * @param {string} directory
+ * @returns {number} An exit code.
+ */
+function reportPython(directory) {
+  if (!existsSync(directory)) return 0
+  const python = join(cache, 'holdfast-python/venv-newest/bin/python')
+  const env = { ...process.env, COVERAGE_FILE: join(directory, '.coverage') }
+  const coverage = (/** @type {string[]} */ ...args) =>
+    spawnSync(python, ['-m', 'coverage', ...args], { cwd: 'clients/python', env, stdio: 'inherit' }).status ?? 1
+  return coverage('combine', '--quiet') || coverage('report')
 }
 
 /** Files without any code would be reported as never run. */

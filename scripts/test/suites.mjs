@@ -136,7 +136,6 @@ export const suites = [
     directory: 'python/',
     budget: 0.3,
     needs: [oldestPython, newestPython, postgresql],
-    coverage: false,
   },
   {
     name: 'go',

@@ -1,5 +1,5 @@
 // Tests the Python client with real leases while nodes crash, freeze or are replaced. In CI, the conformance suite fails
-// one of a client's two endpoints, and connections.process.test.ts covers learned members.
+// one of a client's two endpoints, and test_routing.py covers learned members.
 import t from 'tap'
 import { holdfast } from '../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'

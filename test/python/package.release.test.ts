@@ -20,16 +20,7 @@ t.test('the wheel works in a fresh environment, and has types', async (t) => {
   const output = await run(python, ['-c', `${program}${guard}`], { env: { HOLDFAST_ENDPOINTS: node.url } })
   t.match(output, /^holding the lock with fencing token \d+\n.*CREATE TABLE/s)
 
-  const mistakes = 'client.acquire("a", tll=3)\nwith client.try_lock("a") as maybe: print(maybe.token)\n'
-  const correct = `
-@client.lock("a", **holdfast.LockOptions(ttl=3))
-def double(number: int) -> int: return 2 * number
-async def work(lock: holdfast.AsyncLock) -> int: return double(1)
-async def run(client: holdfast.AsyncClient) -> int | None:
-    outcome = await client.once("a", "b", work)
-    return outcome.result
-`
-  writeFileSync(join(directory, 'typed.py'), `${program}${correct}${mistakes}`)
+  writeFileSync(join(directory, 'typed.py'), program + read('clients/python/tests/programs/typed_usage.py'))
   const report = await tool(['mypy', '--strict', '--python-executable', python, 'typed.py'], directory)
   t.match(report, /Unexpected keyword argument "tll".*has no attribute "token".*Found 2 errors/s)
 })

@@ -5,6 +5,7 @@ import contextlib
 import os
 import random
 import socket
+import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -80,6 +81,21 @@ def _set_up_clock_first(request: pytest.FixtureRequest) -> None:
     """If the test replaces the clock, the replacement must stay until the client has closed."""
     if "clock" in request.fixturenames:
         request.getfixturevalue("clock")
+
+
+@pytest.fixture
+def gate() -> Iterator[threading.Event]:
+    """An event for threads to wait for. It is set after the test, so that a failure leaves no thread blocked."""
+    gate = threading.Event()
+    yield gate
+    gate.set()
+
+
+@pytest.fixture
+def no_slowness_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keeps a slow machine from causing a warning, for tests that expect an empty log."""
+    monkeypatch.setattr("holdfast._transport._WARN_AFTER", 600)
+    monkeypatch.setattr("holdfast._schedule._LAST_CALL_TIMEOUT", 600)
 
 
 @pytest.fixture

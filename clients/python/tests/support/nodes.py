@@ -76,6 +76,11 @@ class Operator:
     def runs(self, job: str) -> list[Json]:
         return self.get(f"/v1/jobs/{_quote(job)}")["runs"]
 
+    def counted_failures(self, job: str) -> list[bool]:
+        """Returns for each failure of the job's only run whether it has used an attempt."""
+        [run] = self.runs(job)
+        return [failure["counted"] for failure in run["failures"]]
+
     def is_ready(self) -> bool:
         try:
             status, _ = self.call("GET", "/readyz")

@@ -1,18 +1,23 @@
-"""Ports and server processes that do not outlive the tests."""
+"""Ports, programs and servers that do not outlive the tests."""
 
 import atexit
 import contextlib
+import os
 import random
 import signal
 import socket
 import subprocess
+import sys
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+import holdfast
+
 from .waiting import until
 
 REPOSITORY = Path(__file__).parents[4]
+PROGRAMS = Path(__file__).parents[1] / "programs"
 
 _ports = random.SystemRandom()
 
@@ -27,6 +32,16 @@ def free_port() -> int:
             reservation.bind(address)
             socket.create_server(address).close()
             return address[1]
+
+
+def python_environment() -> dict[str, str]:
+    """Makes another Python process import the client under test."""
+    return os.environ | {"PYTHONPATH": str(Path(holdfast.__file__).parents[1])}
+
+
+def run_python(*arguments: str | Path, **options: Any) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-W", "error::ResourceWarning", *arguments]
+    return subprocess.run(command, env=python_environment(), capture_output=True, text=True, **options)
 
 
 class ServerProcess:

@@ -39,6 +39,11 @@ def wait_for_heartbeat(running: holdfast.Running) -> None:
     until(lambda: running._worker._session.stop_at != stop_at)
 
 
+def wait_for_background_requests(name: str) -> None:
+    """Waits until no client has anything left to do for the locks whose names start with `name`."""
+    until(lambda: not any(request.name.startswith(name) for request in holdfast._request.open_requests()))
+
+
 def in_thread(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
     """Calls a function in a daemon thread, which cannot keep pytest alive after a failure."""
     future: Future[T] = Future()

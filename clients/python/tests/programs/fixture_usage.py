@@ -1,0 +1,22 @@
+"""Tests as an application would write them with `holdfast.testing`. test_testing.py runs them."""
+
+import asyncio
+
+import pytest
+
+import holdfast
+
+
+def test_asyncio(holdfast_url, lose_lock):
+    async def main():
+        async with holdfast.AsyncClient(holdfast_url) as client, client.lock("invoices", wait=0):
+            lose_lock("invoices")
+            await asyncio.Future()
+
+    with pytest.raises(holdfast.LockLost, match="the test broke it"):
+        asyncio.run(main())
+
+
+def test_wrong_name(lose_lock):
+    with pytest.raises(pytest.fail.Exception, match="does not hold lock 'typo'"):
+        lose_lock("typo")

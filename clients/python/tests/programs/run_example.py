@@ -1,0 +1,8 @@
+"""Runs the example on its standard input, in which a slow machine must not cause a warning."""
+
+import sys
+
+import holdfast
+
+holdfast._transport._WARN_AFTER = 600
+exec(sys.stdin.read(), {})

@@ -1,0 +1,50 @@
+"""Closing a blocking client."""
+
+import queue
+
+import pytest
+
+import holdfast
+from support.waiting import in_thread, wait_for_background_requests
+
+
+def test_closing_ends_waits_releases_manual_locks_and_waits_for_other_threads(client, operator, clock, name, gate):
+    locks = queue.SimpleQueue()
+
+    def work():
+        with client.lock(f"{name}/work") as lock:
+            locks.put(lock)
+            gate.wait()
+
+    operator.acquire(f"{name}/busy")
+    manual = client.acquire(f"{name}/manual")
+    waiter = in_thread(client.acquire, f"{name}/busy", wait=None)
+    observer = in_thread(list, client.observe(f"{name}/busy"))
+    worker = in_thread(work)
+    lock = locks.get()
+    operator.wait_until_queued(f"{name}/busy")
+
+    closing = in_thread(client.close)
+    assert lock.lost.wait()
+    assert isinstance(waiter.exception(), holdfast.ClientClosed)
+    observer.result()
+    assert operator.queue(f"{name}/busy") == []
+    assert len(operator.holders(lock.name)) == 1
+
+    gate.set()
+    closing.result()
+    assert operator.is_free(lock.name)
+    assert operator.is_free(manual.name)
+    worker.result()
+    with pytest.raises(holdfast.ClientClosed):
+        manual.check()
+
+
+def test_work_that_ignores_the_closing_keeps_its_lock_until_it_expires(url, operator, clock, name):
+    client = holdfast.Client(url, timeout=0.1, ttl=600)
+    with pytest.raises(holdfast.LockLost, match="the work did not stop") as loss, client.lock(name):
+        clock.start()
+        in_thread(client.close).result()
+    assert loss.value.ended_by is None
+    wait_for_background_requests(name)
+    assert len(operator.holders(name)) == 1

@@ -1,0 +1,187 @@
+"""Locks in the blocking interface. The conformance suite adds the behavior that all clients share."""
+
+import contextlib
+import itertools
+import os
+import re
+import socket
+import sys
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from unittest.mock import ANY
+
+import pytest
+
+import holdfast
+from support.waiting import TIMEOUT, in_thread
+
+pytestmark = pytest.mark.usefixtures("clock")
+
+
+def test_a_holder_has_a_name_and_its_options_reach_the_cluster(client, operator, name):
+    name += "/é %2F?#"
+    with client.lock(name, ttl=timedelta(minutes=2), max_hold=600, min_hold=300, metadata={"port": 80}) as lock:
+        [holder] = operator.holders(name)
+        assert (lock.token, lock.mode) == (holder["token"], "exclusive")
+        assert 60 < lock.remaining() < 120
+        assert not lock.lost
+    assert holder["owner"] == f"{socket.gethostname()}:{os.getpid()}"
+    assert holder["metadata"] == {"port": 80}
+    assert holder["endsInMs"] > 0
+    assert lock.remaining() == 0
+    assert lock.lost.wait()
+    assert [each["actualMode"] for each in operator.holders(name)] == ["resting"]
+
+
+def test_readers_share_a_lock(client, name, caplog):
+    with client.lock(name, shared=True) as one, client.lock(name, shared=True) as two, client.try_lock(name) as writer:
+        assert one.token != two.token
+        assert one.reading_token == two.reading_token
+        assert writer is None
+    assert "waits for lock" not in caplog.text
+
+
+def test_a_semaphore_has_a_limit(client, name, caplog):
+    with client.lock(name, limit=3, permits=2), client.try_lock(name, limit=3) as third:
+        assert third.mode == "permits"
+        with client.try_lock(name, limit=3) as fourth:
+            assert fourth is None
+        with pytest.raises(holdfast.HoldfastError, match=r"^limit_mismatch"):
+            client.acquire(name, limit=4)
+    assert "waits for lock" not in caplog.text
+
+
+def test_a_thread_that_waits_for_its_own_lock_is_warned_and_a_try_lock_passes_the_error_on(client, name, caplog):
+    with pytest.raises(holdfast.LockBusy, match=r"^wait_timeout"), client.try_lock(name), client.lock(name, wait=0.1):
+        pass
+    assert re.findall("waits for lock .*", caplog.text) == [f"waits for lock '{name}', which it already holds"]
+
+
+def test_a_revoked_lock_sets_the_event_in_every_thread_and_passes_on_after_the_block(client, operator, clock, name):
+    with pytest.raises(holdfast.LockLost, match="wrong file") as loss, client.lock(name) as lock:
+        helper = in_thread(lock.lost.wait)
+        operator.send("revoke", name, reason="wrong file")
+        clock.advance(300)
+        was_notified = helper.result()
+        holders_during_work = operator.holders(name)
+    assert was_notified
+    assert [holder["revoked"] for holder in holders_during_work] == [True]
+    assert (loss.value.code, loss.value.ended_by) == ("lock_lost", "revoked")
+    assert operator.is_free(name)
+
+
+def test_a_lock_that_another_caller_released_with_its_token_is_reported_as_lost(client, operator, name):
+    lock = client.acquire(name)
+    operator.send("release", name, token=lock.token)
+    with pytest.raises(holdfast.LockLost) as loss:
+        lock.release()
+    assert loss.value.ended_by == "released"
+
+
+@contextlib.contextmanager
+def holding_the_gil():
+    """The calling thread keeps the GIL until it blocks."""
+    interval = sys.getswitchinterval()
+    sys.setswitchinterval(600)
+    try:
+        yield
+    finally:
+        sys.setswitchinterval(interval)
+
+
+def test_a_call_that_holds_the_gil_beyond_the_lease_fails_the_next_check(client, clock, name):
+    with holding_the_gil(), pytest.raises(holdfast.LockLost) as loss, client.lock(name) as lock:
+        clock.advance(600)
+        was_lost = lock.lost.is_set()
+    assert was_lost
+    assert loss.value.ended_by is None
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has CLOCK_BOOTTIME")
+def test_a_suspension_beyond_the_lease_fails_the_next_check(client, clock, name, monkeypatch):
+    def read_after_suspension(clock_id):
+        return clock.read() + (600 if clock_id == time.CLOCK_BOOTTIME else 0)
+
+    with holding_the_gil(), pytest.raises(holdfast.LockLost) as loss, client.lock(name) as lock:
+        monkeypatch.setattr(time, "clock_gettime", read_after_suspension)
+        was_lost = lock.lost.is_set()
+    assert was_lost
+    assert loss.value.ended_by is None
+
+
+def enter_with_interrupt(client, name, step):
+    """Raises KeyboardInterrupt at the client's function call with this number. Returns whether the block began."""
+    steps = itertools.count()
+    has_entered = False
+
+    def trace(frame, _event, _argument):
+        # Python ignores an exception in a generator expression that it is discarding.
+        is_in_client = frame.f_globals["__name__"].startswith("holdfast") and frame.f_code.co_name != "<genexpr>"
+        if is_in_client and not has_entered and next(steps) == step:
+            raise KeyboardInterrupt
+
+    previous = sys.gettrace()
+    sys.settrace(trace)
+    try:
+        with contextlib.suppress(KeyboardInterrupt), client.lock(name, ttl=600, wait=0):
+            has_entered = True
+    finally:
+        sys.settrace(previous)
+    return has_entered
+
+
+def test_ctrl_c_leaves_no_request_wherever_it_interrupts_an_acquire(client, operator, name):
+    earlier_threads = set(threading.enumerate())
+    for step in itertools.count():
+        has_entered = enter_with_interrupt(client, name, step)
+        for thread in set(threading.enumerate()) - earlier_threads:
+            thread.join(TIMEOUT)
+        assert operator.is_free(name), step
+        if has_entered:
+            break
+    assert step > 10
+
+
+def test_a_decorated_function_holds_the_lock_during_each_call_in_any_thread(client, operator, name):
+    @client.lock(name)
+    def work(number):
+        assert client.current_lock().token == client.leader(name).token
+        return number
+
+    assert work.__name__ == "work"
+    assert client.leader(name) is None
+    with ThreadPoolExecutor(3) as pool:
+        assert list(pool.map(work, range(2))) == [0, 1]
+    assert work(number=2) == 2
+    with pytest.raises(RuntimeError):
+        client.current_lock()
+    assert operator.is_free(name)
+
+
+def test_inspect_reports_holders_and_waiters(client, operator, name):
+    with client.lock(name, shared=True, owner="a", metadata={"b": 1}) as lock, client.lock(name, shared=True):
+        waiting = in_thread(operator.acquire, name, owner="c", waitMs=50_000)
+        operator.wait_until_queued(name)
+        info = client.inspect(name)
+    waiting.result()
+    assert (info.holder_count, info.waiter_count, info.in_cooldown) == (2, 1, False)
+    assert info.holders[0] == holdfast.Holder(
+        token=lock.token, owner="a", mode="shared", metadata={"b": 1}, held_for=ANY, revoked=False
+    )
+    assert info.waiters == (holdfast.Waiter(owner="c", mode="exclusive", waited_for=ANY),)
+    assert info.holders[0].held_for >= 0
+    assert info.waiters[0].waited_for >= 0
+
+
+async def test_inspect_reports_a_cooldown(client, async_client, name):
+    client.acquire(name, min_hold=600).release()
+    expected = holdfast.LockInfo(holders=(), holder_count=0, waiters=(), waiter_count=0, in_cooldown=True)
+    assert await async_client.inspect(name) == expected
+
+
+def test_inspect_does_not_count_a_permit_in_cooldown_as_a_holder(client, name):
+    client.acquire(name, limit=3, min_hold=600).release()
+    with client.lock(name, limit=3):
+        assert client.inspect(name).holder_count == 1

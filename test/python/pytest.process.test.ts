@@ -1,0 +1,5 @@
+// Runs the Python client's own tests on the oldest and the newest Python, except those that are marked `release`.
+import t from 'tap'
+import { testWithPytest } from './pytest.ts'
+
+testWithPytest(t, 'long')

@@ -1,0 +1,87 @@
+// Runs the tests in clients/python/tests, and reports each of their modules as one test.
+import { once } from 'node:events'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import type { Test } from 'tap'
+import { build } from '../support/compiled.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { packageDirectory, pythonEnvironment, pythons } from './python.ts'
+
+type Version = keyof typeof pythons
+type Tier = 'long' | 'release'
+
+interface Selection {
+  readonly version: Version
+  readonly tier: Tier
+  readonly modules: readonly string[]
+}
+
+interface Report {
+  readonly hasPassed: boolean
+  readonly output: string
+}
+
+const timeout = 900_000
+const directory = join(packageDirectory, 'tests')
+
+/**
+ * All modules share one run of pytest for each Python, and so one node. If tests are selected by title, as by `--grep`
+ * and by the mutants harness, only the selected modules run.
+ */
+export function testWithPytest(t: Test, tier: Tier): void {
+  build()
+  t.setTimeout(timeout)
+  const modules = readdirSync(directory).filter((name) => /^test_.*\.py$/.test(name) && hasTestsIn(tier, name))
+  for (const version of ['newest', 'oldest'] as const) {
+    const sharedRun = process.env['TAP_GREP'] ? null : runPytest(t, { version, tier, modules })
+    for (const module of modules)
+      void t.test(`${module} passes on the ${version} Python`, { timeout }, async (t) => {
+        const report = await (sharedRun ?? runPytest(t, { version, tier, modules: [module] }))
+        checkModule(t, module, report)
+      })
+  }
+}
+
+function hasTestsIn(tier: Tier, module: string): boolean {
+  const source = readFileSync(join(directory, module), 'utf8')
+  return tier === 'release' ? source.includes('mark.release') : !/^pytestmark = .*mark\.release/m.test(source)
+}
+
+async function runPytest(t: Test, { version, tier, modules }: Selection): Promise<Report> {
+  const args = [
+    ...coverageArgs(version, tier),
+    ...['-m', 'pytest', '--verbose', '--tb=short', '--color=no', '-p', 'no:cacheprovider'],
+    ...['--basetemp', temporaryDirectory(t), '-m', tier === 'release' ? 'release' : 'not release'],
+    ...modules.map((module) => `tests/${module}`),
+  ]
+  const child = spawnForTest(pythons[version], args, {
+    cwd: packageDirectory,
+    env: { ...process.env, ...pythonEnvironment },
+  })
+  const [[code], stdout, stderr] = await Promise.all([once(child, 'close'), text(child.stdout), text(child.stderr)])
+  return { hasPassed: code === 0, output: stdout + stderr }
+}
+
+/** scripts/test/coverage.mjs prints the result. On the oldest Python, recording would slow down every line. */
+function coverageArgs(version: Version, tier: Tier): string[] {
+  const coverage = process.env['TEST_COVERAGE']
+  if (coverage === undefined || version !== 'newest') return []
+  return ['-m', 'coverage', 'run', '--data-file', join(coverage, 'python', `.coverage.${tier}`)]
+}
+
+function checkModule(t: Test, module: string, { hasPassed, output }: Report): void {
+  const lines = output.matchAll(/^tests\/(\S+?)::(.+) (PASSED|FAILED|ERROR|SKIPPED)\b/gm)
+  const all = [...lines].map(([, file, title = '', outcome]) => ({ file, title, outcome }))
+  const own = all.filter(({ file }) => file === module)
+  const details = output.replaceAll(/^tests\/.* PASSED .*\n/gm, '')
+  for (const { title, outcome } of own) {
+    if (outcome === 'PASSED') t.pass(title)
+    else if (outcome === 'SKIPPED') t.pass(title, { skip: 'pytest skipped it' })
+    else t.fail(title, { details })
+  }
+  const hasFailedTest = all.some(({ outcome }) => outcome === 'FAILED' || outcome === 'ERROR')
+  if (own.length === 0) t.fail('pytest ran no test of this module', { details })
+  else if (!hasPassed && !hasFailedTest) t.fail('pytest failed outside its tests', { details })
+}
