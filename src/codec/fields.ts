@@ -31,6 +31,7 @@ import type {
   Term,
   Token,
 } from '../base/ids.ts'
+import type { ScheduleExpression } from '../base/schedule-expression.ts'
 import { FormatError } from './msgpack.ts'
 import type { Reader } from './msgpack.ts'
 import type { Actor, CommandId } from '../lockfsm/state/command.ts'
@@ -72,6 +73,7 @@ export const sequence: Field<Sequence> = { take: (reader) => asSequence(reader.c
 /** Free text supplied by a client, such as an owner or session name. */
 export const label = text(512)
 export const identity = text(idMax)
+export const scheduleExpression = layoutOf<ScheduleExpression>({ cron: text(2048), timeZone: label })
 /** The replicated identities as JSON text. The service sets a lower limit. */
 export const identitiesDocument = text(1024 * 1024)
 export const keyId = text(idMax)

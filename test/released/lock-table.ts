@@ -29,6 +29,11 @@ async function importRules(build: Build): Promise<Rules> {
   return Object.assign({}, ...(await Promise.all(files.map((file) => import(fileOf(build, `lockfsm/${file}.js`))))))
 }
 
+/** Adds the fields that a release before 0.8.0 lacks, as decoding its record would. */
+function withNewFields<Stored extends { readonly kind: string }>(record: Stored): Stored {
+  return record.kind === 'schedule' ? { expression: null, previousExpression: null, ...record } : record
+}
+
 class TwinTable extends Table {
   readonly #theirs: Rules
   #twin: LockState
@@ -49,7 +54,7 @@ class TwinTable extends Table {
       changes: rules
         .takeDelta(state)
         .take(Infinity)
-        .map((change) => JSON.stringify('record' in change ? [change.kind, change.record] : change))
+        .map((change) => JSON.stringify('record' in change ? [change.kind, withNewFields(change.record)] : change))
         .sort(),
     })
     const effects = effectsOf(ours, this.state)
@@ -59,7 +64,7 @@ class TwinTable extends Table {
 
   /** One of the tables loads a snapshot of the other, and they take turns. */
   restore(): void {
-    const snapshotOf = (state: LockState) => shuffled([...toRecords(state)], this.#restores)
+    const snapshotOf = (state: LockState) => shuffled([...toRecords(state)].map(withNewFields), this.#restores)
     if (++this.#restores % 2 === 0) this.#twin = this.#theirs.fromRecords(snapshotOf(this.state), this.state.limits)
     else this.state = fromRecords(snapshotOf(this.#twin), this.state.limits)
   }

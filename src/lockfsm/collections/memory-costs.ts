@@ -22,6 +22,8 @@ export const costs = {
   job: 480,
   run: 280,
   schedule: 200,
+  /** A cron expression with its time zone, without the texts. */
+  expression: 40,
   group: 200,
   /** Each failed attempt that a run lists. */
   runFailure: 160,

@@ -3,6 +3,8 @@
 // that operators have requested. From cluster version 6 on.
 import type { LockName } from '../../base/ids.ts'
 import { isSchedulerName } from '../../base/run-names.ts'
+import { isSameExpression } from '../../base/schedule-expression.ts'
+import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import type { AnnounceSchedule, RetryRun, RunNow, WithActor } from '../state/command.ts'
 import {
   attemptsUsed,
@@ -15,7 +17,7 @@ import {
 } from '../state/jobs.ts'
 import type { NotRunnable, Rejection, Result } from '../state/outcome.ts'
 import { takeSequence } from '../state/state.ts'
-import type { RunRecord } from '../state/run-record.ts'
+import type { RunRecord, ScheduleRecord } from '../state/run-record.ts'
 import type { Job, LockState } from '../state/state.ts'
 import { since } from '../state/version.ts'
 import { updateBacklog } from './backlog.ts'
@@ -27,20 +29,51 @@ import { checkJobQuota, firstHolder, lastBegunRun, latestRuns } from './runs.ts'
 /** The most requested runs that a job can have pending. Changing it requires a new cluster version. */
 export const requestedRunsMax = 10
 
-export function announceSchedule(state: LockState, { lock, dueAt, by }: AnnounceSchedule & WithActor): Result {
+export function announceSchedule(state: LockState, command: AnnounceSchedule & WithActor): Result {
+  const { lock, dueAt, by } = command
   const schedule = state.jobs.byName.get(lock)?.schedule ?? null
   if (dueAt === null) {
     deleteSchedule(state, lock)
     return done
   }
-  if (schedule?.dueAt === dueAt) return done
+  const expression = expressionToStore(state, command, schedule)
+  // An older scheduler that agrees about the time does not contradict the stored expression.
+  const hasNewExpression = expression !== null && !isSameExpression(expression, schedule?.expression ?? null)
+  if (schedule?.dueAt === dueAt && !hasNewExpression) return done
   const overQuota =
     schedule === null
       ? (checkJobQuota(state, lock, by) ?? checkMemoryQuota(state) ?? checkShare(state, by, pools.memory))
       : null
   if (overQuota !== null) return overQuota
-  changeSchedule(state, { lock, dueAt, identity: by?.identity ?? null, requested: schedule?.requested ?? [] })
+  changeSchedule(state, {
+    lock,
+    dueAt,
+    identity: by?.identity ?? null,
+    requested: schedule?.requested ?? [],
+    expression,
+    previousExpression: expressionBefore(expression, schedule),
+  })
   return done
+}
+
+/** Leaves out a new expression while memory is short. A rejection would lose the due time, and make the job overdue. */
+function expressionToStore(
+  state: LockState,
+  { expression, by }: AnnounceSchedule & WithActor,
+  schedule: ScheduleRecord | null,
+): ScheduleExpression | null {
+  if (expression === undefined || state.version < since.scheduleExpressions) return null
+  if (isSameExpression(expression, schedule?.expression ?? null)) return expression
+  const overQuota = checkMemoryQuota(state) ?? checkShare(state, by, pools.memory)
+  return overQuota === null ? expression : null
+}
+
+function expressionBefore(next: ScheduleExpression | null, schedule: ScheduleRecord | null): ScheduleExpression | null {
+  if (schedule === null) return null
+  // Beside an older scheduler, a newer one restores its own expression, but could not restore the previous one.
+  if (next === null) return schedule.previousExpression ?? schedule.expression
+  const stored = [schedule.expression, schedule.previousExpression]
+  return stored.find((each) => each !== null && !isSameExpression(each, next)) ?? null
 }
 
 /** Asks the job's schedulers for an extra run. A request that they have not yet begun is not duplicated. */

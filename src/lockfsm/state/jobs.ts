@@ -18,7 +18,7 @@ import {
   removeSorted,
 } from '../collections/ordered-set.ts'
 import { addEvictable, deleteEvictable } from './evictable-runs.ts'
-import { countJob, countRequestedRun, countRun, scheduleBytes } from './usage.ts'
+import { countJob, countRequestedRun, countRun, countSchedule } from './usage.ts'
 import { isRecordedBefore, takeSequence } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
 import { firstTokenOf } from './run-record.ts'
@@ -123,7 +123,8 @@ export function setSchedule(state: LockState, lock: LockName, schedule: Schedule
   const { jobs, changes } = state
   const job = ensureJob(jobs, lock)
   if (job.schedule !== null && !changes.runs.delete(job.schedule)) changes.forgottenRuns.push(job.schedule)
-  state.liveBytes += scheduleBytes(schedule) - scheduleBytes(job.schedule)
+  countSchedule(state, job.schedule, -1)
+  countSchedule(state, schedule, 1)
   countOwner(state, job, -1)
   job.schedule = schedule
   if (schedule !== null && schedule.requested.length > 0) state.crowded.jobs.add(job)

@@ -2,6 +2,7 @@
 // cluster contains runs.
 import type { GrantEndReason } from '../../base/enums.ts'
 import type { ClusterTime, LockName, RequestId, Sequence, Token } from '../../base/ids.ts'
+import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 
 export interface RunRecord {
   readonly kind: 'run'
@@ -56,6 +57,10 @@ export interface ScheduleRecord {
   readonly identity: string | null
   /** The unsettled runs that operators have requested, oldest first. */
   readonly requested: readonly string[]
+  /** The expression that was announced with `dueAt`. No rule interprets it. This and the next field need version 9. */
+  readonly expression: ScheduleExpression | null
+  /** An expression that the job had before. It tells a changed scheduler the period of earlier runs. */
+  readonly previousExpression: ScheduleExpression | null
 }
 
 export type JobRecord = RunRecord | ScheduleRecord

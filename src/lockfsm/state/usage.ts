@@ -223,11 +223,26 @@ export function runBytes({ lock, name, requestId, owner, identity, failures }: R
   return costs.run + texts + (listed ?? 0)
 }
 
-/** The estimated size of a job's schedule. An identity is charged for the job instead, which bounds its schedules. */
+/** An identity is charged for the expressions of a schedule. The charge for the job covers the rest, which is small. */
+export function countSchedule(state: LockState, schedule: ScheduleRecord | null, sign: 1 | -1): void {
+  if (schedule === null) return
+  state.liveBytes += sign * scheduleBytes(schedule)
+  const { identity } = schedule
+  if (identity !== null) addBytes(state, identity, ensureAccount(state, identity), sign * expressionBytes(schedule))
+}
+
+export function expressionBytes({ expression, previousExpression }: ScheduleRecord): number {
+  return [expression, previousExpression]
+    .filter((each) => each !== null)
+    .reduce((sum, { cron, timeZone }) => sum + costs.expression + textBytes(cron) + textBytes(timeZone), 0)
+}
+
+/** The estimated size of a job's schedule. */
 export function scheduleBytes(schedule: ScheduleRecord | null): number {
   if (schedule === null) return 0
   const { lock, identity, requested } = schedule
-  return [lock, identity, ...requested].reduce<number>((sum, text) => sum + textBytes(text), costs.schedule)
+  const texts = [lock, identity, ...requested].reduce<number>((sum, text) => sum + textBytes(text), 0)
+  return costs.schedule + texts + expressionBytes(schedule)
 }
 
 /** The API limits the cause of a failure to 256 characters. */

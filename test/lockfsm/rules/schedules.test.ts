@@ -46,6 +46,51 @@ t.test('schedules count toward the job quota of an identity', async (t) => {
   t.match([announce(table, 2), announce(table, 1, 'y')], [{ kind: 'done' }, { code: 'quota_exceeded', limit: 'jobs' }])
 })
 
+const inUtc = (cron: string) => ({ cron, timeZone: 'UTC' })
+
+/** Announces, and returns the cron expressions that the job has afterwards: the current and the previous one. */
+function announceCron(table: Table, dueAt: number, cron?: string) {
+  table.send({ kind: 'announceSchedule', lock, dueAt, expression: cron === undefined ? undefined : inUtc(cron) })
+  table.reload()
+  const { schedule } = viewJob(table.state, lock)
+  return [schedule?.expression?.cron ?? null, schedule?.previousExpression?.cron ?? null]
+}
+
+t.test('a schedule has the announced expression, and the one before', async (t) => {
+  const table = new Table()
+  t.same(announceCron(table, 1, 'a'), ['a', null])
+  t.same(announceCron(table, 1, 'b'), ['b', 'a'], 'the due time need not change')
+  t.same(announceCron(table, 2, 'b'), ['b', 'a'])
+  t.same(announceCron(table, 2), ['b', 'a'], 'an older scheduler that agrees changes nothing')
+  t.same(announceCron(table, 3), [null, 'a'], 'an older scheduler may have another schedule')
+  t.same(announceCron(table, 3, 'b'), ['b', 'a'])
+  t.same(announceCron(table, 3, 'a'), ['a', 'b'], 'a rollback')
+})
+
+t.test('cluster version 8 stores no expression', async (t) => {
+  t.same(announceCron(new Table({ version: 8 }), 1, 'a'), [null, null])
+})
+
+t.test('expressions count toward the memory of the identity that announced last', async (t) => {
+  const table = new Table()
+  const bytesOf = (identity: string) => table.state.accounts.get(identity)?.bytes ?? 0
+  announceCron(table.as('ann'), 1, 'a'.repeat(1000))
+  t.ok(bytesOf('ann') > 1000)
+  announceCron(table.as('bob'), 1, 'b'.repeat(1000))
+  t.same([bytesOf('ann'), bytesOf('bob') > 2000], [0, true])
+  announce(table, null)
+  t.same([table.state.accounts.size, table.state.liveBytes], [0, 0])
+})
+
+t.test('at the memory limit, a schedule gets its due time, but no new expression', async (t) => {
+  const table = new Table()
+  announceCron(table, 1, 'a')
+  table.send({ kind: 'nodeCapacity', memoryBytes: 1, shortage: null })
+  t.same(announceCron(table, 2, 'a'), ['a', null])
+  t.same(announceCron(table, 3, 'b'), [null, 'a'])
+  t.equal(viewJob(table.state, lock).schedule?.dueAt, 3)
+})
+
 t.test('a retry gives a run that was given up one more attempt, and keeps its failures', async (t) => {
   const table = new Table()
   announce(table, 1)

@@ -10,6 +10,7 @@ import type { LockState, Request, Usage } from '../../../../src/lockfsm/state/st
 import {
   bytesOf,
   callBytes,
+  expressionBytes,
   groupBytes,
   identityOf,
   noUsage,
@@ -86,6 +87,8 @@ function countUsage(
     for (const run of requestedRuns(job)) add(run.identity, { bytes: runBytes(run) })
     const requesters = [...byRun.values()].flatMap((ofRun) => [...ofRun].map(identityOf))
     for (const user of new Set([ownerOfJob(job), ...requesters])) add(user, { jobs: 1, bytes: costs.job })
+    if (job.schedule !== null && expressionBytes(job.schedule) > 0)
+      add(job.schedule.identity, { bytes: expressionBytes(job.schedule) })
   }
   for (const group of groups.byName.values()) add(group.identity, { bytes: groupBytes(group) })
   for (const { charges } of tombstones.buckets)
