@@ -104,6 +104,18 @@ export const Run = Type.Object(
   { title: 'Run', description: 'a run of a job' },
 )
 
+const ScheduleExpression = Type.Object(
+  {
+    cron: formatted('label', { maxLength: limits.cronMax, description: 'the cron expression' }),
+    timeZone: formatted('label', { maxLength: limits.labelMax, description: 'its time zone' }),
+  },
+  {
+    ...closed,
+    title: 'ScheduleExpression',
+    description: 'a schedule as a scheduler announced it, stored as text; needs cluster version 9',
+  },
+)
+
 const Schedule = Type.Object(
   {
     dueAt: Type.String({ description: 'when a run should next begin, in UTC (RFC 3339), as its schedulers announced' }),
@@ -111,6 +123,8 @@ const Schedule = Type.Object(
     requested: Type.Array(Type.String(), {
       description: 'the runs that operators have requested, until they are done or given up; schedulers execute them',
     }),
+    expression: Type.Optional(orNull(ScheduleExpression)),
+    previousExpression: Type.Optional(orNull(ScheduleExpression)),
   },
   { title: 'Schedule', description: 'the schedule of a job; null if it has none, and absent before cluster version 6' },
 )
@@ -156,6 +170,7 @@ export const ScheduleBody = Type.Object(
     dueAt: orNull(
       formatted('timestamp', { description: 'when a run should next begin (RFC 3339); null deletes the schedule' }),
     ),
+    expression: Type.Optional(ScheduleExpression),
   },
   closed,
 )

@@ -1,4 +1,5 @@
 // The limits of the API.
+import { cronLengthMax } from '../base/schedule-expression.ts'
 
 /** Durations in milliseconds, sizes in bytes. */
 export const limits = {
@@ -21,7 +22,7 @@ export const limits = {
   pauseMaxMs: 366 * 86_400_000,
   runAttemptsDefault: 3,
   runAttemptsMax: 1000,
-  cronMax: 1024,
+  cronMax: cronLengthMax,
   missedRunsMax: 10,
   heartbeatPartitionsMax: 1000,
   heartbeatNamesBytesMax: 64 * 1024,

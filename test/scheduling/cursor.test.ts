@@ -18,12 +18,13 @@ const cursors = fc.record(
     open: fc.array(runs, { maxLength: 32 }),
     givenUp: fc.array(fc.integer({ min: 1 }), { maxLength: 32 }),
     requested: fc.option(runs),
+    disagreement: fc.option(fc.record({ since: times, seenAt: times }, { noNullPrototype: true })),
   },
   { noNullPrototype: true },
 )
 const texts = cursors.map((cursor) => encodeCursor(cursor, subject))
 
-const withOtherField = fc.tuple(texts, fc.nat(8), fc.jsonValue()).map(([text, index, value]) => {
+const withOtherField = fc.tuple(texts, fc.nat(10), fc.jsonValue()).map(([text, index, value]) => {
   const fields = JSON.parse(Buffer.from(text, 'base64url').toString())
   fields[index] = value
   return Buffer.from(JSON.stringify(fields)).toString('base64url')

@@ -3,8 +3,9 @@
 import assert from 'node:assert/strict'
 import t from 'tap'
 import { closeRun, decide, initialProgress, runsNamedMax } from '../../src/scheduling/jobs/decision.ts'
-import type { Decision, Plan, Progress } from '../../src/scheduling/jobs/decision.ts'
+import type { Decision, Progress } from '../../src/scheduling/jobs/decision.ts'
 import type { History } from '../../src/scheduling/jobs/history.ts'
+import type { Plan } from '../../src/scheduling/jobs/plan.ts'
 import { runNameOf } from '../../src/scheduling/jobs/timetable.ts'
 import type { RunInfo } from '../../src/client/shared/status-types.ts'
 import { fc } from '../support/fast-check.ts'
@@ -12,6 +13,7 @@ import { fc } from '../support/fast-check.ts'
 const periodMs = 600_000
 const epoch = Date.parse('2030-01-01T00:00:00Z')
 const timetable = (after: number) => (Math.floor(after / periodMs) + 1) * periodMs
+const times = { timetable, expression: null, parse: () => null }
 const iso = (time: number) => new Date(time).toISOString()
 
 const who = fc.nat(2)
@@ -58,7 +60,7 @@ class Model {
   start(aheadMs = 0): Scheduler {
     const { jitterMs, catchUpMs, startDeadlineMs } = this.#scenario
     const startOf = (planned: number) => planned + jitterMs
-    const plan = { timetable, startOf, startedAt: this.now + aheadMs, catchUpMs, startDeadlineMs }
+    const plan = { ...times, startOf, startedAt: this.now + aheadMs, catchUpMs, startDeadlineMs }
     return { plan, aheadMs, progress: initialProgress(plan) }
   }
 
@@ -177,7 +179,7 @@ t.test('every due run is completed or reported, whatever the schedulers, their c
 })
 
 t.test('a report has the true range of missed runs, and names as many as it can', async (t) => {
-  const plan = { timetable, startOf: (time: number) => time, startedAt: epoch - 1, catchUpMs: 0, startDeadlineMs: 1e9 }
+  const plan = { ...times, startOf: (time: number) => time, startedAt: epoch - 1, catchUpMs: 0, startDeadlineMs: 1e9 }
   for (const count of [149, runsNamedMax, runsNamedMax + 1, 1e6]) {
     const history = { runs: [], isPartial: false }
     const { missed } = decide(plan, initialProgress(plan), {

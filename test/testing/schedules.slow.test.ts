@@ -3,6 +3,7 @@ import t from 'tap'
 import { Operations } from '../../src/client/calls/operations.ts'
 import { HoldfastError } from '../../src/client/index.ts'
 import type { ScheduledWork } from '../../src/client/index.ts'
+import { RunningSchedule } from '../../src/client/jobs/schedule.ts'
 import { TestCluster } from '../../src/testing/index.ts'
 import { jobFixture, missedIn } from './job-fixture.ts'
 
@@ -277,6 +278,39 @@ for (const when of ['30 23 * * *', '10 0 * * *'])
     t.same([begun.length, errors], [2, []])
   })
 
+t.test('a substitution is logged once, and the next times leave its run out', async (t) => {
+  const { start } = jobOf(t)
+  const old = start().schedule
+  await cluster.advance(2_000)
+  await old.stop()
+  const warnings = t.capture(process, 'emitWarning')
+  const { schedule } = start({ when: '10 0 * * *' })
+  const times = [new Date('2026-12-26T00:10Z'), new Date('2026-12-27T00:10Z')]
+  t.same([await cluster.until(RunningSchedule.upcoming(schedule, 2)), schedule.next], [times, times[0]])
+  await jumpTo('2026-12-25T00:10:00Z')
+  t.match(warnings.args(), [[/skips run 2026-12-25T00:10:00Z, because run 2026-12-24T23:59:00Z /, 'HoldfastWarning']])
+})
+
+for (const [what, when] of Object.entries({
+  'is too long': '59 23 * * *'.padEnd(1025),
+  'has a byte order mark': '\ufeff59 23 * * *',
+}))
+  t.test(`a scheduler whose expression ${what} announces only its due times`, async (t) => {
+    const { errors, start, announced } = jobOf(t, when)
+    start()
+    await cluster.advance(2_000)
+    t.match([await announced(), errors], [{ dueAt: '2026-12-25T23:59:00.000Z', expression: null }, []])
+  })
+
+t.test('an extra run that has used its attempts is reported as given up', async (t) => {
+  const { errors, start, post } = jobOf(t, '0 12 * * *')
+  start({ maxAttempts: 1, work: () => Promise.reject(new Error('disk full')) })
+  await cluster.advance(100)
+  await post('run-now')
+  await cluster.advance(22_000)
+  t.match(errors, [{ message: 'disk full' }, { code: 'attempts_exhausted' }])
+})
+
 t.test('jitter delays a run equally in all processes, also in one that starts during the delay', async (t) => {
   const { begun, start } = jobOf(t)
   const { schedule } = start({ jitterMs: 20_000 })
@@ -301,6 +335,7 @@ t.test('a run that cannot start by its deadline is reported as missed', async (t
   t.same([begun, missedIn(errors)], [[], ['2026-12-24T23:59:00Z']])
 })
 
+const expressions = { expression: { cron: '59 23 * * *', timeZone: 'UTC' }, previousExpression: null }
 const hang = () => new Promise(() => {})
 
 t.test('the time zone may be an option', async (t) => {
@@ -360,7 +395,7 @@ t.test(
     await cluster.advance(2_000)
     crash(client)
     await jumpTo('2026-12-25T23:59:50Z')
-    t.same(await announced(), { dueAt: '2026-12-25T23:59:00.000Z', overdue: false, requested: [] })
+    t.same(await announced(), { dueAt: '2026-12-25T23:59:00.000Z', overdue: false, requested: [], ...expressions })
     await jumpTo('2026-12-27T09:00:00Z')
     const times: Date[] = []
     start({ work: ({ plannedAt }) => times.push(plannedAt) })
@@ -370,7 +405,7 @@ t.test(
     t.match(await post('run-now'), { run: '2026-12-27T09:00:04+00:00', scheduled: true })
     await cluster.advance(10_000)
     t.same([begun.slice(1), times], [['2026-12-27T09:00:04+00:00 1'], [new Date('2026-12-27T09:00:04Z')]])
-    t.same(await announced(), { dueAt: '2026-12-27T23:59:00.000Z', overdue: false, requested: [] })
+    t.same(await announced(), { dueAt: '2026-12-27T23:59:00.000Z', overdue: false, requested: [], ...expressions })
     start()
     await cluster.advance(1_000)
     t.same([begun.length, errors], [2, []], 'a later scheduler neither executes nor reports the missed runs')

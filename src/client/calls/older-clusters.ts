@@ -30,6 +30,7 @@ export const features = {
   minHoldMs: { needs: { version: 2 }, handling: 'omit' },
   confirm: { needs: { version: 5 }, handling: 'omit' },
   retryMs: { needs: { version: 5 }, handling: 'omit' },
+  expression: { needs: { version: 9 }, handling: 'omit' },
   supportsRevoke: { needs: { release: '0.3.0' }, handling: 'omit' },
   // An older node has no pages of runs, and returns all of its at most 100.
   limit: { needs: { release: '0.3.0' }, handling: 'omit' },

@@ -241,7 +241,14 @@ export const isRun: Check<RunInfo> = shapeOf({
   retryInMs: orAbsent(isCount),
   keep: orAbsent(isBoolean),
 })
-const isSchedule = shapeOf({ dueAt: isString, overdue: isBoolean, requested: listOf(isString) })
+const isExpression = shapeOf({ cron: isString, timeZone: isString })
+const isSchedule = shapeOf({
+  dueAt: isString,
+  overdue: isBoolean,
+  requested: listOf(isString),
+  expression: orAbsent(orNull(isExpression)),
+  previousExpression: orAbsent(orNull(isExpression)),
+})
 const jobFields = {
   job: isString,
   waiting: isCount,

@@ -5,12 +5,23 @@
 //
 // The loop here reads the job, asks `decide` what to do, and does it. It never waits for the work, so work that
 // hangs cannot keep the scheduler from reporting the runs that it displaces.
+import { once } from 'node:events'
 import { setImmediate } from '../../base/real-timers.ts'
-import { closeRun, decide, gapsOf, initialProgress, jobCheckMs, runsNamedMax } from '../../scheduling/jobs/decision.ts'
-import type { Decision, MissedRuns, Observation, Plan, Progress } from '../../scheduling/jobs/decision.ts'
+import {
+  closeRun,
+  decide,
+  gapsOf,
+  initialProgress,
+  jobCheckMs,
+  runsNamedMax,
+  upcomingStarts,
+} from '../../scheduling/jobs/decision.ts'
+import type { Decision, MissedRuns, Observation, Progress } from '../../scheduling/jobs/decision.ts'
 import type { History } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
-import { jitterOf, latestTime } from '../../scheduling/jobs/periods.ts'
+import { jitterOf } from '../../scheduling/jobs/periods.ts'
+import type { Plan } from '../../scheduling/jobs/plan.ts'
+import { describeWarning } from '../../scheduling/jobs/warnings.ts'
 import { hasOutcome, whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -27,7 +38,7 @@ import type { CallOptions } from '../shared/types.ts'
 import { Drain } from './drain.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
-import { inTimeZone, timetableOf } from './timetable.ts'
+import { createStoredParser, expressionOf, inTimeZone, timetableOf } from './timetable.ts'
 
 export interface ScheduleRequest {
   readonly name: string
@@ -72,6 +83,10 @@ export class RunningSchedule implements Schedule {
   readonly #precomputed = new Map<number, number>()
   #progress: Progress
   #history: History | null = null
+  /** Aborts when the first read of the job has succeeded or failed. */
+  readonly #firstRead = new AbortController()
+  /** The warnings of the last decision that knew the job's history. */
+  #warnings: readonly string[] = []
   #attempt: Attempt | null = null
   #attemptEnded = Promise.resolve()
   /** Work that has lost its lock and has not returned yet, with the time of the loss. */
@@ -93,21 +108,25 @@ export class RunningSchedule implements Schedule {
     this.#job = request
     this.#drain = drainMs === undefined ? null : new Drain(context.environment, { job: name, drainMs })
     const startedAt = this.#now()
-    const next = timetableOf(inTimeZone(when, options.timeZone), Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
+    const zoned = inTimeZone(when, options.timeZone)
+    const next = timetableOf(zoned, Math.max(0, startedAt - Math.ceil(catchUpMs ?? 0)))
     const timetable = (after: number): number | null => this.#precomputed.get(after) ?? next(after)
     const startOf = (planned: number): number => planned + jitterOf(timetable, name, { planned, jitterMs })
-    this.#plan = { timetable, startOf, startedAt, catchUpMs, startDeadlineMs }
+    this.#plan = {
+      timetable,
+      expression: expressionOf(zoned),
+      parse: createStoredParser(),
+      startOf,
+      startedAt,
+      catchUpMs,
+      startDeadlineMs,
+    }
     this.#progress = initialProgress(this.#plan)
     this.#loopEnded = this.#loop()
   }
 
   get next(): Date | null {
-    if (this.#isStopped()) return null
-    const { timetable, startOf } = this.#plan
-    const now = this.#now()
-    const latest = latestTime(timetable, now)
-    const planned = latest !== null && startOf(latest) > now ? latest : timetable(now)
-    return planned === null ? null : new Date(startOf(planned))
+    return this.#upcoming(1)[0] ?? null
   }
 
   async stop(): Promise<void> {
@@ -130,6 +149,14 @@ export class RunningSchedule implements Schedule {
     if (#loopEnded in schedule) await schedule.#loopEnded
   }
 
+  /** For the CLI: when the next runs are due. It waits for the first read, because recorded runs can change that. */
+  static async upcoming(schedule: Schedule, count: number): Promise<readonly Date[]> {
+    if (!(#firstRead in schedule)) return []
+    const { signal } = schedule.#firstRead
+    if (!signal.aborted) await Promise.race([once(signal, 'abort'), schedule.#loopEnded])
+    return schedule.#upcoming(count)
+  }
+
   /** Stops the client's own schedules of the job first, because they would announce its next run again. */
   static async retire(context: ClientContext, name: string, { signal, timeoutMs }: CallOptions): Promise<void> {
     const own = [...(schedulesOf.get(context) ?? [])].filter((schedule) => schedule.name === name)
@@ -148,6 +175,11 @@ export class RunningSchedule implements Schedule {
       if (drain !== null && schedule.#attempt !== null && !drain.expired.aborted) drains.push(drain.ended)
     }
     return drains
+  }
+
+  #upcoming(count: number): readonly Date[] {
+    if (this.#isStopped()) return []
+    return upcomingStarts(this.#plan, this.#history, { now: this.#now(), count }).map((time) => new Date(time))
   }
 
   #beginStop(): void {
@@ -171,6 +203,7 @@ export class RunningSchedule implements Schedule {
       for (let wakeAt = this.#plan.timetable(this.#now()) ?? Infinity; !this.#isStopped();) {
         this.#wakeUp = new Stopper()
         const history = await this.#read(wakeAt)
+        this.#firstRead.abort()
         if (this.#isStopped()) break
         // The history is outdated after a slow computation.
         if (await this.#precompute(history)) continue
@@ -201,7 +234,14 @@ export class RunningSchedule implements Schedule {
     this.#progress = decision.progress
     this.#precomputed.clear()
     for (const missed of decision.missed) this.#report(missedError(this.name, missed))
+    if (typeof history !== 'string') this.#logNewWarnings(decision)
     return decision
+  }
+
+  #logNewWarnings({ warnings }: Decision): void {
+    const messages = warnings.map((warning) => describeWarning(this.name, warning))
+    for (const message of messages) if (!this.#warnings.includes(message)) warn(message)
+    this.#warnings = messages
   }
 
   /** Computes the times of missed runs without blocking the event loop. Returns whether that took several turns. */
@@ -354,8 +394,12 @@ export class RunningSchedule implements Schedule {
 
   /** Tells the cluster when to expect the next run. After a failure, the next decision asks for it again. */
   async #announce(dueAt: number | null, until: number): Promise<void> {
+    const { operations } = this.#context
+    // A stored schedule without the field shows that the cluster would reject an expression.
+    const stored = this.#history?.schedule
+    const expression = stored === null || stored?.expression !== undefined ? this.#plan.expression : null
     try {
-      await this.#call(until, (options) => this.#context.operations.announceSchedule(this.name, { dueAt, ...options }))
+      await this.#call(until, (options) => operations.announceSchedule(this.name, { dueAt, expression, ...options }))
       this.#rejected.delete('announce')
     } catch (error) {
       if (!this.#isStopped() && categoryOf(error) !== 'outage') this.#reportOnce('announce', error)

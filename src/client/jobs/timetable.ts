@@ -1,9 +1,12 @@
 // Turns the `when` of a schedule into its timetable.
+import { isSameExpression } from '../../base/schedule-expression.ts'
+import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { parseCron } from '../../scheduling/jobs/cron.ts'
 import type { CronChecks } from '../../scheduling/jobs/cron.ts'
+import { announceable } from '../../scheduling/jobs/plan.ts'
 import { cached, runNameOf, whyUnusable } from '../../scheduling/jobs/timetable.ts'
 import type { Timetable } from '../../scheduling/jobs/timetable.ts'
-import { invalid, mustBe } from '../shared/errors.ts'
+import { invalid, isHoldfastError, mustBe } from '../shared/errors.ts'
 import type { When } from '../shared/job-types.ts'
 
 const optionNames = { cron: 'when', timeZone: 'when.timeZone' } as const
@@ -40,6 +43,35 @@ export function cronTimetableOf(when: Exclude<When, Function>): Timetable {
   if (given.timeZone === undefined && misspelled !== undefined && misspelled !== 'timeZone')
     throw invalid(`when.${misspelled}`, 'there is no such option; did you mean timeZone?')
   return parseCron(given, cronChecks)
+}
+
+/** Returns the expression to announce for a valid `when`. */
+export function expressionOf(when: When): ScheduleExpression | null {
+  if (typeof when === 'function') return null
+  const { cron, timeZone } = typeof when === 'string' ? { cron: when, timeZone: 'UTC' } : when
+  return announceable({ cron, timeZone })
+}
+
+/** Returns a parser for the expressions that are stored with one job. It remembers two, as the cluster does. */
+export function createStoredParser(): (expression: ScheduleExpression) => Timetable | null {
+  let recent: readonly { readonly expression: ScheduleExpression; readonly timetable: Timetable | null }[] = []
+  return (expression) => {
+    const known = recent.find((each) => isSameExpression(each.expression, expression))
+    if (known !== undefined) return known.timetable
+    const timetable = parseStored(expression)
+    recent = [{ expression, timetable }, ...recent.slice(0, 1)]
+    return timetable
+  }
+}
+
+function parseStored(expression: ScheduleExpression): Timetable | null {
+  try {
+    // The scheduler that has announced the expression has also received its warnings.
+    return cached(parseCron(expression, { ...cronChecks, warn: () => {} }))
+  } catch (error) {
+    if (isHoldfastError(error)) return null
+    throw error
+  }
 }
 
 function ofFunction(when: (after: Date) => unknown): Timetable {

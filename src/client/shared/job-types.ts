@@ -84,7 +84,10 @@ export interface ScheduleOptions extends Omit<OnceOptions, 'waitMs'> {
 export interface Schedule extends AsyncDisposable {
   /** The name of the job. */
   readonly name: string
-  /** When the next run is due, including its jitter; null if there will be none. */
+  /**
+   * When the next run is due, including its jitter; null if there will be none. Once the scheduler has read the job,
+   * this skips a run that a run of the previous schedule stands in for.
+   */
   readonly next: Date | null
   /**
    * Stops starting new runs. Resolves when any running work has finished, so the work itself must not await it. If the

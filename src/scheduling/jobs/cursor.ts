@@ -24,21 +24,25 @@ export interface CursorSubject {
 }
 
 export function encodeCursor(cursor: Cursor, subject: CursorSubject): string {
-  const { startedAt, checkedUntil, hasInherited, open, givenUp, requested } = cursor
+  const { startedAt, checkedUntil, hasInherited, open, givenUp, requested, disagreement } = cursor
   const fields = [format, digestOf(subject), startedAt, checkedUntil, hasInherited, open, givenUp, requested]
+  // A node of 0.7.0 rejects further fields. These occur only from cluster version 9 on.
+  if (disagreement !== null) fields.push(disagreement.since, disagreement.seenAt)
   return Buffer.from(JSON.stringify(fields)).toString('base64url')
 }
 
 /** Returns the cursor, or the rule that the text breaks. */
 export function decodeCursor(text: string, subject: CursorSubject): Cursor | string {
   const malformed = 'is malformed: send the cursor of the previous response unchanged, or none in the first call'
-  const [version, digest, startedAt, checkedUntil, hasInherited, open, givenUp, requested] = fieldsOf(text)
+  const [version, digest, startedAt, checkedUntil, hasInherited, open, givenUp, requested, since, seenAt] =
+    fieldsOf(text)
   if (version !== format || typeof digest !== 'string' || typeof hasInherited !== 'boolean') return malformed
   if (!isTime(startedAt) || !isTime(checkedUntil) || !(requested === null || isRun(requested))) return malformed
   if (!isListOf(open, isRun) || !isListOf(givenUp, isToken)) return malformed
   if (digest !== digestOf(subject))
     return 'belongs to another job, cron expression or time zone: start without a cursor'
-  const cursor = { startedAt, checkedUntil, hasInherited, open, givenUp, requested }
+  const disagreement = isTime(since) && isTime(seenAt) ? { since, seenAt } : null
+  const cursor = { startedAt, checkedUntil, hasInherited, open, givenUp, requested, disagreement }
   // Decoding skips unknown characters and further fields.
   return encodeCursor(cursor, subject) === text ? cursor : malformed
 }

@@ -8,12 +8,19 @@
 // inherits what they may have left: the unfinished runs, and the runs that the cluster expected but never saw begin.
 //
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
+// changes.ts has the rules for a job whose schedule has changed.
 import type { Pause } from '../../base/pause-text.ts'
 import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
+import { isSameExpression } from '../../base/schedule-expression.ts'
+import { isOwnDueTime, movedFrom, runTimeFor } from './changes.ts'
+import { outlastsRollout, trackDisagreement } from './disagreement.ts'
+import type { Disagreement } from './disagreement.ts'
+import { announcedAt } from './history.ts'
 import type { History, RunInfo } from './history.ts'
-import { latestTime, runBefore, runTimeFor } from './periods.ts'
+import { latestTime, runBefore } from './periods.ts'
+import type { Plan } from './plan.ts'
 import { runNameOf } from './timetable.ts'
-import type { Timetable } from './timetable.ts'
+import type { ScheduleWarning } from './warnings.ts'
 
 /** The default catch-up of a job in regular operation. It covers the clock skew between an old and a new process. */
 const handoverMs = 30_000
@@ -24,18 +31,6 @@ export const jobCheckMs = 10_000
 /** The most runs that one report names. A clock may jump by years. */
 export const runsNamedMax = 10_000
 
-/** The settings of one scheduler. Times are Unix time in milliseconds on its own clock. */
-export interface Plan {
-  readonly timetable: Timetable
-  /** Adds the jitter to a scheduled time. */
-  readonly startOf: (planned: number) => number
-  readonly startedAt: number
-  readonly catchUpMs: number | undefined
-  readonly startDeadlineMs: number
-  /** The most runs that are named for one gap. Default: `runsNamedMax`. */
-  readonly namedMax?: number
-}
-
 /** What a scheduler remembers between decisions. */
 export interface Progress {
   /** Each run that is scheduled up to this time is open, done or reported, or was due before the scheduler started. */
@@ -45,6 +40,7 @@ export interface Progress {
   /** The tokens of the last attempts at the runs that were most recently reported as given up. */
   readonly givenUp: readonly number[]
   readonly hasInherited: boolean
+  readonly disagreement: Disagreement | null
 }
 
 export interface Observation {
@@ -68,6 +64,8 @@ export interface MissedRuns {
 export interface Decision {
   readonly progress: Progress
   readonly missed: readonly MissedRuns[]
+  /** A warning repeats while it applies, so the scheduler logs those that its previous decision did not have. */
+  readonly warnings: readonly ScheduleWarning[]
   /** The run to request now, and when to stop waiting for it. */
   readonly request: { readonly run: string; readonly until: number } | null
   /** When the cluster should expect a run to begin, if it must be told. Null means never again. */
@@ -99,7 +97,7 @@ export function initialProgress({ timetable, startOf, startedAt, catchUpMs = 0 }
   // Even without a catch-up, a run is still ahead if its scheduled time has passed but its jitter has not.
   const latest = latestTime(timetable, startedAt)
   const open = latest !== null && startOf(latest) > startedAt - catchUpMs ? [runNameOf(latest)] : []
-  return { checkedUntil: startedAt, open, givenUp: [], hasInherited: false }
+  return { checkedUntil: startedAt, open, givenUp: [], hasInherited: false, disagreement: null }
 }
 
 /** Notes that a request found its run done, or given up after the attempt with this token, which was then reported. */
@@ -114,7 +112,8 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const history = isKnown ? observation.history : noHistory
   const period = periodAt(plan, history, now)
   const next = plan.timetable(now) ?? Infinity
-  const due = dueRuns(plan, before, { now, period, history, isInheriting: isKnown && !before.hasInherited })
+  const isInheriting = isKnown && !before.hasInherited
+  const due = dueRuns(plan, before, { now, period, history, isInheriting })
   const exhausted = isStopping ? [] : exhaustedExtraRuns(due.open, history)
   const wanted = [...exhausted, ...wantedRuns(plan, before, { now, period, history, open: due.open })]
   const others = [...new Set([...due.past.runs, ...due.open])].filter((name) => !wanted.includes(name))
@@ -137,42 +136,64 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const run = ready.find((name) => recordOf(history, name)?.retryInMs === undefined) ?? ready[0]
   const isAwaited = period !== null && wanted.includes(period.run) && !hasBegun(history, period.run)
   const deadline = isAwaited ? Math.min(next, period.start + plan.startDeadlineMs) : next
-  const announced = announcedAt(history)
-  // A skipped run must not make the job overdue after the resume.
-  const unmet = history.pause === undefined ? unmetDueAt(plan, history, now) : null
-  const dueAt = unmet ?? (isAwaited ? period.start : nextStart(plan, history, now))
+  const outlook = { now, period, history, isInheriting, isAwaited }
+  const dueTime = dueTimeOf(plan, outlook)
+  const disagreement = trackDisagreement(plan, before.disagreement, { now, history })
+  const warnings = [...changedRuns(plan, before, outlook), ...dueTime.warnings]
+  if (outlastsRollout(disagreement)) warnings.push({ kind: 'disagreement', own: plan.expression })
   return {
     progress: {
       checkedUntil: now,
       open: [...wanted, ...running],
       givenUp: before.givenUp,
       hasInherited: before.hasInherited || isKnown,
+      disagreement,
     },
     missed: missed.filter(({ runs }) => runs.length > 0),
+    warnings: isStopping ? [] : warnings,
     request: run === undefined ? null : { run, until: deadline },
-    ...(history.schedule !== undefined && dueAt !== announced && { announce: dueAt }),
+    ...(dueTime.announce !== undefined && { announce: dueTime.announce }),
     wakeAt: isDelayed ? period.start : deadline,
   }
 }
 
-function periodAt(plan: Plan, { runs }: History, now: number): Period | null {
-  const planned = latestTime(plan.timetable, now)
-  if (planned === null) return null
-  const run = runFor(plan, planned, runs)
-  return { planned, start: plan.startOf(planned), run }
+/** When the next runs start, without those that a run of an earlier schedule stands in for. */
+export function upcomingStarts(
+  plan: Plan,
+  history: History | null,
+  { now, count }: { readonly now: number; readonly count: number },
+): readonly number[] {
+  const { timetable, startOf } = plan
+  const starts: number[] = []
+  const latest = latestTime(timetable, now)
+  let after = latest !== null && startOf(latest) > now ? latest - 1 : now
+  while (starts.length < count) {
+    const planned = timetable(after)
+    if (planned === null) break
+    if (runTimeFor(plan, history ?? noHistory, planned) === planned) starts.push(startOf(planned))
+    after = planned
+  }
+  return starts
 }
 
-/** Names the run that stands for the period that starts at `planned`. */
-function runFor(plan: Plan, planned: number, runs: readonly RunInfo[]): string {
-  // Only the periods around a start can overlap with a period of an earlier schedule.
-  const mayHaveChanged = planned <= (plan.timetable(plan.startedAt) ?? Infinity)
-  return runNameOf(mayHaveChanged ? runTimeFor(plan.timetable, planned, runs) : planned)
+function periodAt(plan: Plan, history: History, now: number): Period | null {
+  const planned = latestTime(plan.timetable, now)
+  if (planned === null) return null
+  const run = runNameOf(runTimeFor(plan, history, planned))
+  return { planned, start: plan.startOf(planned), run }
 }
 
 interface Situation {
   readonly now: number
   readonly period: Period | null
   readonly history: History
+}
+
+interface Outlook extends Situation {
+  /** Whether this is the scheduler's first decision with a history. */
+  readonly isInheriting: boolean
+  /** Whether the scheduler wants the period's run, and that has not begun. */
+  readonly isAwaited: boolean
 }
 
 /** The runs to account for: those that this scheduler may still execute or watch, and those that it is too late for. */
@@ -187,12 +208,7 @@ function dueRuns(
   const open = earlier
     .map(standIn)
     .filter((name) => name === period.run || !isScheduledName(name) || Date.parse(name) <= now)
-  const isNew = period.planned > checkedUntil
-  if (
-    isNew ||
-    (isInheriting && period.planned <= plan.startedAt && isHandedOver(plan, period, history, plan.startedAt))
-  )
-    open.push(period.run)
+  if (period.planned > checkedUntil || (isInheriting && isInherited(plan, period, history))) open.push(period.run)
   const skipped = runsIn(plan, { after: checkedUntil, until: period.planned - 1 })
   if (!isInheriting) return { open, past: skipped }
   const expected = runsIn(plan, inheritedGap(plan, history, now))
@@ -307,12 +323,18 @@ function expectedAfter(plan: Plan, history: History): number | null {
   return before !== undefined && endOf(before) >= planned - handoverMs ? timeOf(before) : null
 }
 
+function isInherited(plan: Plan, period: Period, history: History): boolean {
+  return period.planned <= plan.startedAt && isHandedOver(plan, period, history, plan.startedAt)
+}
+
 /** Whether a scheduler that starts at `startedAt` executes the period's run although that has not begun. */
 function isHandedOver(plan: Plan, { planned, start }: Period, history: History, startedAt: number): boolean {
   const { catchUpMs } = plan
   if (catchUpMs !== undefined && startedAt - start < catchUpMs) return true
   const before = runBefore(planned, history.runs)
   if (before !== undefined && endOf(before) >= planned) return true
+  const oldTime = movedFrom(plan, history, planned)
+  if (oldTime !== null && startedAt - oldTime <= handoverMs) return true
   // Earlier schedulers were waiting for the resume, and a deployment during the pause must not cost their run.
   const isWithheld = history.pause !== undefined && Date.parse(history.pause.pausedAt) <= start
   if (isWithheld && (announcedAt(history) ?? Infinity) <= start) return true
@@ -320,14 +342,63 @@ function isHandedOver(plan: Plan, { planned, start }: Period, history: History, 
   return isInOperation && catchUpMs === undefined && startedAt - start <= handoverMs
 }
 
-/** The announced time, if it has passed and no run has begun since. It stays announced, so the job stays overdue. */
+/** Warns of the runs that this scheduler skips, or executes late, because the schedule has changed. */
+function changedRuns(
+  plan: Plan,
+  { checkedUntil, open }: Progress,
+  { now, period, history, isInheriting, isAwaited }: Outlook,
+): readonly ScheduleWarning[] {
+  const next = plan.timetable(now)
+  const upcoming = next === null ? [] : substitutionAt(plan, history, next)
+  if (period === null) return upcoming
+  const { planned, run } = period
+  const inherits = isInheriting && isInherited(plan, period, history)
+  const oldTime = inherits && isAwaited ? movedFrom(plan, history, planned) : null
+  if (oldTime !== null) return [{ kind: 'moved', run, dueAt: oldTime }, ...upcoming]
+  const isOwed = inherits || planned > checkedUntil || open.includes(runNameOf(planned))
+  return isOwed ? [...substitutionAt(plan, history, planned), ...upcoming] : upcoming
+}
+
+function substitutionAt(plan: Plan, history: History, planned: number): readonly ScheduleWarning[] {
+  const time = runTimeFor(plan, history, planned)
+  return time === planned ? [] : [{ kind: 'substituted', run: runNameOf(planned), standIn: runNameOf(time) }]
+}
+
+/**
+ * Decides what to announce. A time that has passed without a run stays announced, so that the job stays overdue,
+ * unless it belongs to another schedule.
+ */
+function dueTimeOf(
+  plan: Plan,
+  { now, period, history, isInheriting, isAwaited }: Outlook,
+): Pick<Decision, 'announce' | 'warnings'> {
+  if (history.schedule === undefined) return { warnings: [] }
+  const expected = isAwaited && period !== null ? period.start : nextStart(plan, history, now)
+  // A skipped run must not make the job overdue after the resume.
+  const unmet = history.pause === undefined ? unmetDueAt(plan, history, now) : null
+  if (unmet !== null && !isOwnDueTime(plan, history)) {
+    // A scheduler that has announced since this one started is probably up, and about to begin its run.
+    if (!isInheriting && now - unmet < handoverMs) return { warnings: [] }
+    return { announce: expected, warnings: [{ kind: 'dropped', dueAt: unmet }] }
+  }
+  const dueAt = unmet ?? expected
+  const isAnnounced = dueAt === announcedAt(history) && !lacksExpression(plan, history)
+  return isAnnounced ? { warnings: [] } : { announce: dueAt, warnings: [] }
+}
+
+/** Whether the cluster could store this scheduler's expression, and has another one or none. */
+function lacksExpression({ expression }: Plan, { schedule }: History): boolean {
+  return expression !== null && schedule?.expression !== undefined && !isSameExpression(expression, schedule.expression)
+}
+
+/** The announced time, if it has passed and no run has begun since. */
 function unmetDueAt(plan: Plan, history: History, now: number): number | null {
   const dueAt = announcedAt(history)
   if (dueAt === null || dueAt > now) return null
   const planned = plannedFor(plan, dueAt)
   // After a change of the schedule, an earlier run may stand for one of this schedule's times.
   const isOwn = latestTime(plan.timetable, planned) === planned
-  const earliest = isOwn ? Math.min(planned, Date.parse(runFor(plan, planned, history.runs))) : planned
+  const earliest = isOwn ? Math.min(planned, runTimeFor(plan, history, planned)) : planned
   const meets = (name: string): boolean => Date.parse(name) >= earliest && Date.parse(name) <= now
   return history.runs.some((run) => meets(run.name)) || history.reopened?.some(meets) === true ? null : dueAt
 }
@@ -339,16 +410,12 @@ function plannedFor({ timetable, startOf }: Plan, dueAt: number): number {
 }
 
 /** When the next run starts. An earlier schedule, or hosts whose clocks are slightly ahead, may already have begun some. */
-function nextStart(plan: Plan, { runs }: History, now: number): number | null {
+function nextStart(plan: Plan, history: History, now: number): number | null {
   const { timetable, startOf } = plan
-  const begun = runs.filter((run) => isScheduledName(run.name) && !isEarly(run)).map(timeOf)
+  const begun = history.runs.filter((run) => isScheduledName(run.name) && !isEarly(run)).map(timeOf)
   const next = timetable(Math.max(now, ...begun))
-  const planned = next === null || runFor(plan, next, runs) === runNameOf(next) ? next : timetable(next)
+  const planned = next === null || runTimeFor(plan, history, next) === next ? next : timetable(next)
   return planned === null ? null : startOf(planned)
-}
-
-function announcedAt({ schedule }: History): number | null {
-  return schedule === undefined || schedule === null ? null : Date.parse(schedule.dueAt)
 }
 
 function recordOf({ runs }: History, name: string): RunInfo | undefined {

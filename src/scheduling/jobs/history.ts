@@ -1,6 +1,7 @@
 // The part of a job's status that its schedulers decide by, in the form in which the HTTP API returns it.
 import type { RunState } from '../../base/enums.ts'
 import type { Pause } from '../../base/pause-text.ts'
+import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 
 export interface RunInfo {
   readonly name: string
@@ -11,12 +12,20 @@ export interface RunInfo {
   readonly retryInMs?: number | undefined
 }
 
+interface AnnouncedSchedule {
+  readonly dueAt: string
+  readonly requested: readonly string[]
+  /** Absent if the cluster cannot store expressions, and null if the last announcement had none. */
+  readonly expression?: ScheduleExpression | null | undefined
+  readonly previousExpression?: ScheduleExpression | null | undefined
+}
+
 export interface History {
   /** In the order of their last change, newest first. */
   readonly runs: readonly RunInfo[]
   readonly reopened?: readonly string[] | undefined
   /** Absent if the cluster cannot store schedules, and null if none is announced. */
-  readonly schedule?: { readonly dueAt: string; readonly requested: readonly string[] } | null | undefined
+  readonly schedule?: AnnouncedSchedule | null | undefined
   readonly pause?: Pause | undefined
   /** Whether the job has older runs than these. */
   readonly isPartial: boolean
@@ -24,3 +33,7 @@ export interface History {
 
 /** The most runs that a scheduler reads and remembers. */
 export const historyRunsMax = 100
+
+export function announcedAt({ schedule }: History): number | null {
+  return schedule === undefined || schedule === null ? null : Date.parse(schedule.dueAt)
+}

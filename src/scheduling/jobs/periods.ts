@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto'
 import { isScheduledName } from '../../base/run-names.ts'
 import type { RunInfo } from './history.ts'
-import { lastDue, runNameOf } from './timetable.ts'
+import { lastDue } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 
 /** Eight years, the longest gap between two leap days. */
@@ -36,20 +36,4 @@ export function jitterOf(
   if (jitterMs === 0) return 0
   const fraction = Number.parseInt(hash('sha256', `${job} ${planned}`, 'hex').slice(0, 8), 16) / 2 ** 32
   return Math.floor(fraction * Math.min(jitterMs, ((timetable(planned) ?? Infinity) - planned) / 2))
-}
-
-/**
- * Returns the scheduled time of the run that stands for the period starting at `planned`. That is `planned` itself,
- * unless the schedule was changed and the old schedule has a run that is later, or closer to `planned` than to the time
- * before. The schedule counts as unchanged if the job has a run for that earlier time.
- */
-export function runTimeFor(timetable: Timetable, planned: number, runs: readonly RunInfo[]): number {
-  const times = runs.filter(({ name }) => isScheduledName(name)).map(({ name }) => Date.parse(name))
-  if (times.length === 0 || times.includes(planned)) return planned
-  const previous = latestTime(timetable, planned - 1)
-  if (previous === null || runs.some(({ name }) => name === runNameOf(previous))) return planned
-  // The upper bound keeps a run from a clock that was far ahead from blocking the job (H52).
-  const next = timetable(planned) ?? planned
-  const others = times.filter((time) => time > (previous + planned) / 2 && time < next)
-  return others.length === 0 ? planned : Math.max(...others)
 }

@@ -68,7 +68,9 @@ function scheduleField(
   if (version < since.schedules) return {}
   if (schedule === null) return { schedule }
   const overdue = views.isOverdue(job, backend.wallClock())
-  return { schedule: { dueAt: new Date(schedule.dueAt).toISOString(), overdue, requested: schedule.requested } }
+  const { dueAt, requested, expression, previousExpression } = schedule
+  const expressions = version < since.scheduleExpressions ? {} : { expression, previousExpression }
+  return { schedule: { dueAt: new Date(dueAt).toISOString(), overdue, requested, ...expressions } }
 }
 
 export const confirmRun = operation({
@@ -93,11 +95,15 @@ export const announceSchedule = operation({
   body: api.ScheduleBody,
   responses: { empty: api.NoContent },
   errors: ['quota_exceeded', 'disk_low'],
-  versions: [{ feature: 'schedule', since: since.schedules }],
+  versions: [
+    { feature: 'schedule', since: since.schedules },
+    { feature: 'expression', since: since.scheduleExpressions, when: ({ body }) => body.expression !== undefined },
+  ],
   command: ({ params, body }) => ({
     kind: 'announceSchedule',
     lock: asLockName(params.lock),
     dueAt: body.dueAt === null ? null : Date.parse(body.dueAt),
+    expression: body.expression,
   }),
 })
 

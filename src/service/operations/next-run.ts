@@ -4,6 +4,7 @@ import type { Static } from 'typebox'
 import * as api from '../../api/index.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { historyRunsMax } from '../../scheduling/jobs/history.ts'
+import { announceable } from '../../scheduling/jobs/plan.ts'
 import { addressedLock } from '../auth/permissions.ts'
 import { isOutage, ProblemError } from '../core/rejections.ts'
 import type { Question } from '../workers/next-run.ts'
@@ -35,6 +36,7 @@ export const nextRun = operation({
   },
 })
 
+type NextRunCall = Call<Static<typeof api.LockParams>, unknown, Static<typeof api.NextRunBody>>
 type Job = Static<typeof api.JobView>
 
 /** Leaves out most of what the decision does not need, because the history is copied to another thread. */
@@ -47,9 +49,15 @@ function historyOf({ runs, reopened, schedule, pause, cursor }: Job): Question['
 }
 
 /** Returns warnings. A failure must not keep the run from being requested, and the next call announces again. */
-async function announce(call: Call, dueAt: number | null): Promise<readonly string[]> {
+async function announce(call: NextRunCall, dueAt: number | null): Promise<readonly string[]> {
+  const { cron, timeZone = 'UTC' } = call.body
+  const version = call.backend.node.replica?.table.version ?? 0
+  const expression = version < since.scheduleExpressions ? null : announceable({ cron, timeZone })
   try {
-    const body = { dueAt: dueAt === null ? null : new Date(dueAt).toISOString() }
+    const body = {
+      dueAt: dueAt === null ? null : new Date(dueAt).toISOString(),
+      ...(expression !== null && { expression }),
+    }
     await relay(call, announceSchedule, { params: call.params, body })
     return []
   } catch (error) {

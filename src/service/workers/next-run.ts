@@ -4,14 +4,19 @@ import type { Static } from 'typebox'
 import { limits } from '../../api/limits.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { NextRun, NextRunBody } from '../../api/workers.ts'
+import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { decodeCursor, encodeCursor } from '../../scheduling/jobs/cursor.ts'
 import type { Cursor } from '../../scheduling/jobs/cursor.ts'
 import { closeRun, decide, initialProgress, jobCheckMs } from '../../scheduling/jobs/decision.ts'
-import type { MissedRuns, Plan } from '../../scheduling/jobs/decision.ts'
+import type { MissedRuns } from '../../scheduling/jobs/decision.ts'
 import type { History, RunInfo } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf } from '../../scheduling/jobs/periods.ts'
+import { announceable } from '../../scheduling/jobs/plan.ts'
+import type { Plan } from '../../scheduling/jobs/plan.ts'
 import { whyUnusable } from '../../scheduling/jobs/timetable.ts'
+import type { Timetable } from '../../scheduling/jobs/timetable.ts'
+import { describeWarning } from '../../scheduling/jobs/warnings.ts'
 import { InvalidRequest, ProblemError } from '../core/rejections.ts'
 import { scheduleOf } from './schedule-cache.ts'
 
@@ -64,7 +69,16 @@ function decideNext(question: Question): Answer {
   if (fault !== null) throw new InvalidRequest('cron', fault)
 
   const startOf = (planned: number): number => planned + jitterOf(timetable, job, { planned, jitterMs })
-  const plan: Plan = { timetable, startOf, startedAt, catchUpMs, startDeadlineMs, namedMax: limits.missedRunsMax }
+  const plan: Plan = {
+    timetable,
+    expression: announceable({ cron, timeZone }),
+    parse: parseStored,
+    startOf,
+    startedAt,
+    catchUpMs,
+    startDeadlineMs,
+    namedMax: limits.missedRunsMax,
+  }
   const before = known === null ? initialProgress(plan) : withRequestClosed(known, history)
   const decision = decide(plan, before, { now, history, isStopping: question.stopping === true })
   const { announce, wakeAt } = decision
@@ -81,9 +95,18 @@ function decideNext(question: Question): Answer {
     askInMs: givenUp === undefined ? Math.max(0, Math.min(jobCheckMs, wakeAt - now)) : 0,
     cursor: encodeCursor({ ...progress, startedAt, requested: run }, subject),
     missed: givenUp === undefined ? missed : [...missed, showGivenUp(job, givenUp)],
-    warnings: known === null ? [...warnings] : [],
+    warnings: [...(known === null ? warnings : []), ...decision.warnings.map((each) => describeWarning(job, each))],
   }
   return { response, announce }
+}
+
+function parseStored(expression: ScheduleExpression): Timetable | null {
+  try {
+    return scheduleOf(expression).timetable
+  } catch (error) {
+    if (error instanceof InvalidRequest) return null
+    throw error
+  }
 }
 
 /** A run that was done after this scheduler requested it is not early, whatever the nodes' clocks say. */

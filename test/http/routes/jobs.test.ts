@@ -109,8 +109,49 @@ t.test('a schedule takes a time with an offset, and only a scheduled job gets an
   isProblem(t, await post(app, '/v1/jobs/sync/run-now', {}), 'not_runnable')
   await announce('2020-01-01T02:00:00+01:00')
   const { run } = (await post(app, '/v1/jobs/sync/run-now', {})).body
-  const schedule = { dueAt: '2020-01-01T01:00:00.000Z', overdue: true, requested: [run] }
+  const schedule = {
+    dueAt: '2020-01-01T01:00:00.000Z',
+    overdue: true,
+    requested: [run],
+    expression: null,
+    previousExpression: null,
+  }
   t.same((await get(app, '/v1/jobs?prefix=sync')).body['jobs'], [
     { job: 'sync', waiting: 0, runCount: 0, last: null, schedule },
   ])
 })
+
+t.test('an expression is stored as text, up to its size limit', async (t) => {
+  const announce = (expression: object) =>
+    post(app, '/v1/jobs/text/schedule', { dueAt: '2030-01-01T00:00:00Z', expression })
+  const largest = { cron: '🕑'.repeat(1024), timeZone: '🌍'.repeat(256) }
+  const markup = { cron: '<b>\n\u001b[2J', timeZone: '' }
+  await announce(largest)
+  await announce(markup)
+  for (const [field, text] of Object.entries(largest))
+    for (const invalid of [`${text}x`, '\ufeff', '\ud800', undefined])
+      isProblem(t, await announce({ ...largest, [field]: invalid }), 'invalid_request', { field: new RegExp(field) })
+  t.has((await get(app, '/v1/jobs/text')).body, { schedule: { expression: markup, previousExpression: largest } })
+})
+
+t.test(
+  'a node announces the expression of a scheduler, and warns it of a substitution and a disagreement',
+  async (t) => {
+    const cursors = new Map<string, unknown>()
+    const warningsAt = async (cron: string, minute: number) => {
+      const now = Date.UTC(2020, 0, 1, 2, minute)
+      const { body } = await post(app, '/v1/jobs/moved/next', { cron, now, cursor: cursors.get(cron) })
+      cursors.set(cron, body.cursor)
+      return body['warnings']
+    }
+    const [old, changed] = ['0 2 * * *', '30 2 * * *']
+    await release(app, 'moved', { token: tokenOf(await acquire(app, 'moved', { once: '2020-01-01T02:00:00Z' })) })
+    const substitution = /^job moved skips run 2020-01-01T02:30:00Z, because run 2020-01-01T02:00:00Z /
+    for (let minute = 1; minute < 16; minute += 2)
+      t.match([await warningsAt(old, minute), await warningsAt(changed, minute)], [[], [substitution]])
+    await warningsAt(old, 16)
+    t.match(await warningsAt(changed, 16), [substitution, /different schedules .* "30 2 \* \* \*" in UTC/])
+    const schedule = { expression: { cron: changed, timeZone: 'UTC' }, previousExpression: { cron: old } }
+    t.has((await get(app, '/v1/jobs/moved')).body, { schedule })
+  },
+)

@@ -1,0 +1,214 @@
+// Tests what a deployment with a changed schedule executes, skips and says.
+import assert from 'node:assert/strict'
+import t from 'tap'
+import { jobCheckMs } from '../../src/scheduling/jobs/decision.ts'
+import type { Plan } from '../../src/scheduling/jobs/plan.ts'
+import { runNameOf } from '../../src/scheduling/jobs/timetable.ts'
+import { fc } from '../support/fast-check.ts'
+import { runCount } from '../support/run-count.ts'
+import { DeployedJob } from './deployed-job.ts'
+
+const minuteMs = 60_000
+const days = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun']
+
+/** Parses a time such as `Tue 02:00` in the first week of 2029. */
+const at = (time: string): number => Date.parse(`2029-01-0${days.indexOf(time.slice(0, 3)) + 1}T${time.slice(4)}Z`)
+const runAt = (time: string): string => runNameOf(at(time))
+
+/** A job that has run on this schedule since the start of the week. Its list of executed runs starts now. */
+function jobWith(cron: string, { until, version = 9 }: { until: string; version?: number }): DeployedJob {
+  const job = new DeployedJob({ now: at('Mon 00:00'), version })
+  job.add(cron)
+  job.runUntil(at(until))
+  job.executed.length = 0
+  return job
+}
+
+for (const version of [8, 9]) {
+  t.test(`a move from 02:00 to 02:30 does not repeat the day, in version ${version}`, async (t) => {
+    const job = jobWith('0 2 * * *', { until: 'Mon 02:10', version })
+    t.equal(job.deploy('30 2 * * *')[0], at('Tue 02:30'))
+    job.runUntil(at('Tue 12:00'))
+    t.same(job.executed, [at('Tue 02:30')])
+    t.same(job.takeWarnings(), [{ kind: 'substituted', run: runAt('Mon 02:30'), standIn: runAt('Mon 02:00') }])
+  })
+
+  t.test(`a move from 02:30 to 02:00 does not lose the day, in version ${version}`, async (t) => {
+    const job = jobWith('30 2 * * *', { until: 'Tue 02:10', version })
+    job.deploy('0 2 * * *')
+    t.same(job.executed, [at('Tue 02:00')])
+    t.same(job.takeWarnings(), [{ kind: 'moved', run: runAt('Tue 02:00'), dueAt: at('Tue 02:30') }])
+  })
+
+  t.test(`yesterday's run of a weekday job does not replace a weekly run, in version ${version}`, async (t) => {
+    const job = jobWith('0 2 * * MON-FRI', { until: 'Fri 12:00', version })
+    job.deploy('0 2 * * SAT')
+    job.runUntil(at('Sun 12:00'))
+    t.same([job.executed, job.takeWarnings()], [[at('Sat 02:00')], []])
+  })
+
+  t.test(`a due time that passes during a deployment is reported once, in version ${version}`, async (t) => {
+    const job = jobWith('30 2 * * *', { until: 'Tue 02:00', version })
+    job.now = at('Tue 03:00')
+    job.deploy('0 2 * * *')
+    t.same(job.takeWarnings(), [{ kind: 'dropped', dueAt: at('Tue 02:30') }])
+    job.add('0 2 * * *')
+    job.runUntil(at('Tue 04:00'))
+    t.same([job.isOverdue, job.executed, job.takeWarnings()], [false, [], []])
+  })
+
+  t.test(`two schedules that stay deployed both run, even after restarts, in version ${version}`, async (t) => {
+    const job = jobWith('0 2 * * *', { until: 'Mon 01:00', version })
+    job.add('30 2 * * *')
+    job.runUntil(at('Wed 02:10'))
+    job.deploy('0 2 * * *')
+    job.add('30 2 * * *')
+    job.runUntil(at('Wed 12:00'))
+    t.same(job.executed, ['Mon 02:00', 'Tue 02:00', 'Tue 02:30', 'Wed 02:00', 'Wed 02:30'].map(at))
+  })
+}
+
+t.test('a moved run is not caught up after its start deadline, or for a job that has never run', async (t) => {
+  const late = jobWith('30 2 * * *', { until: 'Tue 02:10' })
+  late.deploy('0 2 * * *', { startDeadlineMs: minuteMs })
+  t.same([late.executed, late.missed, late.takeWarnings()], [[], [runAt('Tue 02:00')], []])
+  const fresh = jobWith('30 2 * * *', { until: 'Mon 02:10' })
+  fresh.deploy('0 2 * * *')
+  t.same(fresh.executed, [])
+})
+
+t.test('a rollback does not repeat the day', async (t) => {
+  const job = jobWith('30 2 * * *', { until: 'Tue 01:00' })
+  job.deploy('0 2 * * *')
+  job.runUntil(at('Tue 02:10'))
+  job.deploy('30 2 * * *')
+  job.runUntil(at('Wed 12:00'))
+  t.same(job.executed, ['Tue 02:00', 'Wed 02:30'].map(at))
+})
+
+t.test('a job that has missed a run stays overdue if only its jitter changes', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 12:00' })
+  job.deploy('0 2 * * *', { startOf: (planned) => planned + 1234 })
+  job.now = at('Tue 12:00')
+  job.deploy('0 2 * * *')
+  t.ok(job.isOverdue)
+})
+
+t.test('a stored expression that is invalid, or lacks the recorded run, is ignored', async (t) => {
+  const job = jobWith('0 * * * *', { until: 'Mon 02:10' })
+  for (const cron of ['<b>', '15 1 * * *']) job.announce(at('Mon 03:00'), { cron, timeZone: 'UTC' })
+  t.equal(job.deploy('0 4 * * *')[0], at('Mon 04:00'))
+})
+
+t.test('the due time of an old scheduler is replaced only after it has had time to begin its run', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 12:00' })
+  job.announce(job.now, null)
+  job.runUntil(at('Mon 12:00:20'), { pollMs: jobCheckMs })
+  t.same(job.takeWarnings(), [])
+  job.runUntil(at('Mon 12:01:10'), { pollMs: jobCheckMs })
+  t.same([job.isOverdue, job.takeWarnings()], [false, [{ kind: 'dropped', dueAt: at('Mon 12:00') }]])
+})
+
+for (const [other, settings] of Object.entries({ 'an expression': {}, 'no expression': { expression: null } }))
+  t.test(`schedulers report a disagreement after a rollout and until it ends, if one has ${other}`, async (t) => {
+    const job = jobWith('0 2 * * *', { until: 'Mon 12:00' })
+    const warningsUntil = (time: string) => {
+      job.runUntil(at(time), { pollMs: minuteMs })
+      return job.takeWarnings().map(({ kind }) => kind)
+    }
+    job.add('0 2 * * *', settings)
+    t.same(warningsUntil('Mon 12:20'), [], 'the same times')
+    job.schedulers.pop()
+    job.add('0 3 * * *', settings)
+    t.same(warningsUntil('Mon 12:34'), [])
+    t.same(warningsUntil('Mon 12:36'), ['disagreement', 'disagreement'])
+    job.schedulers.pop()
+    warningsUntil('Mon 12:40')
+    job.add('0 3 * * *', settings)
+    t.same(warningsUntil('Mon 12:50'), [], 'a later rollout')
+  })
+
+t.test('below version 9, a scheduler remembers no disagreement, so that older nodes accept its cursor', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 12:00', version: 8 })
+  job.add('0 3 * * *')
+  t.equal(job.schedulers[1]?.progress.disagreement, null)
+})
+
+/** A schedule with a fixed period, whose times the property can compute by itself. */
+interface Grid {
+  readonly periodMs: number
+  readonly offsetMs: number
+}
+
+const timeAfter = ({ periodMs, offsetMs }: Grid, after: number): number =>
+  offsetMs + (Math.floor((after - offsetMs) / periodMs) + 1) * periodMs
+const parseGrid: Plan['parse'] =
+  ({ cron }) =>
+  (after) =>
+    timeAfter(JSON.parse(cron), after)
+
+const inMs = (minutes: number): number => minutes * minuteMs
+const grids = fc.record({
+  periodMs: fc.constantFrom(10, 60, 130, 1440, 1440, 10_080).map(inMs),
+  offsetMs: fc.nat(2015).map((step) => inMs(5 * step)),
+})
+const percent = fc.nat(99)
+const changes = fc.record({
+  version: fc.constantFrom(5, 8, 9),
+  old: grids,
+  changed: grids,
+  oldRuns: fc.integer({ min: 1, max: 4 }),
+  /** How far the old schedule's period has advanced. */
+  deployedAt: percent,
+  /** Further replicas start, or replace all others, within the first two periods. */
+  starts: fc.array(fc.record({ after: percent, replacesAll: fc.boolean() }), { maxLength: 3 }),
+})
+type Change = typeof changes extends fc.Arbitrary<infer Value> ? Value : never
+
+/** Plays a change, checks it against the manual's rule, and returns the kinds of its warnings. */
+function play({ version, old, changed, oldRuns, deployedAt, starts }: Change): readonly string[] {
+  const job = new DeployedJob({ now: at('Mon 00:00'), version, parse: parseGrid })
+  job.add(JSON.stringify(old))
+  const lastOld = timeAfter(old, job.now) + (oldRuns - 1) * old.periodMs
+  job.runUntil(lastOld + (deployedAt * old.periodMs) / 100)
+  const oldTimes = job.executed.splice(0)
+
+  const first = timeAfter(changed, job.now)
+  const previous = first - changed.periodMs
+  const nextOld = lastOld + old.periodMs
+  const halfMs = Math.min(old.periodMs, changed.periodMs) / 2
+  const isOldKnown = version >= 9 || (!oldTimes.includes(previous) && (version >= 6 || oldRuns > 1))
+  const isSubstituted = isOldKnown && first - lastOld < halfMs
+  const isMoved = version >= 6 && previous > lastOld && nextOld - previous < halfMs
+  const mayCatchUp = job.now - previous <= 30_000
+  const expected = [0, 1, 2].map((index) => first + (index + Number(isSubstituted)) * changed.periodMs)
+
+  assert.deepEqual(job.deploy(JSON.stringify(changed)), expected, 'the printed times')
+  const caughtUp = job.executed.splice(0)
+  if (isMoved || !mayCatchUp) assert.deepEqual(caughtUp, isMoved ? [previous] : [], 'the runs at the start')
+  for (const { after, replacesAll } of starts) {
+    job.runUntil(job.now + (after * changed.periodMs) / 150)
+    assert(!job.isOverdue, 'a healthy job is overdue')
+    if (replacesAll) job.schedulers = []
+    job.add(JSON.stringify(changed))
+  }
+  job.runUntil(Math.max(...expected))
+  assert.deepEqual(job.executed, expected, 'the executed runs')
+  assert.deepEqual(job.missed, [], 'the missed runs')
+  const warnings = job.takeWarnings()
+  const isLogged = warnings.some((each) => each.kind === 'substituted' && each.run === runNameOf(first))
+  assert.equal(isLogged, isSubstituted, 'the warning of a substitution')
+  return warnings.map(({ kind }) => kind)
+}
+
+t.test(
+  'after any change, the printed times are executed, and only a run within half a period is skipped',
+  async (t) => {
+    const seen = new Set<string>()
+    const property = fc.property(changes, (change) => {
+      for (const kind of play(change)) seen.add(kind)
+    })
+    fc.assert(property, { numRuns: runCount(2500) })
+    t.same([...seen].sort(), ['moved', 'substituted'])
+  },
+)
