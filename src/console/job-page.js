@@ -46,7 +46,7 @@ export function JobPage({ query, caller }) {
  * @param {OnStart} onStart
  * @param {boolean} isPaused
  */
-function scheduleCard({ dueAt, overdue, requested }, onStart, isPaused) {
+function scheduleCard({ dueAt, overdue, requested, expression, previousExpression }, onStart, isPaused) {
   const due = html`${overdue ? 'A run was due at' : 'The next run is due at'} <b>${timestamp(dueAt)}</b>`
   const names = requested.map((run, index) => [index === 0 ? null : ', ', runName(run)])
   return html`<${Card}>
@@ -59,9 +59,17 @@ function scheduleCard({ dueAt, overdue, requested }, onStart, isPaused) {
       'What to check': overdue
         ? 'No run has begun since. Its schedulers may be down, or an earlier run may hang.'
         : null,
+      Schedule: expressionText(expression),
+      'Earlier schedule': expressionText(previousExpression),
       'Requested by an operator': requested.length === 0 ? 'No runs' : html`${names}`,
     })}
   <//>`
+}
+
+/** @param {NonNullable<Job['schedule']>['expression']} expression */
+export function expressionText(expression) {
+  if (!expression) return null
+  return html`<code><bdi>${expression.cron}</bdi></code> <bdi>${expression.timeZone}</bdi>`
 }
 
 export function overdueBadge() {

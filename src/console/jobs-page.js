@@ -2,7 +2,7 @@
 import { html } from './preact.js'
 import { badge, Card, empty, loaded, lockLink, runName, Title } from './components.js'
 import { number, timestamp } from './format.js'
-import { hasFailed, overdueBadge, runColumns } from './job-page.js'
+import { expressionText, hasFailed, overdueBadge, runColumns } from './job-page.js'
 import { pageParams, Pager, Search, Switch } from './lists.js'
 import { useLive } from './live.js'
 import { pausedBadge, Pauses } from './pauses.js'
@@ -96,6 +96,7 @@ export function jobTable(jobs, sort) {
     ofLastRun(runColumns.owner),
     ofLastRun(runColumns.started),
     ...(jobs.some(({ schedule }) => schedule) ? [nextRun] : []),
+    ...(jobs.some(({ schedule }) => schedule?.expression) ? [expression] : []),
     ofLastRun(runColumns.cause),
   ])
 }
@@ -108,6 +109,9 @@ const nextRun = {
   cell: ({ schedule, pause }) => (schedule && !pause ? timestamp(schedule.dueAt) : null),
   sort: { id: 'due', by: ({ schedule }) => (schedule ? Date.parse(schedule.dueAt) : undefined) },
 }
+
+/** @type {import('./table.js').Column<JobSummary>} */
+const expression = { title: 'Schedule', cell: ({ schedule }) => expressionText(schedule?.expression) }
 
 /**
  * Applies a column to the job's latest run. A job that has only been scheduled has none.

@@ -91,6 +91,13 @@ t.test('an operator finds failed and overdue jobs, retries a run and starts an e
   t.match(await cli('runs', 'ops/gone', '--must-exist'), { code: 117, err: /there is no job named ops.gone/ })
 })
 
+t.test('`jobs` shows the expression and the time zone of a job as text', async (t) => {
+  const expression = { cron: '30 2 * * *\n\u001b[2J', timeZone: 'Europe/Berlin' }
+  await callCluster(`${url}/v1/jobs/shown/schedule`, { body: { dueAt: '2999-01-01T00:00:00Z', expression } })
+  const { out } = await holdfast(t, ['jobs', 'shown'], here)
+  t.match(out, /SCHEDULE +TIME ZONE\nshown .* 30 2 \* \* \*\\x0a\\x1b\[2J +Europe\/Berlin\n$/)
+})
+
 t.test('a paused job is neither failed nor overdue, and cron skips its runs instead of queuing them', async (t) => {
   const client = cluster.client()
   await client.once('held/sync', 'today', () => Promise.reject(new Error('no disk'))).catch(() => {})

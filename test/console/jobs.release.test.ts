@@ -44,5 +44,16 @@ t.test(
     t.same(await column(page, 'Jobs', 3), ['paused', 'no runs'])
     await visit(page, { place: 'jobs?only=failed', heading: 'Jobs' })
     await t.resolves(page.getByText('No failed or overdue jobs').waitFor())
+
+    for (const cron of ['30 2 * * *', '<b>daily</b>']) {
+      const body = { dueAt: '2999-01-01T00:00:00Z', expression: { cron, timeZone: '<i>UTC</i>' } }
+      await call(`${url}/v1/jobs/fresh/schedule`, { body })
+    }
+    await visit(page, { place: 'job?name=fresh', heading: 'fresh' })
+    await page.getByText('Earlier schedule').waitFor()
+    const shown = ['<b>daily</b> <i>UTC</i>', '30 2 * * * <i>UTC</i>', 'No runs']
+    t.same([await page.getByRole('definition').allInnerTexts(), await findings(page)], [shown, []])
+    await visit(page, { place: 'jobs', heading: 'Jobs' })
+    t.same(await column(page, 'Jobs', 7), ['', shown[0]])
   },
 )

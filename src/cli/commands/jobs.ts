@@ -59,13 +59,21 @@ async function listJobs(cluster: Cluster, prefix: string, flags: JobsFlags): Pro
   const listed = all.items.filter(({ pause }) => !failed || pause === undefined)
   const paused = failed ? all.items.filter(({ pause }) => pause !== undefined) : undefined
   const [jobs, isCut] = [listed.slice(0, limit), all.isCut || listed.length > limit]
-  const rows = jobs.map((each) => [each.job, ...runRow(each.last, jobState(each)), each.waiting, nextRunText(each)])
   const { output } = cluster
-  output.result({ jobs, isCut, paused: paused?.map(({ job }) => job) }, () =>
-    tableLines(['JOB', ...runHeader, 'WAITERS', 'NEXT RUN'], rows, { cellMax }),
-  )
+  output.result({ jobs, isCut, paused: paused?.map(({ job }) => job) }, () => jobLines(jobs))
   if (isCut) output.remark(`showing only the first ${limit}; increase --limit to see more`)
   for (const remark of pauseRemarks(paused ?? [])) output.remark(printable(remark))
+}
+
+function jobLines(jobs: readonly Job[]): readonly string[] {
+  const hasExpressions = jobs.some(({ schedule }) => schedule?.expression)
+  const header = ['JOB', ...runHeader, 'WAITERS', 'NEXT RUN', ...(hasExpressions ? ['SCHEDULE', 'TIME ZONE'] : [])]
+  const rows = jobs.map((each) => {
+    const row = [each.job, ...runRow(each.last, jobState(each)), each.waiting, nextRunText(each)]
+    const { cron = null, timeZone = null } = each.schedule?.expression ?? {}
+    return hasExpressions ? [...row, cron, timeZone] : row
+  })
+  return tableLines(header, rows, { cellMax })
 }
 
 function isFailing({ last, schedule }: Job): boolean {
