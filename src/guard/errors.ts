@@ -18,7 +18,10 @@ export type GuardErrorCode =
   | 'memory_damaged'
   /** A statement in the transaction failed and the caller's function swallowed the error. Nothing was written. */
   | 'not_committed'
-  /** The caller's function ended the guarded transaction itself, so its later writes were not guarded. */
+  /**
+   * A statement came after the end of its guarded transaction, and was not sent. Or the caller's function ended the
+   * transaction itself, so its later writes were not guarded.
+   */
   | 'transaction_ended'
 
 /** The HTTP status for each error code. It also applies when the error reaches the framework's error handler. */

@@ -8,7 +8,7 @@ import type { PgPromiseConnection, QueryRunner } from './postgres-libraries.ts'
 
 /** Controls one transaction. If it turns out to be the caller's, neither `commit` nor `rollBack` is called. */
 export interface TransactionControl {
-  /** Resolves to the object for the work, or to null if the transaction with this mark is known to be open. */
+  /** Resolves to the library's object for the transaction, or to null if the one with this mark is known to be open. */
   begin(mark: string): Promise<PostgresQueries | null>
   commit(): Promise<unknown>
   rollBack(): Promise<unknown>
@@ -72,8 +72,7 @@ function pgPromiseControl(connection: PgPromiseConnection): TransactionControl {
     begin: () =>
       new Promise((resolve, reject) => {
         ended = connection.tx((transaction) => {
-          // A transaction lacks some members of a connection, such as `client`.
-          resolve({ ...connection, ...transaction })
+          resolve(transaction)
           return new Promise((resolveCallback) => (settle = resolveCallback))
         })
         ended.catch(reject)

@@ -110,7 +110,7 @@ export function checkoutOf(database: unknown): (() => Promise<PooledConnection>)
 /** Returns the `pg.Pool` that a pool of pg-promise or TypeORM uses, and undefined for other objects. */
 function innerPoolOf(database: unknown): { options?: { max?: number }; waitingCount?: number } | undefined {
   const manager = entityManagerOf(database)
-  return manager === null ? Object(database).$pool : Object(manager.dataSource ?? manager.connection).driver?.master
+  return manager === null ? Object(database).$pool : Object(dataSourceOf(manager)).driver?.master
 }
 
 /** Whether this is a pool of pg-promise or TypeORM that is limited to one connection. */
@@ -131,14 +131,20 @@ export interface TypeOrmDataSource<Manager> {
 /** The subset of TypeORM's entity manager that the guard uses. Without a query runner, it sends queries to the pool. */
 interface EntityManager extends PostgresQueries {
   readonly queryRunner?: QueryRunner
-  readonly dataSource?: { createQueryRunner(): QueryRunner }
+  readonly dataSource?: DataSource
   /** The name of `dataSource` before TypeORM 1.0. */
-  readonly connection: { createQueryRunner(): QueryRunner }
+  readonly connection: DataSource
   withRepository(repository: unknown): PostgresQueries
 }
 
-export interface QueryRunner {
+interface DataSource {
+  createQueryRunner(): QueryRunner
+  createEntityManager(runner: QueryRunner): EntityManager
+}
+
+export interface QueryRunner extends PostgresQueries {
   readonly manager: EntityManager
+  readonly isReleased: boolean
   readonly isTransactionActive: boolean
   startTransaction(): Promise<void>
   commitTransaction(): Promise<void>
@@ -155,10 +161,18 @@ function entityManagerOf(database: unknown): EntityManager | null {
   return hasMethod(database, 'createQueryBuilder') || manager.queryRunner === database ? manager : null
 }
 
+export function dataSourceOf(manager: EntityManager): DataSource {
+  return manager.dataSource ?? manager.connection
+}
+
+/** Whether this object of TypeORM is a repository. */
+export function isRepository(database: unknown): boolean {
+  return 'target' in Object(database)
+}
+
 async function checkOutRunner(manager: EntityManager, database: unknown): Promise<PooledConnection> {
-  const runner = (manager.dataSource ?? manager.connection).createQueryRunner()
-  const isRepository = 'target' in Object(database)
-  const client = isRepository ? runner.manager.withRepository(database) : runner.manager
+  const runner = dataSourceOf(manager).createQueryRunner()
+  const client = isRepository(database) ? runner.manager.withRepository(database) : runner.manager
   // Work that expects the data source itself reaches the same connection through `source.manager`.
   Object.defineProperty(runner.manager, 'manager', { value: runner.manager })
   const connection = await runner.connect()

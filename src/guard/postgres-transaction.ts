@@ -21,6 +21,8 @@ import {
 import type { PostgresPool, PostgresQueries } from './postgres-connection.ts'
 import { transactionControlOf } from './postgres-control.ts'
 import type { TransactionControl } from './postgres-control.ts'
+import { gateConnection } from './postgres-gate.ts'
+import type { GatedConnection } from './postgres-gate.ts'
 import { adaptQuery, checkoutOf, isExhausted, isKnownConnection, isPoolOfOne, queriesOf } from './postgres-libraries.ts'
 import type { PooledConnection, PostgresDatabase, TypeOrmDataSource } from './postgres-libraries.ts'
 
@@ -42,6 +44,9 @@ const idleMaxMs = 2_147_483_647
  * ROLLBACK. TypeORM's `save` and `remove`, and the nested transactions of TypeORM and pg-promise, stay inside the
  * transaction.
  *
+ * Once the transaction ends, the object that `work` received rejects statements with `transaction_ended`. That does not
+ * cover a driver's client inside it, or the methods of your own wrapper other than `query`.
+ *
  * A query through the pool is not guarded. If `work` waits for one while the pool is exhausted, the server ends the
  * transaction after `idleMs`. The guard then frees its connection, so the query runs late, and rejects with the error of
  * `work`, or else with the code 25P03. With an `idleMs` of 0, such work waits forever.
@@ -50,7 +55,8 @@ const idleMaxMs = 2_147_483_647
  * connection. The guard probes it, which can take 200 ms behind PgBouncer. The probe misses a pool with only one
  * available connection, and a rollback can then undo unrelated writes.
  *
- * If `work` rejects, the transaction is rolled back and the error is rethrown. After a serialization failure (40001) or
+ * If the token check has a serialization failure (40001), the guard rolls back and begins again, for up to 1,000 attempts.
+ * It never repeats `work`. If `work` rejects, the transaction is rolled back and the error is rethrown. After 40001 or
  * a deadlock (40P01), retry the whole call. If the connection breaks during COMMIT, the outcome is unknown, and the
  * call may be retried with the same token.
  */
@@ -68,17 +74,22 @@ export async function guardedTransaction<Client extends PostgresQueries, Result>
   const checked = checkedOptions(options)
   if (typeof work !== 'function') throw invalidOption('work', 'must be a function', work)
   const checkOut = checkoutOf(database)
-  if (checkOut === null) return runTransaction(database as Client, checked, work)
+  if (checkOut === null) return runTransaction(database as Client, { options: checked, work, isPooled: false })
   if (work.length === 0 && isPoolOfOne(database)) {
     // Such work can reach the connection only through the pool, so taking it from there would block the work.
     warnOfSharedConnection(database)
-    return runTransaction(database as Client, checked, work)
+    return runTransaction(database as Client, { options: checked, work, isPooled: false })
   }
   if (work.length === 0) {
     const why = 'work: must take the connection as its parameter, because queries through the pool are not guarded'
     throw new GuardError('invalid_option', why)
   }
   return withPooledConnection(database, await checkOut(), { options: checked, work })
+}
+
+interface GuardedWork<Client, Result> {
+  readonly options: GuardedTransaction
+  readonly work: (client: Client) => Promise<Result>
 }
 
 const idleTimeoutState = '25P03'
@@ -90,11 +101,12 @@ const idleTimeoutState = '25P03'
 async function withPooledConnection<Client extends PostgresQueries, Result>(
   pool: unknown,
   connection: PooledConnection,
-  { options, work }: { readonly options: GuardedTransaction; readonly work: (client: Client) => Promise<Result> },
+  { options, work }: GuardedWork<Client, Result>,
 ): Promise<Result> {
   let released: Promise<unknown> | undefined
   const release = (destroy: boolean) => (released ??= (async () => connection.release(destroy))())
-  let [wasStarved, hasWorkSucceeded] = [false, false]
+  let wasStarved = false
+  let hasWorkSucceeded = false
   const use = async (client: Client): Promise<Result> => {
     const result = await work(client)
     hasWorkSucceeded = true
@@ -105,7 +117,8 @@ async function withPooledConnection<Client extends PostgresQueries, Result>(
     release(true).catch(() => {})
   })
   try {
-    const result = await runTransaction(connection.client as Client, options, use).finally(() => session.stop())
+    const running = runTransaction(connection.client as Client, { options, work: use, isPooled: true })
+    const result = await running.finally(() => session.stop())
     await release(false)
     return result
   } catch (error) {
@@ -141,20 +154,21 @@ function warnOfSharedConnection(pool: object): void {
 
 async function runTransaction<Client extends PostgresQueries, Result>(
   client: Client,
-  { idleMs = 10_000, ...fence }: GuardedTransaction,
-  work: (client: Client) => Promise<Result>,
+  { options, work, isPooled }: GuardedWork<Client, Result> & { readonly isPooled: boolean },
 ): Promise<Result> {
+  const { idleMs = 10_000, ...fence } = options
   const session = new SessionWatch(client)
   try {
-    const transaction = await begin(client, fence, idleMs)
+    const { id, control, transaction } = await begin(client, fence, idleMs)
+    const gated = gateConnection(client, { transaction, fence, isPooled })
     let result: Result
     try {
-      result = await work(transaction.client as Client)
+      result = await work(gated.client as Client)
     } catch (error) {
-      await rollBack(transaction.control)
+      await gated.close(() => rollBack(control))
       throw guardErrorOf(error, fence)
     }
-    await commit(client, fence, transaction).catch((error: unknown) => {
+    await commit(client, fence, { id, control, gated }).catch((error: unknown) => {
       throw session.end ?? error
     })
     return result
@@ -199,30 +213,47 @@ function checkedOptions(options: GuardedTransaction): GuardedTransaction {
 interface OpenTransaction {
   readonly id: string
   readonly control: TransactionControl
-  /** The object that the work receives. */
-  readonly client: PostgresQueries
+  /** The library's object for the transaction. */
+  readonly transaction: PostgresQueries
 }
 
-/** Opens a transaction, and checks the token in it. */
+const serializationFailureState = '40001'
+/** Of the transactions that wait for one resource, only one passes in each round, so this is far above a pool's size. */
+const attemptsMax = 1000
+
+/**
+ * Opens a transaction, and checks the token in it. Under REPEATABLE READ and SERIALIZABLE, the check fails if it has waited
+ * for another transaction's commit. The work has not begun then, so it is safe to start over with a new snapshot.
+ */
 async function begin(client: PostgresQueries, fence: Fence, idleMs: number): Promise<OpenTransaction> {
   const mark = randomUUID()
   const marking = isKnownConnection(client) ? markTransaction(client, mark) : probeAndMark(client, mark)
   await marking.catch((error: unknown) => {
     throw errorWithState(failedTransactionState, error) !== null ? alreadyOpen(error) : error
   })
-  const control = transactionControlOf(client)
-  const inside = await control.begin(mark)
-  if (inside === null) throw alreadyOpen()
   // If the marker outlived its statement, the caller already had a transaction open. Another guarded transaction may
   // also have begun concurrently, through another object that wraps the same connection.
   const onlyIf = `NOT (${isMarkedOpen}) AND coalesce(current_setting('holdfast.guarded', true), '') = ''`
-  const id = await callGuard(client, { fence, idleMs, mark, onlyIf }).catch(async (error: unknown) => {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await beginOnce(client, { fence, idleMs, mark, onlyIf })
+    } catch (error) {
+      if (attempt === attemptsMax || errorWithState(serializationFailureState, error) === null) throw error
+    }
+  }
+}
+
+async function beginOnce(client: PostgresQueries, call: GuardCall): Promise<OpenTransaction> {
+  const control = transactionControlOf(client)
+  const transaction = await control.begin(call.mark)
+  if (transaction === null) throw alreadyOpen()
+  const id = await callGuard(client, call).catch(async (error: unknown) => {
     await rollBack(control)
     throw error
   })
   // A transaction was already open, so our BEGIN only caused a warning. It is not ours, so do not roll it back.
   if (id === null) throw alreadyOpen()
-  return { id, control, client: inside }
+  return { id, control, transaction }
 }
 
 const failedTransactionState = '25P02'
@@ -265,7 +296,11 @@ async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf
   return row === null ? null : String(row['transaction'])
 }
 
-async function commit(client: PostgresQueries, fence: Fence, { id, control }: OpenTransaction): Promise<void> {
+async function commit(
+  client: PostgresQueries,
+  fence: Fence,
+  { id, control, gated }: Pick<OpenTransaction, 'id' | 'control'> & { readonly gated: GatedConnection },
+): Promise<void> {
   const details = { resource: fence.resource, token: fence.token }
   const failed = (cause?: unknown): GuardError => {
     const why =
@@ -274,17 +309,21 @@ async function commit(client: PostgresQueries, fence: Fence, { id, control }: Op
   }
   const open = await queryRow(client, 'SELECT pg_current_xact_id_if_assigned()::text AS transaction').catch(
     async (error: unknown) => {
-      await rollBack(control)
+      await gated.close(() => rollBack(control))
       throw errorWithState(failedTransactionState, error) !== null ? failed(error) : error
     },
   )
   if (open?.['transaction'] !== id) {
-    await rollBack(control)
+    await gated.close(() => rollBack(control))
     const why =
       'the work ended the transaction itself, so its later writes were not guarded: do not COMMIT or ROLLBACK in the work'
     throw new GuardError('transaction_ended', why, { details })
   }
-  if (!(await isCommitted(client, await control.commit(), id))) throw failed()
+  // The gate closes only now, because a statement that still precedes the COMMIT is guarded.
+  await gated.close(async () => {
+    const result = await control.commit()
+    if (!(await isCommitted(client, result, id))) throw failed()
+  })
 }
 
 /**

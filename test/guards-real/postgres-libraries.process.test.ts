@@ -19,7 +19,7 @@ import { keepsHighestTokens } from '../guard/tokens-conformance.ts'
 import type { PostgresDatabase, PostgresQueries } from '../../src/guard/index.ts'
 import { countMarks, knownConnections } from './known-connections.ts'
 import type { WithConnection } from './known-connections.ts'
-import { startPostgres } from './postgres-server.ts'
+import { startPostgres, untilOneWaits } from './postgres-server.ts'
 
 const server = await startPostgres(t)
 const admin = await server.connect()
@@ -30,6 +30,13 @@ await admin.query('CREATE TABLE deferred (id int UNIQUE INITIALLY DEFERRED)')
 const order = new EntitySchema({ name: 'orders', columns: { id: { type: 'int', primary: true } } })
 const source = await new DataSource({ type: 'postgres', url: server.url, entities: [order] }).initialize()
 t.teardown(() => source.destroy())
+const smallSource = await new DataSource({
+  type: 'postgres',
+  url: server.url,
+  entities: [order],
+  poolSize: 1,
+}).initialize()
+t.teardown(() => smallSource.destroy())
 const promised = pgPromise()(server.url)
 t.teardown(() => promised.$pool.end())
 const kysely = new Kysely<{ orders: { id: number } }>({ dialect: new PostgresDialect({ pool: server.pool() }) })
@@ -86,13 +93,6 @@ for (const [name, given] of Object.entries(pools)) {
 }
 
 // No probe can tell these pools from a connection, because each has only one.
-const smallSource = await new DataSource({
-  type: 'postgres',
-  url: server.url,
-  entities: [order],
-  poolSize: 1,
-}).initialize()
-t.teardown(() => smallSource.destroy())
 const smallPromised = pgPromise()({ connectionString: server.url, max: 1 })
 t.teardown(() => smallPromised.$pool.end())
 const smallPools: Readonly<Record<string, PostgresQueries>> = {
@@ -285,6 +285,34 @@ t.test("Kysely's write methods and savepoints stay inside the guarded transactio
   }
   await checkStaysInside(t, guard, [2, 3])
 })
+
+for (const isolationLevel of ['REPEATABLE READ', 'SERIALIZABLE'] as const) {
+  t.test(`a holder's parallel transactions all succeed under ${isolationLevel}`, async (t) => {
+    const isolated = await new DataSource({ type: 'postgres', url: server.url, isolationLevel }).initialize()
+    t.teardown(() => isolated.destroy())
+    const options = `-c default_transaction_isolation=${isolationLevel.replace(' ', '\\ ')}`
+    const isolatedPromised = pgPromise()(`${server.url}?options=${encodeURIComponent(options)}`)
+    t.teardown(() => isolatedPromised.$pool.end())
+    const databases: readonly PostgresQueries[] = [isolated, isolatedPromised]
+    const ids = [1, 2, 3, 4]
+    for (const given of databases) {
+      const write = (id: number) =>
+        guardedTransaction(given, inside, async (client) => {
+          t.same(await client.query('SHOW transaction_isolation'), [
+            { transaction_isolation: isolationLevel.toLowerCase() },
+          ])
+          await client.query(insert(id))
+        })
+      const writes = await guardedTransaction(pool, inside, async (_client) => {
+        const waiting = ids.map(write)
+        await untilOneWaits(admin)
+        return waiting
+      })
+      await Promise.all(writes)
+      t.same(await stored(), ids)
+    }
+  })
+}
 
 const ownTransactions: Readonly<Record<string, WithConnection>> = {
   TypeORM: (use) => source.transaction(use),

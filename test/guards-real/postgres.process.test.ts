@@ -147,23 +147,44 @@ for (const level of ['REPEATABLE READ', 'SERIALIZABLE']) {
     [33, 34],
     [34, 34],
   ] as const) {
-    t.test(`under ${level}, a transaction with token ${second} fails if it began before ${first} wrote`, async (t) => {
+    t.test(`under ${level}, work with token ${second} never has a snapshot from before ${first} wrote`, async (t) => {
       const resource = `${level} ${first} ${second}`
       const [one, other] = [await server.connect(), await server.connect()]
       await guardedTransaction(one, { resource, token: 1 }, async () => {})
       await other.query(`SET default_transaction_isolation = '${level}'`)
       let late: Promise<unknown> = Promise.resolve()
       await guardedTransaction(one, { resource, token: first }, async () => {
-        late = guardedTransaction(other, { resource, token: second }, () => other.query(write, [resource, second]))
+        late = guardedTransaction(other, { resource, token: second }, async () => {
+          const { rows } = await other.query('SELECT token::int FROM journal WHERE resource = $1', [resource])
+          await other.query(write, [resource, second])
+          return rows
+        })
         late.catch(() => {})
         await untilOneWaits(admin)
         await one.query(write, [resource, first])
       })
-      await t.rejects(late, { code: '40001' })
-      t.same(await journalOf(resource), [first])
+      if (second < first) await t.rejects(late, { code: 'token_stale' })
+      else t.same(await late, [{ token: first }])
+      t.same(await journalOf(resource), second < first ? [first] : [first, second])
     })
   }
 }
+
+t.test('a serialization failure repeats the token check up to a limit, but never the work', async (t) => {
+  const client = await server.connect()
+  const fence = { resource: 'conflicts', token: 34 }
+  const conflict = "DO 'BEGIN RAISE serialization_failure; END'"
+  const work = t.captureFn(() => client.query(conflict))
+  await t.rejects(guardedTransaction(client, fence, work), { code: '40001' })
+  let checks = 0
+  const query = (text: string, values?: unknown[]): Promise<unknown> => {
+    if (!text.includes('holdfast_guard($')) return client.query(text, values)
+    checks++
+    return client.query(conflict)
+  }
+  await t.rejects(guardedTransaction({ query }, fence, work), { code: '40001' })
+  t.same({ checks, works: work.calls.length }, { checks: 1000, works: 1 })
+})
 
 t.test('a holder that is paused in its transaction does not block the next one forever', async (t) => {
   const [paused, next] = [await server.connect(), await server.connect()]
