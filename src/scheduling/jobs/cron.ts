@@ -5,6 +5,7 @@
 // A run is named after its time. Moving a time of an accepted expression would therefore run that period twice while two
 // releases run side by side.
 import { Cron, CronPattern } from 'croner'
+import type { CronOptions } from 'croner'
 import type { SettingErrors } from '../setting-errors.ts'
 import { isInterval, parseInterval } from './interval.ts'
 import type { Timetable } from './timetable.ts'
@@ -43,21 +44,36 @@ export function parseCron(given: { readonly cron: string; readonly timeZone: str
     const pattern = parse(() => new Cron(cron, { timezone, ...options }), checks)
     return (after: number) => pattern.nextRun(new Date(after))?.getTime() ?? null
   }
-  const next = nextIn(given.timeZone)
+  // Croner keeps a date format for each spelling of a zone's name.
+  const next = nextIn(given.timeZone.toLowerCase())
   checkDays(cron, fields, checks)
   // With fewer fields, the expression is a nickname such as `@daily`, or a single date.
-  if (fields.length < 5 || !new CronPattern(cron, undefined, options).isFixedTime) return next
-  const nextLocal = nextIn('UTC')
+  if (fields.length < 5) return next
+  const { isFixedTime } = parse(() => new CronPattern(cron, undefined, options), checks)
+  if (!matchesAnyDate(fields, options)) return () => null
+  if (!isFixedTime) return next
+  const nextLocal = nextIn('utc')
   return (after) => endOfLateGap(zone, nextLocal(after + offsetAt(zone, after))) ?? next(after)
 }
 
-function parse(create: () => Cron, { invalid }: CronChecks): Cron {
+function parse<Parsed>(create: () => Parsed, { invalid }: CronChecks): Parsed {
   try {
     return create()
   } catch (error) {
     const why = error instanceof Error ? error.message.replace(/^Cron\w+: /, '') : String(error)
     throw invalid('cron', `is not a valid cron expression such as '30 2 * * *': ${why}`, error)
   }
+}
+
+/**
+ * Whether the day, month and weekday can ever match together. Croner would search for up to 8,000 years, which takes
+ * seconds, but these 28 years contain every possible calendar.
+ */
+function matchesAnyDate(fields: readonly string[], options: CronOptions): boolean {
+  const [day, month, weekday] = fields.slice(fields.length === 5 ? 2 : 3)
+  if (day === '*') return true
+  const dates = new Cron(`0 0 0 ${day} ${month} ${weekday} 2000-2027`, { ...options, utcOffset: 0 })
+  return dates.nextRun(new Date(0)) !== null
 }
 
 /** AWS has six fields that start with the minute and end with the year, and needs `?` in exactly one day field. */
@@ -118,16 +134,21 @@ function checkDays(cron: string, fields: readonly string[], { invalid, warn }: C
     )
 }
 
+/** A format takes memory outside the heap, which the garbage collector is slow to free, so each zone has only one. */
+const zoneFormats = new Map<string, Intl.DateTimeFormat>()
+
 /** Returns a format that shows the zone's offset from UTC. */
 function zoneOf(timeZone: unknown, { invalid, mustBe, warn }: CronChecks): Intl.DateTimeFormat {
   const rule = "the name of a time zone, such as 'Europe/Berlin'"
   if (typeof timeZone !== 'string') throw mustBe('timeZone', rule, timeZone)
+  const key = timeZone.toLowerCase()
   let zone: Intl.DateTimeFormat
   try {
-    zone = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+    zone = zoneFormats.get(key) ?? new Intl.DateTimeFormat('en', { timeZone: key, timeZoneName: 'longOffset' })
   } catch {
     throw mustBe('timeZone', rule, timeZone)
   }
+  zoneFormats.set(key, zone)
   const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
   if (misleadingZones.test(timeZone)) throw invalid('timeZone', why)
   if (ambiguousZones.test(timeZone)) warn(why)

@@ -29,17 +29,21 @@ export function whyUnusable(next: Timetable, { from, isCron }: { from: number; i
   return null
 }
 
+/** What `cached` remembers about one timetable. */
+export interface KnownTimes {
+  intervals: readonly { readonly after: number; readonly time: number | null }[]
+}
+
 /**
  * Remembers the latest intervals that are known to contain no scheduled time. A scheduler asks about the same period
  * again and again, and one decision for a nightly job takes 10 ms without this and 0.5 ms with it.
  */
-export function cached(next: Timetable): Timetable {
-  let intervals: readonly { readonly after: number; readonly time: number | null }[] = []
+export function cached(next: Timetable, known: KnownTimes = { intervals: [] }): Timetable {
   return (after) => {
-    const known = intervals.find((each) => each.after <= after && after < (each.time ?? Infinity))
-    if (known !== undefined) return known.time
+    const interval = known.intervals.find((each) => each.after <= after && after < (each.time ?? Infinity))
+    if (interval !== undefined) return interval.time
     const time = next(after)
-    intervals = [{ after, time }, ...intervals.filter((each) => each.time !== time)].slice(0, intervalsMax)
+    known.intervals = [{ after, time }, ...known.intervals.filter((each) => each.time !== time)].slice(0, intervalsMax)
     return time
   }
 }

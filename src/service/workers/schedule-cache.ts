@@ -1,35 +1,52 @@
-// Parses the schedules that callers of `POST /v1/jobs/{job}/next` send, and remembers the most recent ones.
+// Parses the schedules that callers of `POST /v1/jobs/{job}/next` send, and remembers the times that were computed for them.
+//
+// A parsed expression takes about 160 KiB, so it lasts for only one call. Its known times take about 1 KiB and answer most
+// calls, so the expression is parsed again about once in each period.
+import { hash } from 'node:crypto'
 import { parseCron } from '../../scheduling/jobs/cron.ts'
 import type { CursorSubject } from '../../scheduling/jobs/cursor.ts'
 import { cached } from '../../scheduling/jobs/timetable.ts'
-import type { Timetable } from '../../scheduling/jobs/timetable.ts'
+import type { KnownTimes, Timetable } from '../../scheduling/jobs/timetable.ts'
 import { InvalidRequest, shorten } from '../core/rejections.ts'
+import { RecentMap } from './recent-map.ts'
+
+type Expression = Omit<CursorSubject, 'job'>
 
 interface Schedule {
   readonly timetable: Timetable
   readonly warnings: readonly string[]
 }
 
-/** The most recently used schedules come last. Parsing one takes longer than a decision. */
-const schedules = new Map<string, Schedule>()
-const schedulesMax = 1000
-
-export function scheduleOf({ cron, timeZone }: Omit<CursorSubject, 'job'>): Schedule {
-  const key = JSON.stringify([cron, timeZone])
-  const schedule = schedules.get(key) ?? parseSchedule({ cron, timeZone })
-  schedules.delete(key)
-  const [oldest = ''] = schedules.keys()
-  if (schedules.size >= schedulesMax) schedules.delete(oldest)
-  schedules.set(key, schedule)
-  return schedule
+/** Neither an entry nor its key holds any of the caller's text, so their size is bounded by that of the times. */
+interface Entry extends KnownTimes {
+  readonly hasWarnings: boolean
 }
 
-function parseSchedule(given: Omit<CursorSubject, 'job'>): Schedule {
+const entries = new RecentMap<Entry>(16_000)
+
+/** Throws `InvalidRequest`. */
+export function scheduleOf(given: Expression): Schedule {
+  let schedule: Schedule | undefined
+  const parse = (): Schedule => (schedule ??= parseSchedule(given))
+  const key = scheduleKeyOf(given)
+  const entry = entries.get(key) ?? { hasWarnings: parse().warnings.length > 0, intervals: [] }
+  entries.set(key, entry)
+  return {
+    timetable: cached((after) => parse().timetable(after), entry),
+    warnings: entry.hasWarnings ? parse().warnings : [],
+  }
+}
+
+export function scheduleKeyOf({ cron, timeZone }: Expression): string {
+  return hash('sha256', JSON.stringify([cron, timeZone]), 'base64')
+}
+
+function parseSchedule(given: Expression): Schedule {
   const warnings: string[] = []
-  const next = parseCron(given, {
+  const timetable = parseCron(given, {
     invalid: (field, rule) => new InvalidRequest(field, rule),
     mustBe: (field, rule, value) => new InvalidRequest(field, `must be ${rule}, not ${shorten(JSON.stringify(value))}`),
     warn: (message) => void warnings.push(message),
   })
-  return { timetable: cached(next), warnings }
+  return { timetable, warnings }
 }

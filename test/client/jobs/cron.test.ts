@@ -67,6 +67,7 @@ t.test('input that would be misread is rejected with the reason', async (t) => {
     'Sunday in Quartz': ['0 15 10 ? * 6L *', '0 15 10 ? * 2-6 2027', '0 0/5 * ? * 2-6'],
     'with the units s, m, h or d': ['@every', '@every 90', '@every -5m', '@every 1w', '@every 1h 30m', '@every 1M'],
     'whole seconds, from 2s to 366d': ['@every 0', '@every 1s', '@every 2500ms', '@every 366d1s'],
+    'not a valid cron expression': ['Mon Mar 1 2027 10:00:00'],
     'list the days': ['0 0 0 ? * MON/2', '0 0 * * 1/2'],
     'is ambiguous, and Node.js reads it as': ['BST', 'bst', 'AST'].map((timeZone) => ({ cron: '@daily', timeZone })),
     'did you mean timeZone': ['tz', 'timezone'].map((key) => ({ cron: '@daily', [key]: 'UTC' })),
@@ -101,6 +102,17 @@ t.test('any text after @every is either an interval or an invalid option', async
     assert.ok(time >= 2000 && new Date(time).getUTCMilliseconds() === 0)
   })
   fc.assert(property, { numRuns: 1000 })
+})
+
+t.test('days that never match are recognized in one cycle of calendars, and the rarest days still match', async (t) => {
+  const searches = t.capture(Cron.prototype, 'nextRun', Object(Cron.prototype).nextRun)
+  const never = cronTimetableOf('0 0 0 1 * +MON#2 2026/1')
+  t.same([never(0), searches().length], [null, 1])
+  const years = [0, 1, 2, 3, 4, 5, 6].map((weekday) => {
+    const time = cronTimetableOf(`0 0 0 29 2 +${weekday} 2090/1`)(0)
+    return new Date(time ?? NaN).getUTCFullYear()
+  })
+  t.same(years, [2128, 2112, 2124, 2096, 2120, 2092, 2116])
 })
 
 t.test('a time in a daylight saving gap that ends at midnight runs at the end of the gap', async (t) => {
