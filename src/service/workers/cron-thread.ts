@@ -2,12 +2,14 @@
 // with the first one after it has failed.
 //
 // Questions wait here rather than in the thread, so that lanes can take turns. Each identity has one lane for its running
-// schedulers and one for its new ones, whose expressions take the most time.
+// schedulers and one for its new ones, whose expressions take the most time. The thread limits the time of each
+// question (cron-time-limit.ts).
 import { Worker } from 'node:worker_threads'
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import { Fifo } from '../../lockfsm/collections/fifo.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { waitedTooLong } from '../core/time-slice.ts'
+import type { CronResult, CronTask } from './cron-time-limit.ts'
 import type { Answer, Asker, CronEvaluator, Question } from './next-run.ts'
 
 /** Enough to keep the thread busy while the event loop is. */
@@ -18,7 +20,7 @@ const threadFailed: Answer = {
 }
 
 interface Ticket {
-  readonly question: Question
+  readonly task: CronTask
   readonly asker: Asker
   readonly since: number
   readonly resolve: (answer: Answer) => void
@@ -31,8 +33,11 @@ export interface CronThreadDeps {
   readonly now?: () => number
 }
 
+/** A full cache takes about a third of this heap. With the default limits, garbage would take several times as much. */
+const resourceLimits = { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 80 }
+
 /** The file is beside this module, and beside the node's bundle. */
-const startWorker = (): Worker => new Worker(new URL('cron-worker.js', import.meta.url))
+const startWorker = (): Worker => new Worker(new URL('cron-worker.js', import.meta.url), { resourceLimits })
 
 export class CronThread implements CronEvaluator {
   readonly #deps: Required<CronThreadDeps>
@@ -50,7 +55,7 @@ export class CronThread implements CronEvaluator {
     return new Promise((resolve, reject) => {
       const key = JSON.stringify([asker.identity, question.cursor === undefined])
       const lane = this.#lanes.get(key) ?? new Fifo()
-      lane.push({ question, asker, since: this.#deps.now(), resolve, reject })
+      lane.push({ task: { question, lane: key }, asker, since: this.#deps.now(), resolve, reject })
       this.#lanes.set(key, lane)
       this.#send()
     })
@@ -86,7 +91,7 @@ export class CronThread implements CronEvaluator {
     this.#sent.push(ticket)
     try {
       this.#worker ??= this.#start()
-      this.#worker.postMessage(ticket.question)
+      this.#worker.postMessage(ticket.task)
     } catch (error) {
       this.#fail(error)
     }
@@ -95,10 +100,9 @@ export class CronThread implements CronEvaluator {
   #start(): Worker {
     const worker = this.#deps.start()
     let failure: unknown
-    worker.on('message', (answer: Answer | Error) => {
+    worker.on('message', (result: CronResult | Error) => {
       const ticket = this.#sent.shift()
-      if (answer instanceof Error) ticket?.reject(answer)
-      else ticket?.resolve(answer)
+      if (ticket !== undefined) this.#settle(ticket, result)
       this.#send()
     })
     worker.on('error', (error) => (failure = error))
@@ -108,6 +112,18 @@ export class CronThread implements CronEvaluator {
     })
     worker.unref()
     return worker
+  }
+
+  #settle(ticket: Ticket, result: CronResult | Error): void {
+    if (result instanceof Error) return ticket.reject(result)
+    if (result.wasInterrupted) {
+      const { job, cron, timeZone } = ticket.task.question
+      this.#deps.log.warn(
+        { job, cron, timeZone, identity: ticket.asker.identity },
+        'a cron expression took too long to evaluate, so its calls are rejected for a while; check the expression and the CPU load',
+      )
+    }
+    ticket.resolve(result.answer)
   }
 
   #fail(err: unknown): void {
