@@ -184,6 +184,8 @@ async function runTransaction<Client extends PostgresQueries, Result>(
  *
  * Rejects with `token_stale` if a higher token was seen for the resource, and with `invalid_option` if no transaction
  * is open. Unless `idleMs` is given, the server's own timeouts apply.
+ *
+ * The library ends the transaction, so the guard can neither reject later statements nor begin again after 40001.
  */
 export async function guardOpenTransaction(
   queries: PostgresDatabase | PostgresQueries['query'],

@@ -13,6 +13,7 @@ import {
   postgresTokens,
 } from '../../src/guard/index.ts'
 import type { Fence, PostgresDatabase } from '../../src/guard/index.ts'
+import { queriesOf } from '../../src/guard/postgres-libraries.ts'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { startPgBouncer, startPostgres } from './postgres-server.ts'
@@ -205,6 +206,22 @@ for (const [route, url] of Object.entries(urls)) {
         await t.rejects(write(fail), /the work failed/)
         t.same(await shipped(), [1])
         await write(() => {})
+        t.same(await shipped(), [2, 4])
+      })
+
+      await t.test('parallel branches stay inside the transaction if all settle before it ends', async (t) => {
+        const failing = clients[client][begin](async (transaction: PostgresDatabase) => {
+          await guardOpenTransaction(transaction, { resource, token: highest })
+          const queries = queriesOf('transaction', transaction)
+          const branches = [1, 2, 3].map(async (id) => {
+            await queries.query('SELECT 1')
+            if (id === 1) throw new Error('a branch failed')
+            await queries.query(`UPDATE orders SET state = 'shipped' WHERE id = ${id}`)
+          })
+          await Promise.allSettled(branches)
+          await Promise.all(branches)
+        })
+        await t.rejects(failing, /a branch failed/)
         t.same(await shipped(), [2, 4])
       })
 

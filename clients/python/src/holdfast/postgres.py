@@ -38,7 +38,8 @@ def guard_transaction(
     """Checks a fencing token in the open transaction. Call it first, and let its exception abort the transaction.
 
     Raises StaleToken if the resource has seen a higher token. Otherwise no other holder can pass the guard until the
-    transaction ends.
+    transaction ends. Statements after that end are not guarded, so wait for every thread or task that uses the
+    connection before you leave the transaction, also when one of them fails.
 
     Args:
         connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
