@@ -4,11 +4,14 @@ import { CronTimeLimit, computeWithin } from '../../src/service/workers/cron-tim
 import { answer } from '../../src/service/workers/next-run.ts'
 
 function createThread() {
-  const host = { now: 0, isSlow: true }
+  const host = { now: 0, cpuMs: 0, isSlow: true, stalls: 0 }
   const limit = new CronTimeLimit({
     now: () => host.now,
+    cpuMs: () => host.cpuMs,
     answerWithin: (question, limitMs) => {
-      if (!host.isSlow) return answer(question)
+      if (host.stalls > 0) host.stalls--
+      else if (host.isSlow) host.cpuMs += limitMs
+      else return answer(question)
       host.now += limitMs
       return null
     },
@@ -46,6 +49,16 @@ t.test('a slow schedule costs its own lane a second, and other lanes nothing', a
   t.same([ask('ann', '@hourly'), ask('bob')], ['overloaded', 'answered'])
   host.now += 1000
   t.same([ask('ann', '@hourly'), ask('ann')], ['answered', 'overloaded'])
+})
+
+t.test('a question gets one more attempt only if the process had no CPU time', async (t) => {
+  const { host, ask } = createThread()
+  t.same([ask('ann'), host.now], ['interrupted', 1000])
+  host.isSlow = false
+  host.stalls = 1
+  t.equal(ask('bob'), 'answered')
+  host.stalls = 2
+  t.equal(ask('bob'), 'interrupted')
 })
 
 t.test('an error of the computation is not mistaken for the time limit', async (t) => {

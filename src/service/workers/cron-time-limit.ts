@@ -2,7 +2,7 @@
 // for a time that never comes can take minutes, as when daylight saving time skips all times of an expression.
 //
 // Such a question is interrupted. Its scheduler will retry, so its schedule gets a cooldown that doubles each time. Its
-// lane gets a short one, so that other lanes keep half of the thread's time even if each question has a new expression.
+// lane gets a short one, so that other lanes keep a share of the thread even if each question has a new expression.
 // The rejection is never permanent, because a node that is starved of CPU time can interrupt a good expression.
 import { Script, createContext } from 'node:vm'
 import type { Answer, Question } from './next-run.ts'
@@ -29,6 +29,8 @@ export interface CronTimeLimitDeps {
   /** Returns null if the time has run out. */
   readonly answerWithin: (question: Question, limitMs: number) => Answer | null
   readonly now: () => number
+  /** The CPU time that the process has used. */
+  readonly cpuMs: () => number
 }
 
 interface Cooldown {
@@ -67,7 +69,7 @@ export class CronTimeLimit {
     if (this.#isActive(cooldown)) return { answer: slowSchedule, wasInterrupted: false }
     if (this.#isActive(this.#lanes.get(lane))) return { answer: slowLane, wasInterrupted: false }
 
-    const answer = this.#deps.answerWithin(question, questionMaxMs)
+    const answer = this.#answer(question)
     if (answer !== null) {
       this.#schedules.delete(key)
       return { answer, wasInterrupted: false }
@@ -77,6 +79,16 @@ export class CronTimeLimit {
     this.#schedules.set(key, { since, durationMs })
     this.#lanes.set(lane, { since, durationMs: questionMaxMs })
     return { answer: slowSchedule, wasInterrupted: true }
+  }
+
+  /** A question gets a second attempt if the process was paused or waited for a CPU during most of the first. */
+  #answer(question: Question): Answer | null {
+    const { answerWithin, cpuMs } = this.#deps
+    const cpuBeforeMs = cpuMs()
+    const answer = answerWithin(question, questionMaxMs)
+    if (answer !== null) return answer
+    const wasStarved = cpuMs() - cpuBeforeMs < questionMaxMs / 2
+    return wasStarved ? answerWithin(question, questionMaxMs) : null
   }
 
   #isActive(cooldown: Cooldown | undefined): boolean {

@@ -4,15 +4,15 @@ import { asError } from '../../base/assert.ts'
 import { CronTimeLimit, computeWithin } from './cron-time-limit.ts'
 import type { CronTask } from './cron-time-limit.ts'
 import { answer } from './next-run.ts'
-import { scheduleOf } from './schedule-cache.ts'
 
 const timeLimit = new CronTimeLimit({
   answerWithin: (question, limitMs) => computeWithin(() => answer(question), limitMs),
   now: () => performance.now(),
+  cpuMs: () => process.cpuUsage().user / 1000,
 })
 
-// This loads the time zone data, which must not count toward the time of the first question.
-scheduleOf({ cron: '@daily', timeZone: 'UTC' }).timetable(0)
+// This loads the time zone data and compiles the code, which must not count toward the time of the first question.
+answer({ job: 'warm-up', cron: '0 0 * * *', now: 0, history: { runs: [], isPartial: false } })
 
 parentPort?.on('message', (task: CronTask) => {
   try {
