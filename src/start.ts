@@ -329,6 +329,7 @@ function nodeSetup(config: Config, restored: Restorable | null): NodeOptions {
       redis: config.redis?.redis.advertised ?? null,
       sentinel: config.redis?.sentinel?.advertised ?? null,
     },
+    preferredLeaders: config.preferredLeaders,
     limits: defaultLimits,
     raft: { ...defaultRaftOptions, heartbeatMs, electionTimeoutMinMs, electionTimeoutMaxMs },
     compaction: config.compaction,

@@ -290,7 +290,15 @@ export const ReplaceBody = Type.Object(
   { additionalProperties: false },
 )
 export const ReplaceResponse = Type.Object({ member: MemberId, incarnation: Type.String() })
-export const TransferResponse = Type.Object({ leader: MemberId })
+export const TransferResponse = Type.Object({
+  leader: MemberId,
+  preferredLeader: Type.Optional(
+    Type.Object(
+      { member: MemberId, waitMs: Type.Integer({ description: 'how long it must be fit first' }) },
+      { title: 'PreferredLeader', description: 'The member of `--preferred-leaders` that will take leadership back.' },
+    ),
+  ),
+})
 
 const NewMemberId = Type.String({ pattern: '^[A-Za-z0-9._-]{1,32}$', description: 'member id' })
 const PeerAddress = Type.String({

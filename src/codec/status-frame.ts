@@ -32,6 +32,11 @@ export interface StatusDetails extends DetailedStatus {
 }
 
 export const missingSourcesSince = asClusterVersion(8)
+export const preferredLeadersSince = asClusterVersion(9)
+export const preferredLeadersMax = 32
+
+/** The statuses of a node and of the members that have responded to it. */
+export type Statuses = ReadonlyMap<NodeId, DetailedStatus>
 
 export interface DetailedStatus extends MemberStatus {
   /** Whether the sender is ready, as `/readyz` reports it. */
@@ -46,6 +51,14 @@ export interface DetailedStatus extends MemberStatus {
    * version `missingSourcesSince`.
    */
   readonly missingSources: readonly string[] | null
+  /** The sender's `--preferred-leaders`. Null unless both members support the cluster version `preferredLeadersSince`. */
+  readonly preferredLeaders: readonly PreferredLeader[] | null
+}
+
+export interface PreferredLeader {
+  readonly member: NodeId
+  /** How long the member must be fit before the sender transfers leadership to it. */
+  readonly waitMs: number
 }
 
 export interface MemberStatus {
@@ -90,6 +103,9 @@ const sharedSettings = rowsOf(layoutOf<SharedSetting>({ setting: text(100), valu
 
 const missingSources = addedLater(orNull(listOf(text(100))), null)
 
+const preferredLeader = layoutOf<PreferredLeader>({ member: node, waitMs: count })
+const preferredLeaders = addedLater(orNull(rowsOf(preferredLeader, preferredLeadersMax)), null)
+
 const reportFields = {
   id: count,
   certificates: rowsOf(layoutOf<CertificateExpiry>({ port: text(32), expiresAt: date }), 8),
@@ -108,6 +124,14 @@ export const statusFrames: Kinds<StatusFrame> = {
   statusReport: [35, reportFields],
   statusDetails: [
     36,
-    { ...reportFields, servesClients: flag, canVote: flag, isStopPending: flag, sharedSettings, missingSources },
+    {
+      ...reportFields,
+      servesClients: flag,
+      canVote: flag,
+      isStopPending: flag,
+      sharedSettings,
+      missingSources,
+      preferredLeaders,
+    },
   ],
 }

@@ -29,6 +29,7 @@ export type ServedReplica = Pick<
   | 'commandWaits'
   | 'events'
   | 'health'
+  | 'preference'
   | 'leaderDuties'
   | 'backups'
   | 'compaction'

@@ -8,6 +8,7 @@ import type { Address } from '../base/address.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
 import { pathMistake, pathWarning } from '../base/typed-path.ts'
+import { preferredLeadersMax } from '../codec/status-frame.ts'
 import type { RestorePolicy } from '../node/membership/restore.ts'
 import { readPortTls } from '../tls/flags.ts'
 import type { PortTls } from '../tls/flags.ts'
@@ -22,6 +23,8 @@ export interface Config {
   readonly members: ReadonlyMap<NodeId, Address>
   /** Peer addresses of the cluster to join. If empty, `members` bootstrap a new cluster. */
   readonly join: readonly Address[]
+  /** The members that should lead while they are fit, in the given order. */
+  readonly preferredLeaders: readonly NodeId[]
   /** Where this node listens for peers; by default its own address in `members`. */
   readonly peerListen: Address
   /** Where this node listens for clients. */
@@ -122,6 +125,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     id,
     members,
     join,
+    preferredLeaders: parsePreferredLeaders(given('preferred-leaders') ?? ''),
     httpTls,
     peerTls,
     peerListen,
@@ -267,6 +271,20 @@ function parseMembers(text: string): ReadonlyMap<NodeId, Address> {
   }
   if (members.size > 9) throw new ConfigError('--members: a cluster can have at most 9 members')
   return members
+}
+
+/** The IDs need not be in `--members`, which lists only the initial members. */
+function parsePreferredLeaders(text: string): readonly NodeId[] {
+  if (text.trim() === '') return []
+  const ids = text.split(',').map((part) => part.trim())
+  if (ids.length > preferredLeadersMax)
+    throw new ConfigError(`--preferred-leaders: the list can have at most ${preferredLeadersMax} IDs`)
+  for (const [position, id] of ids.entries()) {
+    if (!nodeIdPattern.test(id))
+      throw new ConfigError(`--preferred-leaders: ${quoted(id)} is not a member ID. Write a list such as n1,n2`)
+    if (ids.indexOf(id) < position) throw new ConfigError(`--preferred-leaders: ${id} is listed twice`)
+  }
+  return ids.map(asNodeId)
 }
 
 /** The HTTP address to advertise. Other machines cannot dial a wildcard address, so the peer host replaces it. */

@@ -47,6 +47,14 @@ const optionGroups: Readonly<Record<string, readonly Option[]>> = {
       byDefault: 'false',
     },
     {
+      flag: 'preferred-leaders',
+      variable: 'HOLDFAST_PREFERRED_LEADERS',
+      value: 'list',
+      meaning:
+        'comma-separated IDs of the members that should lead while they are fit; use the same list on every node',
+      byDefault: 'none',
+    },
+    {
       flag: 'disposable',
       variable: 'HOLDFAST_DISPOSABLE',
       value: null,

@@ -245,11 +245,12 @@ export const frames: Variants<LinkFrame> = {
     { echo: 5, delayMs: 6, cause: null, canLead: true, relievedMs: 0, delays: { disk: 1, cpu: 2, link: 6, local: 3 } },
   ].map((fields) => ({ sentAt: 1, lagMs: 2, localMs: 3, ...fields })),
   statusRequest: [{ id: 1 }],
-  statusDetails: [true, false, false].map((flag, place) => ({
+  statusDetails: [true, false, false, false].map((flag, place) => ({
     ...{ id: 1, certificates: [], configErrors: [], lags: [], isReady: false, linked: [member] },
     ...{ redisAddresses: { redis: null, sentinel: null }, servesClients: flag, canVote: !flag, isStopPending: flag },
     sharedSettings: flag ? [{ setting: 'access_mode', value: 'open' }] : [],
-    missingSources: place === 2 ? ['issuer_keys:k8s'] : null,
+    missingSources: place >= 2 ? ['issuer_keys:k8s'] : null,
+    preferredLeaders: place === 3 ? [{ member, waitMs: 10_000 }] : null,
   })),
   statusReport: [
     {

@@ -240,3 +240,24 @@ t.test('a path with an unexpanded variable or a comment is used as given, with a
 t.test('--members allows spaces around its commas', async (t) => {
   t.same([...readConfig(['--id', 'a', '--members', 'a=h:1, c=h:3 ,b=h:2'], {}).members.keys()], ['a', 'b', 'c'])
 })
+
+t.test(
+  'preferred leaders keep their order, need not be initial members, and can be turned off by a flag',
+  async (t) => {
+    const environment = { HOLDFAST_PREFERRED_LEADERS: 'n4, n1' }
+    t.same(readConfig(least, {}).preferredLeaders, [])
+    t.same(readConfig(least, environment).preferredLeaders, ['n4', 'n1'])
+    t.same(readConfig([...least, '--preferred-leaders', ''], environment).preferredLeaders, [])
+  },
+)
+
+t.test('a malformed list of preferred leaders is rejected', async (t) => {
+  for (const [list, expected] of [
+    ['n1 n2', /--preferred-leaders: "n1 n2" is not a member ID/],
+    ['n1,', /"" is not a member ID/],
+    ['n1=host:7201', /is not a member ID/],
+    ['n1,n2,n1', /n1 is listed twice/],
+    [Array.from({ length: 33 }, (_, n) => `n${n}`).join(), /at most 32 IDs/],
+  ] as const)
+    t.throws(() => readConfig([...least, '--preferred-leaders', list], {}), expected)
+})

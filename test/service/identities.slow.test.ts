@@ -2,7 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { createKey } from '../../src/access/access-keys.ts'
-import type { Statuses } from '../../src/node/operators/member-statuses.ts'
+import type { Statuses } from '../../src/codec/status-frame.ts'
 import { confirmedForMs } from '../../src/service/auth/identity-sync.ts'
 import { startIdentityCluster, withNewKey } from './identity-cluster.ts'
 

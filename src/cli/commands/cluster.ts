@@ -1,7 +1,15 @@
 // Cluster administration: `transfer-leader` moves leadership, `replace-disk` gives a member a new disk, and
 // `finalize-upgrade` upgrades the cluster version without waiting for the ten-minute rollback window.
 import type { Command } from 'commander'
-import { descriptionOf, isAnything, isHoldfastError, isRecord } from '../../client/internal.ts'
+import {
+  descriptionOf,
+  isAnything,
+  isCount,
+  isHoldfastError,
+  isRecord,
+  isString,
+  shapeOf,
+} from '../../client/internal.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -9,6 +17,8 @@ import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { endpointsWithLeader, requireLeader, requireOneCluster } from '../common/nodes.ts'
 import { printable } from '../output/table.ts'
+
+const isPreferredLeader = shapeOf({ member: isString, waitMs: isCount })
 
 export function addTransferLeader(program: Command): void {
   const command = withExamples(
@@ -26,6 +36,11 @@ export function addTransferLeader(program: Command): void {
     await requireSuccessor(cluster, to)
     const response = await sendAdminRequest(cluster, '/v1/cluster/transfer', { to }, isRecord)
     cluster.output.result(response, () => [`${printable(String(response['leader']))} is the leader`])
+    const preferred = response['preferredLeader']
+    if (isPreferredLeader(preferred))
+      cluster.output.remark(
+        `${printable(preferred.member)} is in --preferred-leaders, and will take leadership back once it has been fit for ${preferred.waitMs / 1000} s`,
+      )
   })
 }
 

@@ -1,6 +1,7 @@
 // Answers which node is fit, and for what: what this node may do, and which voter should lead after it.
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
+import type { Statuses } from '../../codec/status-frame.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import { windowFirst } from '../../raft/log.ts'
@@ -8,7 +9,7 @@ import { isVoter } from '../../raft/voter-disks.ts'
 import type { RaftDriver } from '../core/raft-driver.ts'
 import type { FreeSpace } from '../host/free-space.ts'
 import type { PeerVersions } from '../membership/peer-versions.ts'
-import { isClearlySlower } from './delays.ts'
+import { isClearlySlower, slowMinMs } from './delays.ts'
 import type { Excess, MemberHealth } from './delays.ts'
 import type { Health } from './health.ts'
 
@@ -31,7 +32,7 @@ export interface FitnessDeps {
   isStopping(): boolean
   /** The epoch of this process in the lock table, once it is known. */
   epoch(): ProcessEpoch | null
-  health(): Pick<Health, 'slowness' | 'of' | 'allowanceMs'>
+  health(): Pick<Health, 'slowness' | 'reported' | 'of' | 'allowanceMs'>
 }
 
 interface Candidate extends MemberHealth {
@@ -133,6 +134,44 @@ export class Fitness {
     const isFaster = ({ canLead, delays }: Candidate): boolean =>
       canLead && isClearlySlower(ms, { than: delays[cause] }) && delays.local + gainMinMs <= ms
     return candidates.find(isFaster)?.voter ?? null
+  }
+
+  // ---- a transfer that is only preferred. This leader could stay, so any doubt speaks against it.
+
+  /** Whether a voter reports that it can lead, and hears the reports of this node. */
+  isFitToLead(voter: NodeId): boolean {
+    const { canLead, roundTripMs } = this.#deps.health().of(voter)
+    return canLead && roundTripMs < Infinity && this.#deps.core.raft.voters.includes(voter)
+  }
+
+  /** Why a transfer to a fit voter could cost availability at this moment, or null. */
+  whyNoTransferTo(voter: NodeId, statuses: Statuses): string | null {
+    const status = statuses.get(voter)
+    if (status === undefined) return 'it does not respond'
+    if (status.isStopPending) return 'it is about to stop'
+    if (!status.isReady) return 'it is not ready'
+    const followers = statuses.get(this.#deps.self)?.linked.filter((member) => member !== voter) ?? []
+    const stranded = followers.filter(
+      (member) => !status.linked.includes(member) || statuses.get(member)?.linked.includes(voter) === false,
+    )
+    return stranded.length > 0 ? `it is not connected to ${stranded.join(', ')}` : this.#whyTooSlow(voter)
+  }
+
+  #whyTooSlow(voter: NodeId): string | null {
+    const candidates = this.#candidates()
+    const target = candidates.find((candidate) => candidate.voter === voter)
+    if (target?.keepsUp !== true) return 'it lags behind the log'
+    const { localMs, roundTripMs, delays } = target
+    if (Math.max(localMs, delays.local) >= slowMinMs) return 'its quorum has a slow disk or CPU'
+    // The voter needs two round trips to catch up and be elected, while the followers' election timers run.
+    if (2 * Math.max(roundTripMs, delays.link) > this.#deps.core.raft.options.electionTimeoutMinMs)
+      return 'its round trips exceed half of the minimum election timeout'
+    const voters = [this.#deps.health().reported, ...candidates]
+    // The links of a leader are judged more strictly than those of a follower (delays.ts).
+    if (voters.some(({ delayMs }) => isClearlySlower(delays.link, { than: delayMs })))
+      return 'its links would make it a slow leader'
+    // If the voter turned out to be slow, it would blame the load and stay (last-handover.ts).
+    return voters.some(({ relievedMs }) => relievedMs > 0) ? 'a slow leader has recently handed over' : null
   }
 
   /** The other voters, the fittest first. */

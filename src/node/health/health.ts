@@ -76,11 +76,15 @@ export interface HealthDeps {
   send(to: NodeId, report: HealthReport): void
   /** Called after every sample in which the node is stalled. */
   stalled(): void
+  /** Called after every sample. */
+  sampled(): void
 }
 
 export class Health {
   /** Null while the node is healthy. */
   slowness: Slowness | null = null
+  /** What this node last reported to the other members. */
+  reported: Pick<MemberHealth, 'delayMs' | 'relievedMs'> = unknownHealth
   readonly #deps: HealthDeps
   readonly #loop: LoopMeter
   readonly #window = new DelayWindow()
@@ -207,6 +211,7 @@ export class Health {
     if (this.slowness?.level === 'stalled') this.#deps.stalled()
     this.#chooseSuccessor(now)
     this.#sendReports(now, sample)
+    this.#deps.sampled()
   }
 
   /** A leader stays ready, because every call passes through it anyway. */
@@ -287,6 +292,7 @@ export class Health {
       canLead: fitness.canLead,
       relievedMs: this.slowness === null && delayMs !== null ? relievedMs : 0,
     }
+    this.reported = { delayMs: delayMs ?? Infinity, relievedMs: common.relievedMs }
     for (const member of members) {
       const { release = '', maxVersion = 1 } = peerVersions.releaseOf(member) ?? {}
       if (member === self || maxVersion < healthReportsSince) continue

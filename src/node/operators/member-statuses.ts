@@ -5,12 +5,14 @@ import { configErrorsOf, missingSourcesOf, sharedSettingsOf } from '../../base/c
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { SlownessCause } from '../../base/enums.ts'
 import type { ClusterVersion, NodeId } from '../../base/ids.ts'
-import { missingSourcesSince, statusDetailsSince } from '../../codec/status-frame.ts'
+import { missingSourcesSince, preferredLeadersSince, statusDetailsSince } from '../../codec/status-frame.ts'
 import type {
   CertificateExpiry,
   DetailedStatus,
+  PreferredLeader,
   RedisAddresses,
   ReplicationLag,
+  Statuses,
   StatusFrame,
 } from '../../codec/status-frame.ts'
 import { since } from '../../lockfsm/state/version.ts'
@@ -24,8 +26,6 @@ import type { Availability, StopCheck } from './stop-check.ts'
 /** A member that has not responded after this long, plus a round trip, is left out. */
 const timeoutMs = 500
 
-export type Statuses = ReadonlyMap<NodeId, DetailedStatus>
-
 export interface MemberStatusesDeps {
   readonly self: NodeId
   readonly host: Pick<Host, 'now'>
@@ -34,6 +34,7 @@ export interface MemberStatusesDeps {
   readonly redisAddresses: RedisAddresses
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
+  preferredLeaders(): readonly PreferredLeader[]
   allowanceMs(): number
   readonly causeOf: (member: NodeId) => SlownessCause | null
   readonly fitness: Pick<Fitness, 'canServeClients' | 'canVote'>
@@ -91,12 +92,13 @@ export class MemberStatuses {
       const kind = this.#supports(from, statusDetailsSince) ? 'statusDetails' : 'statusReport'
       const status = this.#ownStatus()
       const missingSources = this.#supports(from, missingSourcesSince) ? status.missingSources : null
-      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources })
+      const preferredLeaders = this.#supports(from, preferredLeadersSince) ? status.preferredLeaders : null
+      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources, preferredLeaders })
     }
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
     const assumed = { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, sharedSettings: [] }
-    round.statuses.set(from, { missingSources: null, ...assumed, ...frame })
+    round.statuses.set(from, { missingSources: null, preferredLeaders: null, ...assumed, ...frame })
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -133,6 +135,7 @@ export class MemberStatuses {
       configErrors: configErrorsOf(this.#deps.configSources()),
       sharedSettings: sharedSettingsOf(this.#deps.configSources()),
       missingSources: missingSourcesOf(this.#deps.configSources()),
+      preferredLeaders: this.#deps.preferredLeaders(),
       lags: lagsOf(raft),
       redisAddresses: this.#deps.redisAddresses,
       isReady: servesClients && canVote,

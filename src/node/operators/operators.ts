@@ -18,7 +18,9 @@ import type { TransferCall, TransfersDeps } from './transfers.ts'
 type RequestKind = 'transferRequest' | 'replaceRequest' | 'replaceRefused' | 'raiseRequest' | 'changeRefused'
 type OperatorFrame = Extract<Frame, { kind: RequestKind }> | StatusFrame
 
-type OperatorsDeps = MemberRequestsDeps & MemberStatusesDeps & TransfersDeps & { readonly isStopping: () => boolean }
+export type OperatorsDeps = MemberRequestsDeps &
+  MemberStatusesDeps &
+  TransfersDeps & { readonly isStopping: () => boolean }
 
 export class Operators {
   readonly transfers: Transfers

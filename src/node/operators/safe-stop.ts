@@ -7,8 +7,9 @@
 //
 // The wait also ends when it protects nothing: there is no quorum, or all running voters wait to stop.
 import type { NodeId } from '../../base/ids.ts'
+import type { Statuses } from '../../codec/status-frame.ts'
 import type { Host } from '../host/host.ts'
-import type { MemberStatuses, Statuses } from './member-statuses.ts'
+import type { MemberStatuses } from './member-statuses.ts'
 import type { StopCheck } from './stop-check.ts'
 
 const retryMs = 250

@@ -5,7 +5,7 @@
 import { meansNoKeys } from '../../access/issuer-keys.ts'
 import type { JwtVerifier } from '../../access/jwt.ts'
 import type { NodeId } from '../../base/ids.ts'
-import type { Statuses } from '../../node/operators/member-statuses.ts'
+import type { Statuses } from '../../codec/status-frame.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 
 export class IssuerOutages {

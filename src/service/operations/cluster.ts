@@ -34,7 +34,10 @@ export const transferLeadership = operation({
         to: to === undefined ? null : asNodeId(to),
         done: (result) => {
           const { leader } = replica
-          done(result === 'done' && leader !== null ? ok({ leader }) : { problem: transferProblem(result, node, to) })
+          if (result !== 'done' || leader === null) return done({ problem: transferProblem(result, node, to) })
+          replica.preference.findSuccessorOf(leader, (preferredLeader) =>
+            done(ok(preferredLeader === null ? { leader } : { leader, preferredLeader })),
+          )
         },
       }),
     ),

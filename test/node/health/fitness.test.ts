@@ -2,6 +2,7 @@
 import t from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { Shortage } from '../../../src/base/enums.ts'
+import type { DetailedStatus, Statuses } from '../../../src/codec/status-frame.ts'
 import type { MemberHealth } from '../../../src/node/health/delays.ts'
 import { Fitness } from '../../../src/node/health/fitness.ts'
 import type { FitnessDeps } from '../../../src/node/health/fitness.ts'
@@ -14,7 +15,7 @@ const healthy = { roundTripMs: 1, lagMs: 0, localMs: 1, delayMs: 1, delays, canL
 const paused = { cause: 'cpu', ms: 400, isCurrent: true, isDispensable: true } as const
 
 /** The fitness of the leader n1, whose followers are n2 and n3. It has committed an entry a second ago, and one just now. */
-function leaderOf(n2: Voter, n3: Voter, underWayMs = 0): Fitness {
+function leaderOf(n2: Voter, n3: Voter, underWayMs = 0, reported = healthy): Fitness {
   const core = startCore()
   becomeLeader(core)
   const raft = Object.assign(core.state, { commitIndex: 2, appliedIndex: 2 })
@@ -30,7 +31,7 @@ function leaderOf(n2: Voter, n3: Voter, underWayMs = 0): Fitness {
     ...{ self: raft.self, core: { raft, disk: { underWayMs } }, space: { shortage: null } },
     table: { epochs: new Map([...voters].map(([id, { shortage = null }]) => [id, { shortage }])) },
     ...{ configSources: () => [], leader: () => raft.self, isStopping: () => false, epoch: () => 1 },
-    health: () => ({ slowness: null, allowanceMs: 0, of: voters.get.bind(voters) }),
+    health: () => ({ slowness: null, reported, allowanceMs: 0, of: voters.get.bind(voters) }),
   } as unknown as FitnessDeps)
 }
 
@@ -86,4 +87,52 @@ t.test('H93 a leader stays unless it is clearly slower than its recovered predec
 
 t.test('other voters cannot count on a node whose write has taken a second', async (t) => {
   t.same([leaderOf({}, {}, 999).canVote, leaderOf({}, {}, 1000).canVote], [true, false])
+})
+
+const n1 = asNodeId('n1')
+const n2 = asNodeId('n2')
+const n3 = asNodeId('n3')
+
+/** The statuses of three ready and connected nodes, except for `changes`. Null stands for no response. */
+function statusesWith(changes: Readonly<Record<string, Partial<DetailedStatus> | null>> = {}): Statuses {
+  const ids = [n1, n2, n3]
+  const statusOf = (id: string) =>
+    ({ isReady: true, linked: ids.filter((other) => other !== id), ...changes[id] }) as DetailedStatus
+  return new Map(ids.filter((id) => changes[id] !== null).map((id) => [id, statusOf(id)]))
+}
+
+t.test('a voter is fit to lead if it says so, and hears the leader', async (t) => {
+  const isFit = (voter: Voter) => leaderOf(voter, {}).isFitToLead(n2)
+  t.same([{}, { canLead: false }, { roundTripMs: Infinity }].map(isFit), [true, false, false])
+})
+
+t.test('a preferred leader must be ready, and connected to every member that the leader reaches', async (t) => {
+  for (const [changes, expected] of [
+    [{}, null],
+    [{ n2: null }, 'it does not respond'],
+    [{ n2: { isStopPending: true } }, 'it is about to stop'],
+    [{ n2: { isReady: false } }, 'it is not ready'],
+    [{ n2: { linked: [n1] } }, 'it is not connected to n3'],
+    [{ n3: { linked: [n1] } }, 'it is not connected to n3'],
+    [{ n1: { linked: [n2] }, n2: { linked: [n1] }, n3: null }, null],
+  ] as const)
+    t.equal(leaderOf({}, {}).whyNoTransferTo(n2, statusesWith(changes)), expected)
+})
+
+t.test('a preferred leader must be able to take over quickly, and to stay', async (t) => {
+  for (const [voter, expected] of [
+    [{ lacks: 'latest', localMs: 99, roundTripMs: 250, delays: { ...delays, link: 99 } }, null],
+    [{ lacks: 'old' }, 'it lags behind the log'],
+    [{ localMs: 100 }, 'its quorum has a slow disk or CPU'],
+    [{ delays: { ...delays, local: 100 } }, 'its quorum has a slow disk or CPU'],
+    [{ roundTripMs: 251 }, 'its round trips exceed half of the minimum election timeout'],
+    [{ delayMs: 100, delays: { ...delays, link: 100 } }, 'its links would make it a slow leader'],
+  ] as const)
+    t.equal(leaderOf(voter, {}).whyNoTransferTo(n2, statusesWith()), expected)
+})
+
+t.test('H93 a preferred leader waits while any former leader would keep it from handing over', async (t) => {
+  const relieved = { ...healthy, relievedMs: 300 }
+  for (const fitness of [leaderOf(relieved, {}), leaderOf({}, relieved), leaderOf({}, {}, 0, relieved)])
+    t.equal(fitness.whyNoTransferTo(n2, statusesWith()), 'a slow leader has recently handed over')
 })

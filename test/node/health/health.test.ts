@@ -25,6 +25,7 @@ function quietFollower() {
     isConnected: () => true,
     send: (to, { localMs }) => void (to === 'n2' && reportedMs.push(localMs)),
     stalled: () => {},
+    sampled: () => {},
   })
   const heartbeats = (count: number): void => {
     for (let left = count; left > 0; left--) {

@@ -24,6 +24,7 @@ function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[] } = {}) {
       allowanceMs: () => 0,
       causeOf: () => null,
       configSources: () => sources,
+      preferredLeaders: () => [{ member: n2, waitMs: 10_000 }],
       fitness: { canVote: true, canServeClients: true },
       isConnected: () => true,
     },
@@ -93,6 +94,7 @@ t.test('a member reports its links, and is ready only if it can both vote and se
         allowanceMs: () => 0,
         causeOf: () => null,
         configSources: () => [],
+        preferredLeaders: () => [],
       },
       fitness: { canVote, canServeClients },
       isConnected: (member) => member === n2,
@@ -121,5 +123,16 @@ t.test('missing sources are reported only to a member that can decode them', asy
     const { statuses, frames } = setUp({ versionOfN3, sources })
     statuses.receive(n3, { kind: 'statusRequest', id: 1 })
     t.strictSame(Object(frames[0]).missingSources, expected)
+  }
+})
+
+t.test('preferred leaders are reported only to a member that can decode them', async (t) => {
+  for (const [versionOfN3, expected] of [
+    [8, null],
+    [9, [{ member: n2, waitMs: 10_000 }]],
+  ] as const) {
+    const { statuses, frames } = setUp({ versionOfN3 })
+    statuses.receive(n3, { kind: 'statusRequest', id: 1 })
+    t.strictSame(Object(frames[0]).preferredLeaders, expected)
   }
 })

@@ -44,6 +44,7 @@ function cluster(size: number, draws: readonly number[] = [0.1, 0.7, 0.4]) {
         allowanceMs: () => 0,
         causeOf: () => null,
         configSources: () => [],
+        preferredLeaders: () => [],
         fitness,
       },
       peerVersions: { releaseOf: () => ({ release: '', maxVersion: newestClusterVersion }) },

@@ -7,6 +7,7 @@ import type { ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import type { ExchangeRequest, ExchangeResponse } from '../../../src/client/calls/exchange.ts'
 import { LockClient } from '../../../src/client/index.ts'
 import type { ClientOptions } from '../../../src/client/index.ts'
+import type { Report } from '../../../src/node/host/host.ts'
 import type { Replica } from '../../../src/node/replica.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
 import { ClientMachine } from '../../../src/testing/client-machine.ts'
@@ -46,12 +47,21 @@ interface Machine {
   readonly disk: { writeMs: number }
 }
 
+export interface LogLine {
+  readonly node: NodeId
+  readonly at: number
+  /** The node's current term. */
+  readonly term: number
+  readonly message: string
+}
+
 export interface ClusterOptions {
   readonly nodes: number
   readonly seed: number
   /** Default: each node builds its own. */
   readonly servers?: HttpServers
   readonly maxVersion?: ClusterVersion
+  readonly preferredLeaders?: readonly NodeId[]
   /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */
   readonly backgroundShare?: number
   /** For each node, what differs from these options. `Member` may be that of another release. */
@@ -62,6 +72,8 @@ export interface ClusterOptions {
 export class SlowCluster {
   readonly time = new VirtualTime()
   readonly ids: readonly NodeId[]
+  /** What all nodes have logged. */
+  readonly log: LogLine[] = []
   readonly #network = new PeerNetwork(this.time)
   readonly #chance: RandomSource
   readonly #machines = new Map<NodeId, Machine>()
@@ -207,19 +219,23 @@ export class SlowCluster {
   }
 
   async #addMachine(id: NodeId, options: ClusterOptions): Promise<void> {
-    const { servers, maxVersion, backgroundShare = 0 } = options
+    const { servers, maxVersion, preferredLeaders, backgroundShare = 0 } = options
     const resumed = (): void => this.#clients.forEach((machine) => machine.flush())
     const processor = new Processor({ name: id, time: this.time, backgroundShare, resumed })
     const { process } = processor
     const disk = { writeMs: 0 }
+    const report = ({ message }: Report): void => {
+      const term = this.replicaOf(id)?.core.raft.currentTerm ?? 0
+      this.log.push({ node: id, at: this.time.now(), term, message })
+    }
     const member = await (options.Member ?? Member).create({
       // A shared server outlives the clock of its first cluster.
       ...(servers === undefined ? { loop: processor.loop } : { servers }),
-      ...{ id, maxVersion, members: this.ids, raft: defaultRaftOptions },
+      ...{ id, maxVersion, preferredLeaders, members: this.ids, raft: defaultRaftOptions },
       ...{ time: process, chance: this.#chance },
       network: {
-        // The testing kit's hosts have no meters, and a member shows each new host only to its network.
-        wireOf: (host) => this.#network.wireOf(Object.assign(host, processor.meters)),
+        // The testing kit's hosts have no meters or log, and a member shows each new host only to its network.
+        wireOf: (host) => this.#network.wireOf(Object.assign(host, processor.meters, { report })),
         processEnded: (host) => this.#network.processEnded(host),
       },
       delayWrite: (complete) => (disk.writeMs === 0 ? complete() : void this.time.setTimer(disk.writeMs, complete)),

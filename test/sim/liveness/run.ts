@@ -1,6 +1,7 @@
 // Runs one seed of the liveness simulation, in which faults stay. It checks L1 to L4: if a healthy majority exists,
 // clients get its speed within 15 s, and if the only majority is slow, the cluster is slow but works. A slow leader must
 // have handed over by then, and a healthy one must have stayed, also while an earlier fault came and went.
+// The only exception is a transfer to a preferred leader, during which the same bounds apply to the clients.
 import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
@@ -9,6 +10,7 @@ import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { SlowCluster } from './cluster.ts'
 import type { Fault } from './cluster.ts'
+import { awaitTransfer, checkTransfers, drawPreferences, isStableSince } from './preferences.ts'
 import { drawScenario } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { drawSetting, isRemote } from './setting.ts'
@@ -49,7 +51,9 @@ export async function runLivenessSeeds(
 export async function runLivenessSeed(seed: number, servers: SharedServers, log?: Log): Promise<Scenario> {
   const random = createRandom(`liveness ${seed}`)
   const [nodes, backgroundShare] = [random.pick([3, 3, 3, 5]), random.pick([0.01, 0.15])]
-  const cluster = await SlowCluster.start({ nodes, backgroundShare, seed, servers })
+  const preferences = drawPreferences(createRandom(`preferences ${seed}`), nodes)
+  const overrides = preferences.lists.map((preferredLeaders) => ({ preferredLeaders }))
+  const cluster = await SlowCluster.start({ nodes, backgroundShare, seed, servers, overrides })
   const description: string[] = []
   const describe = (what: object): void => {
     description.push(`${cluster.leader} leads, ${JSON.stringify(what)}`)
@@ -59,8 +63,8 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
   try {
     const first = leaderOf(cluster)
     const setting = drawSetting(random, [first, ...cluster.ids.filter((id) => id !== first)])
-    describe({ backgroundShare, ...setting })
-    await cluster.finish(prepare(cluster, setting))
+    describe({ backgroundShare, ...setting, ...preferences })
+    await cluster.finish(prepare(cluster, setting, preferences.calmMs))
     const scenario = drawScenario(random, {
       ids: cluster.ids,
       leader: cluster.leader,
@@ -68,6 +72,7 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
     })
     describe(scenario)
     await cluster.finish(play(cluster, setting, scenario, random))
+    checkTransfers(cluster, preferences)
     return scenario
   } catch (cause) {
     const failure = `seed ${seed} at ${cluster.time.now() / 1000} s: ${String(cause)}`
@@ -77,26 +82,35 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
   }
 }
 
-async function prepare(cluster: SlowCluster, { regions, roundTripsMs, load, earlier }: Setting): Promise<void> {
+async function prepare(cluster: SlowCluster, setting: Setting, calmMs: number): Promise<void> {
+  const { regions, roundTripsMs, load, earlier } = setting
   for (const [at, roundTripMs] of roundTripsMs.entries())
     cluster.separate(regions[at] ?? [], regions[(at + 1) % regions.length] ?? [], roundTripMs)
   if (load !== null) for (const id of cluster.ids) cluster.inject(id, load)
+  await cluster.sleep(calmMs)
   if (earlier === null) return
   // While a lock is held, the leader writes twice a second.
   const lock = await cluster.client().acquire('earlier')
-  const { term, leader } = cluster
+  await awaitTransfer(cluster)
+  const [term, leader] = [cluster.term, leaderOf(cluster)]
   const heal = cluster.inject(earlier.node, earlier.fault)
   await cluster.sleep(earlier.forMs)
   heal()
   await cluster.sleep(restMs)
-  const isHealthy = earlier.node !== leader || earlier.fault.kind === 'work'
-  assert(!isHealthy || cluster.term === term, 'L4: a healthy leader lost its leadership to the earlier fault')
+  await awaitTransfer(cluster)
+  const isHealthy = (node: NodeId): boolean => earlier.node !== node || earlier.fault.kind === 'work'
+  assert(
+    !isHealthy(leader) || isStableSince(cluster, term, isHealthy),
+    'L4: a healthy leader lost its leadership to the earlier fault',
+  )
+  assert(!lock.signal.aborted, 'a holder lost its lock')
   await lock.release()
 }
 
 async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, random: Random): Promise<void> {
   const { majority, core, passing, passingMs, lasting } = scenario
   const checks = await Promise.all(drawWorkloads(random).map((start) => start(cluster)))
+  await awaitTransfer(cluster)
   const [firstTerm, first] = [cluster.term, leaderOf(cluster)]
   const faultsOf = (node: NodeId) => lasting.flatMap(([id, fault]) => (id === node ? [fault] : []))
   const isRepeated = firstTerm > 1 && lasting.some(([, { kind }]) => kind === setting.earlier?.fault.kind)
@@ -109,18 +123,23 @@ async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, 
   const needsLoad = lasting.some(([, { kind }]) => kind === 'disk' || kind === 'bandwidth')
   if (majority === 'healthy' && needsLoad) void writeEntries(cluster, 600)
   await cluster.sleep(recoveryMs)
+  await awaitTransfer(cluster)
 
   const [term, leader] = [cluster.term, leaderOf(cluster)]
   const distanceMs = Math.max(0, ...setting.roundTripsMs)
-  const isSlow = majority === 'healthy' && faultsOf(leader).some((fault) => isClearlySlow(fault, distanceMs))
-  assert(!isSlow, () => `L4: ${leader} is slow, and still leads`)
+  const isSlow = (node: NodeId): boolean =>
+    majority === 'healthy' && faultsOf(node).some((fault) => isClearlySlow(fault, distanceMs))
+  assert(!isSlow(leader), () => `L4: ${leader} is slow, and still leads`)
   // A leader whose links are about four times as slow as the others' may stay, and a read can take two round trips.
   const healthyBounds = { callMs: 100 + 10 * distanceMs, noticeMs: 3000, ttlStretch: 1 }
   await Promise.all(checks.map((check) => check(majority === 'healthy' ? healthyBounds : slowBounds)))
-  assert(cluster.term === term, 'L3: the leader changed')
+  await awaitTransfer(cluster)
+  assert(isStableSince(cluster, term), 'L3: the leader changed')
+  assert(!isSlow(leaderOf(cluster)), 'L4: a slow preferred leader has taken over')
   // A passing fault may not have healed by the time that the lasting ones begin, which can cost any leader its quorum.
-  const isHealthy = faultsOf(first).length + passing.length === 0 && !isRemote(setting, first)
-  assert(!(isHealthy || majority === 'uniform') || term === firstTerm, () => `L4: ${first} lost its leadership`)
+  const isHealthy = (node: NodeId): boolean =>
+    majority === 'uniform' || (faultsOf(node).length + passing.length === 0 && !isRemote(setting, node))
+  assert(!isHealthy(first) || isStableSince(cluster, firstTerm, isHealthy), () => `L4: ${first} lost its leadership`)
   const unready = core.filter((id) => !cluster.ready.includes(id))
   assert(majority === 'healthy' || unready.length === 0, () => `the quorum needs ${unready.join()}, which is unready`)
 }

@@ -160,6 +160,7 @@ export async function serveReplica(
     commandWaits: replica.commandWaits,
     events: replica.events,
     health: replica.health,
+    preference: replica.preference,
     longReads: replica.longReads,
     reruns: replica.reruns,
     logBarrier: replica.logBarrier,
