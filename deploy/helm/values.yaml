@@ -16,6 +16,8 @@ image:
 members: 3
 # Set this once the cluster is running, so that empty volumes never bootstrap a second cluster.
 join: false
+# The pods that should lead while they are fit, such as [holdfast-0]. Choose those in the zone of your applications.
+preferredLeaders: []
 
 tls:
   # generated: Helm creates two CAs and their certificates at installation, valid for ten years.

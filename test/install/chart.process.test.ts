@@ -87,6 +87,11 @@ t.test("a variable in env can extend the chart's own value", async (t) => {
   t.same(valuesOf(pod, 'HOLDFAST_HTTP_URL'), ['https://$(HOLDFAST_ID).$(DOMAIN):7100/'])
 })
 
+t.test('the preferred leaders are passed to the nodes', async (t) => {
+  const pod = await podOf(`${existing} --set 'preferredLeaders={holdfast-2,holdfast-0}'`)
+  t.same(valuesOf(pod, 'HOLDFAST_PREFERRED_LEADERS'), ['holdfast-2,holdfast-0'])
+})
+
 t.test('identities are replicated by default, unless the values provide the access file', async (t) => {
   const cases = {
     'members=3': ['true'],
@@ -107,6 +112,7 @@ t.test('wrong values are rejected with their name', async (t) => {
     'image.repository=': /image.repository/,
     'image.repository=registry.example:5000/holdfast:1': /Set image.tag instead/,
     'members=4': /members.*3, 5/,
+    'preferredLeaders={n1}': /preferredLeaders names "n1".*holdfast-0, holdfast-1, holdfast-2/,
     'redis.enable=true': /redis.*enable/,
     'backup.enabled=true': /needs backup.claim/,
     'monitoring.podMonitor=true': /needs monitoring.keySecret/,

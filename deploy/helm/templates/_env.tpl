@@ -42,6 +42,9 @@ replaced variable itself stands for the chart's value.
 - name: HOLDFAST_JOIN
   value: {{ include "holdfast.eachMember" (list . "POD.$(DOMAIN):7200") }}
 {{- end }}
+{{- with .Values.preferredLeaders }}
+- { name: HOLDFAST_PREFERRED_LEADERS, value: {{ join "," . | quote }} }
+{{- end }}
 {{- if .Values.restore }}
 - { name: HOLDFAST_RESTORE, value: /var/lib/holdfast/restore.backup }
 - { name: HOLDFAST_RESTORE_QUARANTINE_MS, value: auto }

@@ -7,6 +7,12 @@
 {{- if and .restore .join }}
 {{- fail "restore bootstraps a new cluster, which join prevents. Set join=false until the restore is complete" }}
 {{- end }}
+{{- $pods := include "holdfast.eachMember" (list $ "POD") | splitList "," }}
+{{- range .preferredLeaders }}
+{{- if not (has . $pods) }}
+{{- fail (printf "preferredLeaders names %q, which is not one of the pods: %s" . (join ", " $pods)) }}
+{{- end }}
+{{- end }}
 {{- if and .tls.issuerRef (ne .tls.source "cert-manager") }}
 {{- fail "tls.issuerRef needs tls.source=cert-manager" }}
 {{- end }}
