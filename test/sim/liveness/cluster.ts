@@ -59,7 +59,7 @@ export interface ClusterOptions {
   readonly nodes: number
   readonly seed: number
   /** Default: each node builds its own. */
-  readonly servers?: HttpServers
+  readonly servers?: HttpServers | undefined
   readonly maxVersion?: ClusterVersion
   readonly preferredLeaders?: readonly NodeId[]
   /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */

@@ -59,7 +59,8 @@ async function injectWhileLeading(cluster: SlowCluster, fault: Fault): Promise<n
 }
 
 t.test('a preferred node in another region takes over under load, and no call or can-stop check fails', async (t) => {
-  const { cluster, time, term } = await start(t)
+  // The can-stop check sets a timer, and a shared server has the clock of its first cluster.
+  const { cluster, time, term } = await start(t, { servers: undefined })
   spreadOverRegions(cluster, 140)
   await time.advance(9000)
   t.equal(cluster.leader, n3)
@@ -79,12 +80,10 @@ t.test('a preferred node in another region takes over under load, and no call or
   )
   await time.advance(12_000)
   t.same([cluster.leader, cluster.term], [n1, term + 1])
-})
 
-t.test('can-stop still rejects a stop that would cost the quorum', async (t) => {
-  const { cluster } = await start(t)
-  cluster.inject(n1, { kind: 'crash' })
-  t.match(await cluster.finish(cluster.http(n3, '/v1/cluster/members/n2/can-stop')), { status: 409 })
+  cluster.inject(n3, { kind: 'crash' })
+  const check = await cluster.finish(cluster.http(n1, '/v1/cluster/members/n2/can-stop'))
+  t.match(check, { status: 409 }, 'a stop that would cost the quorum is still rejected')
 })
 
 t.test("the response to an operator's transfer says which node will take leadership back, and when", async (t) => {
