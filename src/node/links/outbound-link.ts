@@ -66,6 +66,7 @@ export class OutboundLink {
   #link: Link | null = null
   #monitor: LinkMonitor | null = null
   #dialedAt = 0
+  #dialedAddress = ''
   /** When the handshake completed, or null while the link is not established. */
   #establishedAt: number | null = null
   /** The process at the other end when the link was last established. */
@@ -103,12 +104,13 @@ export class OutboundLink {
     this.#monitor?.sent()
   }
 
-  dial(): void {
+  /** Dials the next address of the rotation, unless one is given. */
+  dial(chosenAddress?: string): void {
     if (this.#stopped) return
     const { peer, host, wire, monitors } = this.#deps
     this.#timer = null
     const addresses = this.#addresses()
-    const address = addresses[this.#dials++ % addresses.length]
+    const address = chosenAddress ?? addresses[this.#dials++ % addresses.length]
     if (address === undefined) {
       this.#timer = host.setTimer(redialMaxMs, () => {
         this.dial()
@@ -134,6 +136,7 @@ export class OutboundLink {
     )
     this.#link = link
     this.#dialedAt = host.now()
+    this.#dialedAddress = address
     this.#monitor = monitors.add(link)
   }
 
@@ -143,6 +146,20 @@ export class OutboundLink {
     if (this.#timer === null) return
     this.#timer.cancel()
     this.dial()
+  }
+
+  /**
+   * Like `redialNow`, but also replaces a current link or dial, without waiting for its other end. A pending dial is
+   * repeated at the same address, because the next one may be that of a copy of the peer (H94).
+   */
+  replace(): void {
+    const link = this.#link
+    if (link === null) return this.redialNow()
+    const pendingAddress = this.isEstablished ? undefined : this.#dialedAddress
+    this.#detach()
+    link.close()
+    this.#failures = 0
+    this.dial(pendingAddress)
   }
 
   /** Closes the link, which is then redialed. */
@@ -200,16 +217,21 @@ export class OutboundLink {
     this.#deps.established(handshake, restarted)
   }
 
+  /** Forgets the current link, whose further frames and whose close are then ignored. */
+  #detach(): void {
+    if (this.isEstablished) this.#lostAt = this.#deps.host.now()
+    this.#link = null
+    this.#establishedAt = null
+    this.#monitor?.stop()
+    this.#monitor = null
+  }
+
   /** `wasLastAddress` is true if the link went to the address of the peer's last known process. */
   #onClosed(closed: LinkClosed, wasLastAddress: boolean): void {
     const { peer, host } = this.#deps
     const establishedAt = this.#establishedAt
     if (establishedAt === null) this.#reportUnreachable(closed)
-    else this.#lostAt = host.now()
-    this.#link = null
-    this.#establishedAt = null
-    this.#monitor?.stop()
-    this.#monitor = null
+    this.#detach()
     if (this.#stopped) return
     if (closed.why === 'refused' && wasLastAddress) this.#deps.gone()
     if (closed.why === 'garbage') this.#deps.warn(`${peer} sent invalid data`, closed.detail)

@@ -247,6 +247,57 @@ t.test('H94 a response that the earlier process may have sent before it died doe
   t.same([later.kinds, harness.peers.isCalledBy(n2)], [['welcome'], true])
 })
 
+/** n2 was connected with epoch 1, and its address has been silent for `failedDials` dials and a pending one. */
+function withPendingDial(failedDials = 0): PeersHarness {
+  const harness = new PeersHarness()
+  harness.connect({ epoch: 1 }).closed('closed')
+  harness.host.pass(100)
+  for (let count = 0; count < failedDials; count++) {
+    harness.wire.newest(n2).closed('unreachable')
+    harness.host.pass(500)
+  }
+  return harness
+}
+
+t.test('a restarted peer is dialed at once although a dial is pending, also after a second restart', async (t) => {
+  const harness = withPendingDial()
+  for (const epoch of [2, 3]) {
+    const pending = harness.wire.newest(n2)
+    harness.acceptInbound({ epoch })
+    t.same([pending.isClosed, harness.wire.newest(n2).isClosed], [true, false])
+  }
+  harness.connect({ epoch: 3 })
+  t.same([harness.peers.isConnected(n2), harness.peers.isCalledBy(n2)], [true, true])
+})
+
+t.test('a restarted peer is dialed before the link to its earlier process has finished closing', async (t) => {
+  const harness = new PeersHarness()
+  const dead = harness.connect({ epoch: 1 })
+  harness.acceptInbound({ epoch: 2 })
+  harness.connect({ epoch: 2 })
+  dead.closed('local')
+  t.same([harness.peers.isConnected(n2), harness.peers.isCalledBy(n2)], [true, true])
+})
+
+t.test('a restarted peer that reconnects does not interrupt the dial that it has caused', async (t) => {
+  const harness = withPendingDial()
+  harness.acceptInbound({ epoch: 2 })
+  const slow = harness.wire.newest(n2)
+  harness.acceptInbound({ epoch: 2 })
+  t.equal(slow.isClosed, false)
+})
+
+t.test('H94 a copy that interrupts a dial to the original is not dialed in its place', async (t) => {
+  for (const failedDials of [0, 1]) {
+    const harness = withPendingDial(failedDials)
+    const copy = harness.wire.connectInbound()
+    copy.frame({ kind: 'hello', to: self, from: { ...handshakeFrom(n2, { epoch: 2 }), address: 'copy.test:7202' } })
+    t.equal(harness.wire.addresses.at(-1), harness.addresses.get(n2))
+    harness.connect({ epoch: 1 })
+    t.match(copy.sent, [{ kind: 'welcome' }, { kind: 'rejected', reason: 'old_run' }])
+  }
+})
+
 t.test('a peer with a new disk counts as restarted, even if its epoch is the same', async (t) => {
   const harness = new PeersHarness()
   harness.connect({ diskId: 'i' }).closed('closed')
