@@ -25,11 +25,16 @@ export class FormatVersionError extends Error {
   }
 }
 
+/** Once a node has run from a copy, the original is outdated, and copying it again would revert the node. */
+const adviceToCopyAgain =
+  'If the data directory is a new copy from which the node has never run, the copy may be incomplete: keep the ' +
+  'original, stop its node, and copy it again into an empty directory'
+
 export function damaged(where: string, found: string, cause?: unknown): DamagedError {
   const advice =
-    'This node must not rejoin the cluster with this disk. Do not repair the data directory: move it away and start ' +
-    'the node with an empty one. The node will then log how to replace the member. Without a quorum of other ' +
-    'members, recover from quorum loss instead: a new cluster would issue fencing token 1 again'
+    `${adviceToCopyAgain}. Otherwise, this node must not rejoin the cluster with this disk. Do not repair the data ` +
+    'directory: move it away and start the node with an empty one. The node will then log how to replace the member. ' +
+    'Without a quorum of other members, recover from quorum loss instead: a new cluster would issue fencing token 1 again'
   return new DamagedError({ finding: `${where} is damaged: ${found}`, advice }, cause === undefined ? {} : { cause })
 }
 

@@ -303,7 +303,11 @@ class LevelLogStore implements LogStore {
     try {
       // Update the write counter while we hold the lock, but not after a failed write, when the disk's content is
       // unknown.
-      if (this.#failure === null) await this.#files.storeCounter()
+      if (this.#failure === null) {
+        // The counter comes first, so that it reveals an outdated copy of the journal even if the disk then fills up.
+        await this.#files.storeCounter()
+        await this.#files.drainJournal(this.#tip.index)
+      }
     } finally {
       await this.#files.close()
       releaseDirectory(this.#directory)

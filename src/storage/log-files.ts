@@ -135,7 +135,18 @@ export class LogFiles {
     return found
   }
 
-  /** Waits for the transfer, and closes the files. Journaled batches stay in the journal until the next start. */
+  /**
+   * Gives LevelDB all journaled batches, so that a copy of a stopped node needs no current journal. That file never changes
+   * its size, so rsync skips it if its last copy is from the same second. No write may be in flight.
+   */
+  async drainJournal(lastIndex: Index): Promise<void> {
+    await this.#transfer
+    if (this.#transferFailure !== null) throw this.#transferFailure
+    if (this.#journaled.length === 0) return
+    await this.#writeToDatabase({ entries: [], records: this.#records, lastIndex, lastIndexBefore: lastIndex })
+  }
+
+  /** Waits for the transfer, and closes the files. */
   async close(): Promise<void> {
     await this.#transfer
     await this.#journal?.close()

@@ -8,6 +8,7 @@ import type { Test } from 'tap'
 import { asClusterVersion, asDiskId, asIndex } from '../../src/base/ids.ts'
 import { journalSince } from '../../src/storage/journal-format.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import { LogFiles } from '../../src/storage/log-files.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { createRandom, type Random } from '../support/random.ts'
@@ -59,6 +60,13 @@ async function interceptLevel(t: Test, around: (write: () => Promise<void>, isSy
   t.capture(prototype, 'write', function (this: object, options) {
     return around(() => original.call(this, options), options?.sync === true)
   })
+}
+
+/** Closes a store but leaves its batches in the journal, as releases before 0.8.0 do. */
+async function closeWithoutDraining(t: Test, store: LogStore): Promise<void> {
+  const { restore } = t.capture(LogFiles.prototype, 'drainJournal', async () => {})
+  await store.close()
+  restore()
 }
 
 async function fileHandles(): Promise<FileHandle> {
@@ -113,7 +121,7 @@ t.test('a crashed journal', async (t) => {
   await append(store, { from: 300, to: 300, bytes: 1300 })
   const after = readFileSync(journalIn(live))
   const witness = readFileSync(join(live, 'witness'))
-  await store.close()
+  await closeWithoutDraining(t, store)
   const directory = copyOf(live, 'open')
   writeFileSync(join(directory, 'witness'), witness)
   const sectors = changedSectors(before, after)
@@ -193,6 +201,38 @@ t.test('a crashed journal', async (t) => {
   })
 })
 
+t.test('a copy of a closed log has every entry, even if it kept the journal of an earlier pass', async (t) => {
+  // Entry 129 starts a transfer, which is still in flight when the store closes.
+  for (const last of [6, 129, 300]) {
+    const { directory, store } = await journaledLog(t, 3)
+    const firstPass = readFileSync(journalIn(directory))
+    await append(store, { from: 4, to: last })
+    await store.close()
+    t.equal(await lastIndexOf(crashedWith(directory, firstPass)), last)
+  }
+})
+
+t.test('a full disk while closing is reported and loses nothing, and an incomplete copy is noticed', async (t) => {
+  const { directory, store } = await journaledLog(t, 3)
+  const firstPass = readFileSync(journalIn(directory))
+  await append(store, { from: 4, to: 6 })
+  let writes = 0
+  await interceptLevel(t, (write) => (++writes === 1 ? Promise.reject(new Error('IO error: no space')) : write()))
+  await t.rejects(store.close(), /no space/)
+  await t.rejects(openLevelLogStore(crashedWith(directory, firstPass)), /copy it again.*Otherwise.*move it away/)
+  t.equal(await lastIndexOf(directory), 6)
+})
+
+t.test('B120 a transfer that fails while the store closes is reported, and is the last write', async (t) => {
+  const { directory, store } = await journaledLog(t, 128)
+  let writes = 0
+  await interceptLevel(t, (write) => (++writes === 1 ? Promise.reject(new Error('IO error: no space')) : write()))
+  await append(store, { from: 129, to: 129 })
+  await t.rejects(store.close(), /no space/)
+  t.equal(writes, 1)
+  t.equal(await lastIndexOf(directory), 129)
+})
+
 t.test('S3 two torn attempts at one batch do not combine', async (t) => {
   const { directory: live, store } = await journaledLog(t, 1)
   await store.close()
@@ -245,7 +285,7 @@ t.test('a counter file from before the journal does not hide its batches', async
   const witness = readFileSync(join(directory, 'witness'))
   await write(store, firstBatch())
   await append(store, { from: 2, to: 5 })
-  await store.close()
+  await closeWithoutDraining(t, store)
   writeFileSync(join(directory, 'witness'), witness)
   const damaged = copyOf(directory, 'damaged')
   flip(journalIn(damaged), 100, 1)
@@ -372,10 +412,11 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
       const range = { from, to: random.whole(from, lastIndex), bytesMax: random.pick([0, 5000, 40_000]) }
       if ((await answersOf(store, range)) !== (await answersOf(expected, range))) wrongReads++
     }
-    // Closing changes only the counter file, so its earlier content makes the stop a crash.
+    // Without draining, closing changes only the counter file, so its earlier content makes the stop a crash.
     const witness = readFileSync(join(directory, 'witness'))
-    await Promise.all([store.close(), expected.close()])
-    if (random.chance(0.7)) writeFileSync(join(directory, 'witness'), witness)
+    const isCrash = random.chance(0.7)
+    await Promise.all([isCrash ? closeWithoutDraining(t, store) : store.close(), expected.close()])
+    if (isCrash) writeFileSync(join(directory, 'witness'), witness)
     ;[store, expected] = [await openLevelLogStore(directory), model.openLog()]
     const [found, wanted] = [await readWhole(store), await readWhole(expected)]
     t.same([wrongReads, found.stored], [0, wanted.stored], `seed ${seed}, round ${round}`)
