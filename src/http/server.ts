@@ -5,7 +5,7 @@ import type { FastifyInstance } from 'fastify'
 import { limits } from '../api/limits.ts'
 import { Problem } from '../api/problem.ts'
 import { AuthContext } from '../service/auth/authorizer.ts'
-import { isRelease } from '../service/operations/operation.ts'
+import { isRelease, treatmentOf } from '../service/core/roles.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { HttpServer } from './connections/http-server.ts'
@@ -85,13 +85,14 @@ function addResponseConventions(app: App, service: Service): App {
 function addRoute(app: App, service: Service, connections: ConnectionLimit, route: Route): void {
   const { method, path, operation, tag, bodyBytesMax = limits.bodyBytesMax, noHead = false } = route
   const isLong = 'isLong' in operation
+  const { isUrgent, servesHolder } = treatmentOf(operation)
   // A connection beyond its identity's quota still serves one renewal, release or public operation.
-  const isAlwaysServed = operation.requires === null || operation.requires.only !== undefined
+  const isAlwaysServed = operation.requires === null || servesHolder
   app.route({
     method,
     url: path,
     schema: { response: responseSchemas(route) },
-    config: { isUrgent: operation.isUrgent === true, isRelease: isRelease(operation) },
+    config: { isUrgent, isRelease: isRelease(operation) },
     bodyLimit: bodyBytesMax,
     exposeHeadRoute: !noHead,
     // Fastify creates its compiler for the first route that brings none, which is the small one without a tag.

@@ -15,6 +15,7 @@ export type ServedReplica = Pick<
   | 'logBarrier'
   | 'longReads'
   | 'reruns'
+  | 'renewalReruns'
   | 'hasState'
   | 'leader'
   | 'leaderChanges'

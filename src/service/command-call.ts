@@ -3,12 +3,12 @@ import type { ProblemDetails } from '../api/problem.ts'
 import { since } from '../lockfsm/state/version.ts'
 import type { CallRequest } from '../node/calls/calls.ts'
 import { isStamped } from '../lockfsm/rules/commands.ts'
-import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
+import type { CommandResult, Priority, UnstampedCommand } from '../node/commands/submission.ts'
 import type { Meter } from '../telemetry/metrics.ts'
 import type { ResultCode } from '../telemetry/metrics.ts'
 import { Admission, mayWait, poolsOf } from './admission.ts'
 import type { Responder, Result } from './core/responder.ts'
-import { isRelease } from './operations/operation.ts'
+import { isRelease, treatmentOf } from './core/roles.ts'
 import type { Call, CommandOperation } from './operations/operation.ts'
 import { nothingDone, resultOf, unknownOutcome } from './operations/results.ts'
 
@@ -31,6 +31,10 @@ export class CommandCall implements CallRequest {
     this.#call = call
     this.#responder = responder
     this.#admission = new Admission(call.backend.quotas, call.auth)
+  }
+
+  get priority(): Priority {
+    return treatmentOf(this.#operation).priority
   }
 
   begin(): void {

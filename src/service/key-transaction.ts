@@ -11,17 +11,25 @@ import { limits } from '../api/limits.ts'
 import type { ProblemDetails } from '../api/problem.ts'
 import { assert } from '../base/assert.ts'
 import type { LockName } from '../base/ids.ts'
-import { consumesSpace, otherOwner } from '../lockfsm/rules/commands.ts'
+import { otherOwner } from '../lockfsm/rules/commands.ts'
 import type { KeyCondition, KeyStep } from '../lockfsm/state/command.ts'
 import type { LockState } from '../lockfsm/state/state.ts'
 import { isConditionMet } from '../lockfsm/views/keys.ts'
-import type { CommandResult, UnstampedCommand } from '../node/commands/submission.ts'
+import type { CommandResult, Priority, Submission, UnstampedCommand } from '../node/commands/submission.ts'
 import type { KeyWrite } from '../node/core/key-writes.ts'
 import type { ServedReplica } from '../node/node-interface.ts'
 import type { Meter, ResultCode } from '../telemetry/metrics.ts'
 import { Admission, poolsOf } from './admission.ts'
 import type { AuthContext, Caller } from './auth/authorizer.ts'
-import { keyAuth, keyDenial, keysInput, maySeeValue, mayTouch, readDenial } from './auth/key-permissions.ts'
+import {
+  keyAuth,
+  keyDenial,
+  keysInput,
+  maySeeValue,
+  mayTouch,
+  priorityOfSteps,
+  readDenial,
+} from './auth/key-permissions.ts'
 import type { KeyDenial } from './auth/key-permissions.ts'
 import type { CallPool } from './auth/quotas.ts'
 import { noLeader } from './core/node-status.ts'
@@ -89,7 +97,6 @@ export interface KeyContext {
   checkVersion(): void
 }
 
-type TimeLeft = CommandWindow['timeLeftMs'] | undefined
 type Queues = IdentityQueues<KeyTransaction<unknown>>
 
 interface Request<T> extends TransactionOptions {
@@ -126,8 +133,10 @@ export class KeyTransaction<T> implements Writer {
   readonly #since = performance.now()
   /** The table has everything that was committed before the call arrived. */
   #isFresh = false
-  /** The table has an entry that was stamped after the call arrived, which implies `#isFresh`. */
+  /** The table has an entry that was stamped after the call arrived. */
   #hasFreshTime = false
+  /** The priority of the latest run's changes. Every command and rerun of the call has it (L5). */
+  #priority: Priority = 'ordinary'
   #conflicts = 0
   /** The lock table has rejected the extension of a revoked key. */
   #hasMetRevocation = false
@@ -165,10 +174,11 @@ export class KeyTransaction<T> implements Writer {
     if (!this.#isFresh && backend.authorizer.mustConfirm(auth)) return this.#awaitReadRound(auth)
     const run = this.#isFresh ? backend.reads.pastBarrier(() => this.#run(replica, auth)) : this.#run(replica, auth)
     const { write } = run
+    this.#priority = write === null ? 'ordinary' : priorityOfSteps(write.keys)
     if (write === null) this.#leaveQueues()
     const needsEntry = run.hasReadTime && !this.#hasFreshTime
     if ((write !== null || needsEntry) && !this.#takeTurn(write)) return
-    if (needsEntry) this.#awaitEntry(replica)
+    if (needsEntry) this.#awaitEntry(replica, auth)
     else if (write === null && !this.#isFresh) this.#awaitReadRound(auth)
     else if (write === null) this.#finish(run.result, run.denial)
     else if (this.#checkWindow(replica, write)) this.#commit(replica, run, write)
@@ -176,10 +186,17 @@ export class KeyTransaction<T> implements Writer {
 
   /** Reruns come in bursts and a body may be a long script, so they are paced. */
   wake(): void {
-    this.#context.backend.node.replica?.reruns.add(() => {
+    const { replica } = this.#context.backend.node
+    const pacer = this.#priority === 'renewal' ? replica?.renewalReruns : replica?.reruns
+    pacer?.add(() => {
       this.#attempt()
       return false
     })
+  }
+
+  /** Whether the latest run only deletes keys or changes their TTLs. */
+  get #releasesOrExtends(): boolean {
+    return this.#priority !== 'ordinary'
   }
 
   #run({ table }: ServedReplica, auth: AuthContext): Run<T> {
@@ -240,20 +257,26 @@ export class KeyTransaction<T> implements Writer {
   }
 
   #awaitReadRound(auth: AuthContext): void {
-    const barrier = this.#request.window === undefined ? 'committed' : 'appended'
-    this.#context.backend.reads.awaitBarrier(auth, barrier, (problem) => {
+    const { reads } = this.#context.backend
+    const passed = (problem: ProblemDetails | null): void => {
       if (problem !== null) return this.#reject(problem)
       this.#isFresh = true
       this.wake()
-    })
+    }
+    if (this.#request.window === undefined) reads.awaitBarrier(auth, passed)
+    else reads.awaitLogBarrier(auth, passed)
   }
 
   /** The empty command has no effect, so every failure means that nothing was done. */
-  #awaitEntry(replica: ServedReplica): void {
+  #awaitEntry(replica: ServedReplica, auth: AuthContext): void {
     const { node } = this.#context.backend
-    this.#submit(replica, { kind: 'changeLocks', keys: [], owner: null }, undefined, (result) => {
-      if (result.kind === 'outcome') this.wake()
-      else this.#reject(nothingDone(node, result.kind === 'notDone' ? result.code : 'no_leader', null))
+    const command: UnstampedCommand = { kind: 'changeLocks', keys: [], owner: null }
+    this.#submit(replica, { command, onBehalfOf: auth.actorIdentity }, (result) => {
+      if (result.kind !== 'outcome')
+        return this.#reject(nothingDone(node, result.kind === 'notDone' ? result.code : 'no_leader', null))
+      // With priority, the entry may have overtaken an abandoned write, so a rerun that only reads still needs its barrier.
+      if (this.#priority === 'ordinary') this.#isFresh = true
+      this.wake()
     })
   }
 
@@ -276,7 +299,7 @@ export class KeyTransaction<T> implements Writer {
     const queues = this.#context.queues.of(auth.identity)
     this.#writer = { admission: new Admission(this.#context.backend.quotas, auth), queues }
     // The quota of calls spares one renewal or release of each key at a time, which is all that a holder needs.
-    const isExempt = write !== null && !consumesSpace(write.command) && !queues.isBusy(write.locks)
+    const isExempt = write !== null && this.#releasesOrExtends && !queues.isBusy(write.locks)
     return isExempt || this.#enter(['calls']) ? queues : null
   }
 
@@ -299,7 +322,7 @@ export class KeyTransaction<T> implements Writer {
   #checkWindow({ keyWrites }: ServedReplica, { keys }: Write): boolean {
     const { window } = this.#request
     if (window === undefined) return true
-    const isLate = !releasesOrExtends(keys) && window.timeLeftMs() <= 0
+    const isLate = !this.#releasesOrExtends && window.timeLeftMs() <= 0
     const isCovered = ({ lock }: KeyStep): boolean => {
       const latest = keyWrites.latest(lock)
       return latest === null || window.covers(latest)
@@ -317,12 +340,13 @@ export class KeyTransaction<T> implements Writer {
   #commit(replica: ServedReplica, run: Run<T>, { command, keys, locks, auth }: Write): void {
     const { backend } = this.#context
     // A release or an extension names the revision of its key, so no delay can make it affect a later one.
-    const timeLeftMs = releasesOrExtends(keys) ? undefined : this.#request.window?.timeLeftMs
+    const timeLeftMs = this.#releasesOrExtends ? undefined : this.#request.window?.timeLeftMs
     replica.logBarrier.invalidate()
-    this.#submit(replica, command, timeLeftMs, (result) => {
+    this.#submit(replica, { command, timeLeftMs }, (result) => {
       auth.recordResult(command, result)
       if (result.kind === 'unknown') return this.#finish(result, run.denial)
       if (result.kind === 'notDone') return this.#reject(nothingDone(backend.node, result.code, null))
+      this.#isFresh = true
       const outcome = result.result
       if (outcome.kind !== 'rejected') return this.#finishWrite(run, writesAt(replica, keys, result.index))
       if (outcome.code === 'conflict' && ++this.#conflicts < conflictsMax) return this.wake()
@@ -343,8 +367,7 @@ export class KeyTransaction<T> implements Writer {
 
   #submit(
     replica: ServedReplica,
-    command: UnstampedCommand,
-    timeLeftMs: TimeLeft,
+    { command, onBehalfOf, timeLeftMs }: Pick<Submission, 'command' | 'onBehalfOf' | 'timeLeftMs'>,
     settled: (result: CommandResult) => void,
   ): void {
     if (!this.#enter(poolsOf(command))) return
@@ -352,13 +375,13 @@ export class KeyTransaction<T> implements Writer {
     const isLate = (): boolean => replica.leader !== null && timeLeftMs !== undefined && timeLeftMs() <= 0
     const respond = (result: CommandResult): boolean => {
       this.#isSubmitted = false
-      if (result.kind === 'outcome') this.#isFresh = this.#hasFreshTime = true
+      if (result.kind === 'outcome') this.#hasFreshTime = true
       else if (result.kind === 'unknown' || (result.code === 'no_leader' && !isLate())) this.#rejectWaiters()
       if (this.#isOver) this.#leaveQueues()
       settled(result)
       return true
     }
-    replica.call({ command, waitMs: 0, timeLeftMs, respond })
+    replica.call({ command, priority: this.#priority, onBehalfOf, waitMs: 0, timeLeftMs, respond })
   }
 
   /** During an outage, each waiting call would otherwise begin its own timeout when the call before it has failed. */
@@ -386,11 +409,6 @@ export class KeyTransaction<T> implements Writer {
       backend.log.error({ err: error }, 'the result of a key transaction could not be delivered')
     }
   }
-}
-
-/** Whether the steps only delete keys or change their TTLs. */
-function releasesOrExtends(keys: readonly KeyStep[]): boolean {
-  return keys.every(({ change }) => change === null || change.kind === 'delete' || change.value === null)
 }
 
 /** The writes that these steps made in the entry at `index`, unless they have been overwritten. */

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
 import { routes } from '../../src/http/routes.ts'
+import { treatmentOf } from '../../src/service/core/roles.ts'
 import { processLoop } from '../../src/service/core/time-slice.ts'
 import { serve, startOneMember } from '../support/http/one-member.ts'
 import { connectTo, listen, open } from '../support/http/raw-connection.ts'
@@ -43,7 +44,7 @@ const post = (path: string, body = '{}'): string =>
 
 t.test('L5 renewals and probes are the urgent operations', async (t) => {
   t.same(
-    routes.filter(({ operation }) => operation.isUrgent).map(({ path }) => path),
+    routes.filter(({ operation }) => treatmentOf(operation).isUrgent).map(({ path }) => path),
     routes.map(({ path }) => path).filter((path) => /\/(?:renew|heartbeat|healthz|readyz)$/.test(path)),
   )
 })

@@ -2,6 +2,7 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { createKey } from '../../src/access/access-keys.ts'
+import { assert } from '../../src/base/assert.ts'
 import type { Statuses } from '../../src/codec/status-frame.ts'
 import { confirmedForMs } from '../../src/service/auth/identity-sync.ts'
 import { startIdentityCluster, withNewKey } from './identity-cluster.ts'
@@ -58,6 +59,16 @@ t.test('a new key and a new permission work at every node as soon as the call re
   t.has(await follower.acquire(key, 'c/1'), { code: 'ok' })
   t.has(await other.acquire(key, 'b/2'), { code: 'forbidden' })
   t.has(await other.acquire(createKey().key, 'b/2'), { code: 'unauthenticated' })
+})
+
+t.test("L5 a change to the identities uses its administrator's share of the work window", async (t) => {
+  const { administer, leader } = await startReplicated(t)
+  const replica = leader.member.node?.replica
+  assert(replica !== null && replica !== undefined, 'the leader runs')
+  const calls = t.capture(replica, 'call', replica.call)
+  await administer('addKey', { hold: ['b/'] }, 'bob')
+  const change = calls().find(({ args: [{ command }] }) => command.kind === 'setIdentities')
+  t.equal(change?.args[0].onBehalfOf, 'admin')
 })
 
 t.test('a node that may be behind never denies a new key or permission for good', async (t) => {

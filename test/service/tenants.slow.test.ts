@@ -302,6 +302,7 @@ t.test('audit lines', async (t) => {
 t.test('connections, with and without a key', async (t) => {
   const { service, port, http, audited } = await start(t)
   const { token } = (await http('hog', 'POST', lockPath('hog/x', 'acquire'), {})).body
+  const { session } = (await http('hog', 'POST', '/v1/sessions', { ttlMs: 600_000 })).body
   /** Sends a request on a new connection, which stays open. */
   const post = async (name: Name, path: string, body: object) => {
     const headers = { authorization: `Bearer ${keys[name].key}`, 'content-type': 'application/json' }
@@ -315,8 +316,9 @@ t.test('connections, with and without a key', async (t) => {
   for (let count = 0; count < 36; count++) t.equal(await renew(), '200 keep-alive')
   t.equal(await post('hog', lockPath('hog/y', 'acquire'), {}), '503 close')
   t.equal(await renew(), '200 close', 'a renewal is still served')
+  t.equal(await post('hog', '/v1/partitions/hog%2Fgroup/heartbeat', { session, count: 1 }), '200 close')
   t.match(audited, [{ identity: 'hog', act: 'acquireLock', outcome: 'overloaded' }])
-  t.equal(service.connections.rejected, 2)
+  t.equal(service.connections.rejected, 3)
   await eventually(() => service.connections.count === 36 || null)
 
   const silent = Array.from({ length: 30 }, () =>
@@ -364,4 +366,16 @@ t.test('H14 the waiter of an identity is withdrawn when its client disconnects',
   await run('hog', ...acquire('hog/y'))
   await run('hog', ...acquire('hog/z'))
   t.equal(waiter?.attempts.length, 0)
+})
+
+t.test("L5 an identity's withdrawal does not wait for the backlog of another", async (t) => {
+  const { node, run, disconnectAll } = await start(t)
+  await run('other', ...acquire('other/x'))
+  await run('other', ...acquire('other/x', { waitMs: 60_000 }))
+  const [waiter] = [...(node.replica?.table.sessionless.values() ?? [])].filter(({ token }) => token === null)
+  const backlog = Array.from({ length: 40 }, () => run('hog', operations.revokeLock, { params: { lock: 'hog/x' } }))
+  disconnectAll()
+  await backlog[10]
+  t.equal(waiter?.attempts.length, 0)
+  await Promise.all(backlog)
 })

@@ -19,7 +19,7 @@ import type { Caller } from '../../service/auth/authorizer.ts'
 import { appliedIndex, leaderUrl, memberUrls } from '../../service/core/node-status.ts'
 import { InvalidRequest, ProblemError } from '../../service/core/rejections.ts'
 import { waitedTooLong } from '../../service/core/time-slice.ts'
-import { isRelease } from '../../service/operations/operation.ts'
+import { isRelease, treatmentOf } from '../../service/core/roles.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
 import { inputOf } from '../request.ts'
@@ -246,7 +246,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     }
     const found = findRoute(line.method, line.path)
     if (!this.isOpen && (found === null || !isRelease(found.route.operation))) return true
-    const isUrgent = found?.route.operation.isUrgent === true
+    const isUrgent = found !== null && treatmentOf(found.route.operation).isUrgent
     if (this.#service.slice.mayStart(isUrgent)) {
       this.#start(text, line, found)
       return true
@@ -280,7 +280,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     try {
       if (found === null) throw new ProblemError(notMultiplexed)
       const { route, params, query } = found
-      if (this.#turn === 'overdue' && route.operation.isUrgent !== true) throw new ProblemError(waitedTooLong)
+      if (this.#turn === 'overdue' && !treatmentOf(route.operation).isUrgent) throw new ProblemError(waitedTooLong)
       if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
       const { body = {}, path } = line
       if (!isObject(body)) throw new InvalidRequest('body', 'is not a JSON object')

@@ -49,8 +49,8 @@ interface Declaration<C> {
   readonly cost: number | ((command: Unstamped<C>) => number)
   /** Returns the identity that owns the target. Of several targets, it picks one that the actor does not own. */
   readonly owner: ((state: LockState, command: C, actor: string | null) => string | null) | null
-  /** Decides when the node sends the command: see `isStamped` and `priorityOf`. */
-  readonly role: C extends Stamped ? 'stamped' : 'renewal' | 'release' | 'other'
+  /** Decides when the node sends the command: see `isStamped`. */
+  readonly isStamped: C extends Stamped ? true : false
   /** Whether the command adds data to the lock table. All other commands may use the reserves (DESIGN 3). */
   readonly consumesSpace: boolean | ((command: Unstamped<C>) => boolean)
   /** The leases that the command may start or extend. The quarantine of a restored cluster waits them out. */
@@ -85,7 +85,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command, id) => openSession(state, id, command),
     cost: 1,
     owner: ownerOfOpening,
-    role: 'stamped',
+    isStamped: true,
     consumesSpace: true,
     leases: ({ ttlMs }) => [{ of: 'a session', ttlMs }],
   },
@@ -94,7 +94,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: renewSessions,
     cost: ({ renewals }) => renewals.length,
     owner: null,
-    role: 'renewal',
+    isStamped: false,
     consumesSpace: false,
     leases: ({ renewals }) => renewals.map(({ session, ttlMs }) => ({ of: `session ${session}`, ttlMs, session })),
   },
@@ -102,7 +102,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: alwaysDone(closeSession),
     cost: 1,
     owner: ownerOfSessionToClose,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -110,7 +110,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: alwaysDone(closeSession),
     cost: 1,
     owner: ownerOfSessionToClose,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -118,7 +118,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: revokeRenewals,
     cost: 1,
     owner: ownerOfSessionToClose,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -127,7 +127,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: (step, command, id) => acquire(step, id, command),
     cost: ({ others }) => 1 + (others?.length ?? 0),
     owner: ownerOfNamedRequest,
-    role: 'stamped',
+    isStamped: true,
     consumesSpace: true,
     leases: (command) => [leaseOfRequest(command)],
   },
@@ -135,7 +135,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: cancelRequest,
     cost: partsCost,
     owner: ownerOfNamedRequest,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -143,7 +143,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: release,
     cost: 1,
     owner: (state, command) => ownerOfGrant(state, command) ?? ownerOfRunAttempt(state, command),
-    role: 'release',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -151,7 +151,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: release,
     cost: 1,
     owner: ownerOfGrant,
-    role: 'release',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -159,7 +159,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: releaseAll,
     cost: ({ grants }) => 1 + grants.length,
     owner: ownerOfGrants,
-    role: 'release',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -167,17 +167,17 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: renewGrant,
     cost: 1,
     owner: ownerOfGrant,
-    role: 'renewal',
+    isStamped: false,
     consumesSpace: false,
     leases: ({ lock, ttlMs }) => [{ of: `lock ${lock}`, ttlMs, locks: [lock] }],
   },
-  confirmRun: { apply: confirmRun, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: false, leases: null },
+  confirmRun: { apply: confirmRun, cost: 1, owner: ownerOfGrant, isStamped: false, consumesSpace: false, leases: null },
   // A schedule has no owner, like the runs of its job: any caller that may hold the lock may be its scheduler.
   announceSchedule: {
     apply: ({ state }, command) => announceSchedule(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: true,
     leases: null,
   },
@@ -185,17 +185,17 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => retireGroup(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
-  downgrade: { apply: downgrade, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: false, leases: null },
-  proclaim: { apply: proclaim, cost: 1, owner: ownerOfGrant, role: 'other', consumesSpace: true, leases: null },
+  downgrade: { apply: downgrade, cost: 1, owner: ownerOfGrant, isStamped: false, consumesSpace: false, leases: null },
+  proclaim: { apply: proclaim, cost: 1, owner: ownerOfGrant, isStamped: false, consumesSpace: true, leases: null },
   changeLocks: {
     apply: changeLocks,
     cost: ({ keys }) => Math.max(1, keys.length),
     owner: ownerOfChangedKeys,
-    role: 'stamped',
+    isStamped: true,
     consumesSpace: ({ keys }) =>
       keys.some(({ change }) => change !== null && change.kind !== 'delete' && change.value !== null),
     leases: ({ keys }) => keys.flatMap(leaseOfKey),
@@ -206,7 +206,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: revokeLock,
     cost: ({ token }) => (token === null ? entryCostMax : 1),
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -214,7 +214,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: breakLock,
     cost: ({ token }) => (token === null ? entryCostMax / 4 : 1),
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -222,7 +222,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: forgetRunsOf,
     cost: ({ run }) => (run === null ? entryCostMax / 2 : 1),
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -230,7 +230,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => retryRun(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: true,
     leases: null,
   },
@@ -238,7 +238,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => runNow(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: true,
     leases: null,
   },
@@ -247,7 +247,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => pauseScope(state, command),
     cost: entryCostMax / 4,
     owner: null,
-    role: 'stamped',
+    isStamped: true,
     consumesSpace: false,
     leases: null,
   },
@@ -255,7 +255,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: resumeScope,
     cost: entryCostMax / 4,
     owner: null,
-    role: 'stamped',
+    isStamped: true,
     consumesSpace: false,
     leases: null,
   },
@@ -263,7 +263,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => shortenQuarantine(state, command),
     cost: entryCostMax / 4,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -272,18 +272,18 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => setIdentities(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
 
   // Only nodes send these commands. `admit` handles a restart, as it does for the first command of any epoch.
-  nodeStarted: { apply: () => done, cost: 1, owner: null, role: 'other', consumesSpace: false, leases: null },
+  nodeStarted: { apply: () => done, cost: 1, owner: null, isStamped: false, consumesSpace: false, leases: null },
   nodeLost: {
     apply: alwaysDone((step, { node, epoch, number }) => removeNodeAttempts(step, node, { epoch, number })),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -291,7 +291,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: alwaysDone(({ state }, command, { node }) => setCapacity(state, node, command)),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -301,7 +301,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     }),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -309,7 +309,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => recordKeyUses(state, command),
     cost: listCost,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -317,7 +317,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: withdrawAll,
     cost: ({ attempts }) => attempts.length * partsCost,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -325,7 +325,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: alwaysDone(endWaits),
     cost: listCost,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -333,7 +333,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => startQuarantine(state, command),
     cost: 1,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -341,7 +341,7 @@ const declarations: { readonly [C in Command as C['kind']]: Declaration<C> } = {
     apply: ({ state }, command) => restoreRuns(state, command),
     cost: ({ runs }) => runs.length,
     owner: null,
-    role: 'other',
+    isStamped: false,
     consumesSpace: false,
     leases: null,
   },
@@ -373,19 +373,7 @@ export function otherOwner(state: LockState, command: Command, { identity }: Act
  * is ready (DESIGN 5, "no late copies").
  */
 export function isStamped(command: Unstamped<Command>): command is Unstamped<Extract<Command, Stamped>> {
-  return declarationOf(command).role === 'stamped'
-}
-
-export type Priority = 'renewal' | 'release' | 'ordinary'
-
-/** Renewals and releases name existing grants or sessions, so they may overtake the commands that are still unsent. */
-export function priorityOf(command: Unstamped<Command>): Priority {
-  if (command.kind === 'changeLocks' && !consumesSpace(command)) {
-    if (command.keys.some(({ change }) => change?.kind === 'delete')) return 'release'
-    if (command.keys.some(({ change }) => change !== null)) return 'renewal'
-  }
-  const { role } = declarationOf(command)
-  return role === 'renewal' || role === 'release' ? role : 'ordinary'
+  return declarationOf(command).isStamped
 }
 
 export function consumesSpace(command: Unstamped<Command>): boolean {

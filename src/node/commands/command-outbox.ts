@@ -3,18 +3,17 @@
 // it) changes, pending commands are resent unchanged and in order, before any new ones. Results come from the entries
 // that this node applies. A command has definitely failed if a later number was applied, or if every copy was rejected
 // by the leader that received it (H18).
-import type { CommandHandle, Submission, Submitter, UnstampedCommand } from './submission.ts'
+import type { CommandHandle, Priority, Submission, Submitter, UnstampedCommand } from './submission.ts'
 import { assert } from '../../base/assert.ts'
 import { encodeCommand } from '../../codec/command.ts'
 import type { NotExecutedCode } from '../../codec/frame.ts'
 import type { ClusterTime, Index, NodeId, ProcessEpoch } from '../../base/ids.ts'
-import { consumesSpace, costOf, isStamped, priorityOf } from '../../lockfsm/rules/commands.ts'
-import type { Priority } from '../../lockfsm/rules/commands.ts'
+import { consumesSpace, costOf, isStamped } from '../../lockfsm/rules/commands.ts'
 import { entryCostMax } from '../../lockfsm/rules/work-budget.ts'
 import { LatencyBuckets } from '../host/latency.ts'
 import type { Command } from '../../lockfsm/state/command.ts'
 import type { Outcome, Result } from '../../lockfsm/state/outcome.ts'
-import { isOutOfTime } from './submission.ts'
+import { identityOf, isOutOfTime } from './submission.ts'
 import type { CommandBatch, CommandInfo } from './intake.ts'
 import type { ValidityStamp } from './validity.ts'
 import { WorkWindow } from './work-window.ts'
@@ -36,6 +35,8 @@ const identityShare = { renewalsAndReleases: 1 / 3, others: 1 / 4 }
  * reserve is for an identity that has no work in flight, and a second reserve is for releases. Renewals never wait.
  */
 const workReserve = entryCostMax / 2
+/** An identity with less work in flight may use both reserves, or another's burst of releases would leave it none. */
+const lightWorkMax = workReserve / 10
 
 interface OpenBatch extends CommandBatch {
   readonly commands: Uint8Array[]
@@ -89,7 +90,7 @@ export class CommandOutbox implements Submitter {
   /** Index into `#sent`. Commands before it do not need to be sent over the current route. */
   #position = 0
   readonly #inFlight: InFlight = { bytes: 0, work: 0 }
-  /** The same for each actor's identity. Anonymous callers have one share, and commands without an actor have none. */
+  /** The same for each identity. Anonymous callers have one share, and the node's own commands have none. */
   readonly #inFlightByIdentity = new Map<string | null, InFlight>()
   #now = 0
 
@@ -312,25 +313,26 @@ export class CommandOutbox implements Submitter {
   }
 
   #countOnRoute({ bytes, cost, priority, submission }: OutboxCommand, sign: 1 | -1): void {
-    const { by } = submission.command
+    const identity = identityOf(submission)
     const work = priority === 'renewal' ? 0 : cost
     this.#inFlight.bytes += sign * bytes.length
     this.#inFlight.work += sign * work
-    if (by === undefined) return
-    const own = this.#inFlightByIdentity.get(by.identity) ?? { bytes: 0, work: 0 }
+    if (identity === undefined) return
+    const own = this.#inFlightByIdentity.get(identity) ?? { bytes: 0, work: 0 }
     own.bytes += sign * bytes.length
     own.work += sign * work
-    if (own.bytes === 0) this.#inFlightByIdentity.delete(by.identity)
-    else this.#inFlightByIdentity.set(by.identity, own)
+    if (own.bytes === 0) this.#inFlightByIdentity.delete(identity)
+    else this.#inFlightByIdentity.set(identity, own)
   }
 
   #hasRoomFor({ priority, submission }: OutboxCommand): boolean {
-    const { by } = submission.command
+    const identity = identityOf(submission)
     const all = this.#inFlight
-    const own = by === undefined ? withoutActor : (this.#inFlightByIdentity.get(by.identity) ?? nothingInFlight)
+    const own = identity === undefined ? withoutIdentity : (this.#inFlightByIdentity.get(identity) ?? nothingInFlight)
     const share = priority === 'ordinary' ? identityShare.others : identityShare.renewalsAndReleases
     if (own.bytes >= (windowBytes - (all.bytes - own.bytes)) * share) return false
-    const reserve = Math.max(0, workReserve - own.work) + (priority === 'release' ? workReserve : 0)
+    const hasSecondReserve = priority === 'release' || own.work < lightWorkMax
+    const reserve = Math.max(0, workReserve - own.work) + (hasSecondReserve ? workReserve : 0)
     return priority === 'renewal' || all.work < this.workWindow.size + reserve
   }
 
@@ -387,8 +389,8 @@ function stamped(command: UnstampedCommand, stamp: ValidityStamp): Command {
 }
 
 const nothingInFlight: Readonly<InFlight> = { bytes: 0, work: 0 }
-/** A command without an actor gets no identity's reserve, so a log barrier never overtakes a write that waits for room. */
-const withoutActor: Readonly<InFlight> = { bytes: 0, work: workReserve }
+/** A command that belongs to no identity gets no identity's reserve, so it never overtakes a write that waits for room. */
+const withoutIdentity: Readonly<InFlight> = { bytes: 0, work: workReserve }
 const noBytes = new Uint8Array(0)
 const noBatches: readonly number[] = []
 
@@ -417,7 +419,7 @@ export class OutboxCommand implements CommandHandle, Flight {
   constructor(submission: Submission, onCancel: (command: OutboxCommand) => void) {
     this.submission = submission
     this.cost = costOf(submission.command)
-    this.priority = priorityOf(submission.command)
+    this.priority = submission.priority ?? 'ordinary'
     this.#onCancel = onCancel
   }
 

@@ -78,6 +78,7 @@ export class RenewalBatcher implements Submitter {
     const renewals = group.flatMap((pending) => pending.renewals)
     this.#commands.submit({
       command: { kind: 'renewSessions', renewals, ...(by === undefined ? {} : { by }) },
+      priority: 'renewal',
       settled: (result) => distribute(group, result),
     })
   }

@@ -2,7 +2,7 @@
 // failed withdrawal is retried as a new command until it succeeds. Otherwise a lock could stay granted to a client that
 // does not know it holds it.
 import type { WithdrawnAttempt } from '../../lockfsm/state/command.ts'
-import type { Submitter } from './submission.ts'
+import type { ActorIdentity, Submitter } from './submission.ts'
 
 /** The most attempts per command, which keeps it within the cost limit of an entry (lockfsm/rules/work-budget.ts). */
 const attemptsMax = 250
@@ -10,7 +10,8 @@ const attemptsMax = 250
 export class WithdrawalBatcher {
   readonly #commands: Submitter
   readonly #withdrawn: (attempt: WithdrawnAttempt) => void
-  #pending: WithdrawnAttempt[] = []
+  /** Each identity has its own batches, so that its locks are not held up by another's burst. */
+  #pending = new Map<ActorIdentity, WithdrawnAttempt[]>()
 
   /** `withdrawn` is called when an attempt was removed from its request and will get no outcome. */
   constructor(commands: Submitter, withdrawn: (attempt: WithdrawnAttempt) => void) {
@@ -20,24 +21,33 @@ export class WithdrawalBatcher {
 
   /** Whether all added attempts have been submitted. */
   get isEmpty(): boolean {
-    return this.#pending.length === 0
+    return this.#pending.size === 0
   }
 
-  add(attempt: WithdrawnAttempt): void {
-    this.#pending.push(attempt)
+  add(attempt: WithdrawnAttempt, identity?: ActorIdentity): void {
+    const attempts = this.#pending.get(identity) ?? []
+    attempts.push(attempt)
+    this.#pending.set(identity, attempts)
   }
 
   /** Submits the pending attempts. Call only while commands can be sent. */
   flush(): void {
-    while (this.#pending.length > 0) {
-      const attempts = this.#pending.splice(0, attemptsMax)
-      this.#commands.submit({
-        command: { kind: 'withdraw', attempts },
-        settled: ({ kind }) => {
-          if (kind === 'outcome') attempts.forEach(this.#withdrawn)
-          else this.#pending.push(...attempts)
-        },
-      })
+    if (this.isEmpty) return
+    const pending = this.#pending
+    this.#pending = new Map()
+    for (const [identity, attempts] of pending) {
+      while (attempts.length > 0) this.#submit(attempts.splice(0, attemptsMax), identity)
     }
+  }
+
+  #submit(attempts: readonly WithdrawnAttempt[], identity: ActorIdentity): void {
+    this.#commands.submit({
+      command: { kind: 'withdraw', attempts },
+      onBehalfOf: identity,
+      settled: ({ kind }) => {
+        if (kind === 'outcome') attempts.forEach(this.#withdrawn)
+        else for (const attempt of attempts) this.add(attempt, identity)
+      },
+    })
   }
 }

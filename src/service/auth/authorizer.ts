@@ -13,13 +13,15 @@ import { countOwnerless, usedBy } from '../../lockfsm/state/usage.ts'
 import type { Actor } from '../../lockfsm/state/command.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import { withStoredRequestId } from '../../lockfsm/views/queries.ts'
-import type { CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
+import type { ActorIdentity, CommandResult, FinalResult, UnstampedCommand } from '../../node/commands/submission.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import { clusterVersion, justBootstrapped, whyNotReady } from '../core/node-status.ts'
 import type { Reads } from '../core/reads.ts'
 import { unidentified } from '../core/pool.ts'
 import { NotReady, ProblemError } from '../core/rejections.ts'
 import type { Input } from '../core/responder.ts'
+import { isRelease, treatmentOf } from '../core/roles.ts'
+import type { WithRole } from '../core/roles.ts'
 import { auditedFields, AuditLog } from './audit.ts'
 import type { AuditEvent, AuditSink } from './audit.ts'
 import type { Enforcement } from './enforcement.ts'
@@ -35,7 +37,7 @@ export interface Caller {
 }
 
 /** The part of an operation that authorization needs. A null requirement means that the operation is public. */
-export interface Protected {
+export interface Protected extends WithRole {
   readonly name: string
   readonly requires: Requirement | null
 }
@@ -85,7 +87,7 @@ export class Authorizer {
   /** All unknown callers have one share of the node's reads, and share their read rounds, so a flood of them is bounded. */
   #catchUp(done: (obstacle: string | null) => void): void {
     if (this.node.replica?.fitness.canStartRequests !== true) return done(whyNotReady(this.node))
-    this.#reads.awaitBarrier(unidentified, 'committed', (problem) => done(problem?.detail ?? null))
+    this.#reads.awaitBarrier(unidentified, (problem) => done(problem?.detail ?? null))
   }
 
   #parse(authorization: string | undefined, address: string | null, identified: (caller: Caller) => void): void {
@@ -197,6 +199,11 @@ export class AuthContext {
     return this.authentication.identity?.name ?? null
   }
 
+  /** The identity that `attachActor` names, for the commands that the node itself submits on behalf of this call. */
+  get actorIdentity(): ActorIdentity {
+    return this.#authorizer.access === null ? undefined : this.identity
+  }
+
   /** A caller has all permissions unless the node enforces them. */
   get permissions(): Permissions {
     return this.#authorizer.isEnforced
@@ -211,11 +218,11 @@ export class AuthContext {
 
   /** Null if the call is allowed. Throws a ProblemError if this node cannot decide that, or is closed. */
   denial(authentication = this.authentication): ProblemDetails | null {
-    const { requires } = this.#operation
+    const { requires, role } = this.#operation
     if (requires === null) return null
     this.#authorizer.enforcement.admit(this)
     if (this.#authorizer.access === null) return null
-    return denialFor(authentication, requires, this.#input, this.#authorizer.hasOwnerless)
+    return denialFor(authentication, { requires, role }, this.#input, this.#authorizer.hasOwnerless)
   }
 
   /**
@@ -281,7 +288,8 @@ export class AuthContext {
     const { audit, isEnforced } = this.#authorizer
     const event = this.auditEvent({ outcome, ...(owners.length > 0 && { owners }) })
     // No quota may reject a release or a renewal. Their lines are throttled, unless another identity loses a lock.
-    const isRepeatable = !this.isOperatorAction && (owners.length === 0 || this.#operation.requires?.only === 'keeps')
+    const keepsGrant = treatmentOf(this.#operation).servesHolder && !isRelease(this.#operation)
+    const isRepeatable = !this.isOperatorAction && (owners.length === 0 || keepsGrant)
     if (!this.hasAuditQuota) audit.action(event)
     else if (isRepeatable && isEnforced) audit.throttled(event)
     else audit.countedAction(event)

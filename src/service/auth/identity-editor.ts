@@ -143,7 +143,7 @@ export class IdentityEditor {
     const { access, identities } = this.#authorizer
     if (access === null) return this.#finish(request, { problem: noAccessFile })
     if (losses === attemptsMax) return this.#finish(request, overloaded('the identities change too often'))
-    this.#reads.awaitBarrier(request.auth ?? unidentified, 'committed', (problem) => {
+    this.#reads.awaitBarrier(request.auth ?? unidentified, (problem) => {
       // Without a leader, each of the queued changes would otherwise wait for its own timeout in turn.
       if (problem?.code === 'no_leader') return this.#queue.splice(0).forEach(({ done }) => done({ problem }))
       if (problem !== null) return this.#finish(request, { problem })
@@ -196,6 +196,7 @@ export class IdentityEditor {
     const done: EditDone = (result) => this.#finish(request, result)
     node.replica?.call({
       command: { kind: 'setIdentities', replaces: edited.revision - 1, document },
+      onBehalfOf: request.auth?.actorIdentity,
       waitMs: 0,
       respond: (result) => {
         if (result.kind === 'notDone') {

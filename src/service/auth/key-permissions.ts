@@ -7,21 +7,24 @@ import type { KeyStep } from '../../lockfsm/state/command.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../lockfsm/state/version.ts'
 import { ownerlessKey } from '../../lockfsm/views/ownerless.ts'
+import type { Priority } from '../../node/commands/submission.ts'
 import type { Input } from '../core/responder.ts'
+import { treatmentOf } from '../core/roles.ts'
+import type { Role } from '../core/roles.ts'
 import { AuthContext } from './authorizer.ts'
 import type { Authorizer, Caller, Protected } from './authorizer.ts'
 import { unauthenticated } from './permissions.ts'
 import type { Requirement } from './permissions.ts'
 
 const on = ({ body }: Input): readonly string[] => Object(body).locks
-const requiring = (requires: Requirement): Protected => ({ name: 'keyTransaction', requires })
+const requiring = (requires: Requirement, role?: Role): Protected => ({ name: 'keyTransaction', requires, role })
 
 const operations = {
   login: { name: 'redisLogin', requires: null },
-  begin: requiring({ permission: 'read', on: 'someLock', only: 'ends' }),
+  begin: requiring({ permission: 'read', on: 'someLock' }, 'release'),
   store: requiring({ permission: 'hold', on }),
-  extend: requiring({ permission: 'hold', on, only: 'keeps' }),
-  delete: requiring({ permission: 'hold', on, only: 'ends' }),
+  extend: requiring({ permission: 'hold', on }, 'renewal'),
+  delete: requiring({ permission: 'hold', on }, 'release'),
   read: requiring({ permission: 'read', on }),
 } as const
 
@@ -79,6 +82,14 @@ export function loginDenial(authorizer: Authorizer, caller: Caller): ProblemDeta
   const problem = unauthenticated(authentication)
   auth.recordDenial(problem)
   return authorizer.isEnforced ? problem : null
+}
+
+const writesByRisingPriority = ['store', 'delete', 'extend'] as const
+
+/** A transaction has the lowest priority of its changes, so that no other write can pass as a renewal. */
+export function priorityOfSteps(steps: readonly KeyStep[]): Priority {
+  const lowest = writesByRisingPriority.find((access) => steps.some((step) => accessOf(step) === access))
+  return treatmentOf(operations[lowest ?? 'read']).priority
 }
 
 function accessOf({ change }: KeyStep): KeyAccess {

@@ -7,6 +7,8 @@ import type { ProblemDetails } from '../../api/problem.ts'
 import { scopeText } from '../../lockfsm/views/pauses.ts'
 import type { NameScope } from '../../lockfsm/state/scopes.ts'
 import type { Input } from '../core/responder.ts'
+import { isRelease, treatmentOf } from '../core/roles.ts'
+import type { WithRole } from '../core/roles.ts'
 
 /**
  * The decoded names of the locks that a call addresses. For a prefix, a permission on any lock under it is enough, and
@@ -19,10 +21,10 @@ export interface Requirement<In = Input> {
   /** With `someLock`, a permission on any lock is enough, and the response must omit the locks that are not readable. */
   readonly on: 'someLock' | 'allLocks' | ((input: In) => Target)
   /**
-   * The call acquires nothing new: it only keeps or ends an existing grant. That needs no identity if the grant was made
-   * without one. A revoked key may still end the grants of its identity.
+   * Keeping or ending a grant needs no identity if the grant was made without one. An operation with such a role
+   * (core/roles.ts) must set this if it also reads or acquires other locks.
    */
-  readonly only?: 'keeps' | 'ends'
+  readonly needsIdentity?: true
 }
 
 export const administer = { permission: 'administer', on: 'allLocks' } as const
@@ -40,16 +42,18 @@ const scopesNamedMax = 5
 /** Null if the call is allowed. `hasOwnerless` says whether any session or request without an identity exists. */
 export function denialFor(
   authentication: AuthnResult,
-  requires: Requirement,
+  operation: WithRole & { readonly requires: Requirement },
   input: Input,
   hasOwnerless: () => boolean,
 ): ProblemDetails | null {
-  if (authentication.kind === 'proven' || (authentication.kind === 'revoked' && requires.only === 'ends')) {
+  const { requires } = operation
+  if (authentication.kind === 'proven' || (authentication.kind === 'revoked' && isRelease(operation))) {
     const missing = missingScope(authentication.identity.permissions, requires, input)
     return missing === null ? null : forbidden(authentication.identity, requires.permission, missing)
   }
-  // The command is then restricted to those (ownerless.ts).
-  if (authentication.kind === 'none' && requires.only !== undefined && hasOwnerless()) return null
+  const allowsAnonymous = treatmentOf(operation).servesHolder && requires.needsIdentity !== true
+  // The command is then restricted to the ownerless ones (ownerless.ts).
+  if (authentication.kind === 'none' && allowsAnonymous && hasOwnerless()) return null
   return unauthenticated(authentication)
 }
 

@@ -8,11 +8,13 @@
 import type { ProblemDetails } from '../../api/problem.ts'
 import type { ClusterVersion } from '../../base/ids.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
+import type { BarrierRequest } from '../../node/calls/log-barrier.ts'
+import type { ActorIdentity } from '../../node/commands/submission.ts'
 import type { Pacer } from '../../node/host/pacer.ts'
 import type { ServedNode, ServedReplica } from '../../node/node-interface.ts'
 import type { Meter } from '../../telemetry/metrics.ts'
 import type { ResultCode } from '../../telemetry/metrics.ts'
-import { clusterVersion, noLeader, whyNotReady } from './node-status.ts'
+import { clusterVersion, noLeader, whyNotReady, whyRejected } from './node-status.ts'
 import { Pool } from './pool.ts'
 import type { PoolUser } from './pool.ts'
 import { NotReady, ProblemError } from './rejections.ts'
@@ -42,6 +44,7 @@ export interface Read {
 }
 
 export type ReadResource = 'reads' | 'long_reads'
+type BarrierCallback = (problem: ProblemDetails | null) => void
 type QuotaCheck = (user: PoolUser, resource: ReadResource) => ProblemDetails | null
 
 const openMax = 10_000
@@ -92,21 +95,14 @@ export class Reads {
     }
   }
 
-  /**
-   * Calls `passed` with null once the lock table has everything that was committed before now, and with `appended` also
-   * the entries that have been waiting for their commit (node/calls/log-barrier.ts).
-   */
-  awaitBarrier(user: PoolUser, upTo: 'committed' | 'appended', passed: (problem: ProblemDetails | null) => void): void {
-    const { replica } = this.#node
-    if (replica === null) return passed(noLeader(this.#node))
-    const rejection = this.admit(user)
-    if (rejection !== null) return passed(rejection)
-    const end = (problem: ProblemDetails | null): void => {
-      this.pools.reads.add(user.identity, -1)
-      passed(problem)
-    }
-    const barrier = upTo === 'committed' ? replica : replica.logBarrier
-    barrier.read({ ready: () => end(null), noLeader: () => end(noLeader(this.#node)) })
+  /** Calls `passed` with null once the lock table has everything that was committed before now. */
+  awaitBarrier(user: PoolUser, passed: BarrierCallback): void {
+    this.#await(user, passed, (replica, request) => replica.read(request))
+  }
+
+  /** Like `awaitBarrier`, but also waits for the entries that are not committed yet (node/calls/log-barrier.ts). */
+  awaitLogBarrier(user: PoolUser & { readonly actorIdentity: ActorIdentity }, passed: BarrierCallback): void {
+    this.#await(user, passed, (replica, request) => replica.logBarrier.read(request, user.actorIdentity))
   }
 
   get isPastBarrier(): boolean {
@@ -147,6 +143,26 @@ export class Reads {
     const problem = this.#checkQuota(user, 'reads') ?? (reads.total >= reads.max ? tooMany : null)
     if (problem === null) reads.add(user.identity, 1)
     return problem
+  }
+
+  #await(
+    user: PoolUser,
+    passed: BarrierCallback,
+    start: (replica: ServedReplica, request: BarrierRequest) => void,
+  ): void {
+    const node = this.#node
+    if (node.replica === null) return passed(noLeader(node))
+    const rejection = this.admit(user)
+    if (rejection !== null) return passed(rejection)
+    const end = (problem: ProblemDetails | null): void => {
+      this.pools.reads.add(user.identity, -1)
+      passed(problem)
+    }
+    start(node.replica, {
+      ready: () => end(null),
+      noLeader: () => end(noLeader(node)),
+      rejected: (code) => end(code === 'no_leader' ? noLeader(node) : { code, detail: whyRejected(node, code) }),
+    })
   }
 
   #restart(start: () => void): Result | 'restarted' {

@@ -49,9 +49,13 @@ interface Progress {
 export const heartbeat = operation({
   name: 'heartbeat',
   metric: 'heartbeat',
-  isUrgent: true,
+  role: 'renewal',
   summary: 'Renew the session of a partition worker, release what it has stopped, and tell it what to run',
-  requires: { permission: 'hold', on: ({ params }) => ({ whole: { name: `${params.group}/`, isPrefix: true } }) },
+  requires: {
+    permission: 'hold',
+    on: ({ params }) => ({ whole: { name: `${params.group}/`, isPrefix: true } }),
+    needsIdentity: true,
+  },
   params: api.GroupParams,
   body: api.HeartbeatBody,
   responses: { ok: api.Heartbeat },

@@ -27,7 +27,7 @@ export const readIdentities = operation({
   errors: ['not_found', 'no_leader', 'overloaded'],
   run: ({ auth, backend, query }, done) => {
     if (query.consistency === 'stale') return done(viewIdentities(backend))
-    backend.reads.awaitBarrier(auth, 'committed', (problem) => done(problem ? { problem } : viewIdentities(backend)))
+    backend.reads.awaitBarrier(auth, (problem) => done(problem ? { problem } : viewIdentities(backend)))
   },
 })
 

@@ -90,8 +90,8 @@ export const acquireLocks = operation({
 
 export const renewLock = operation({
   name: 'renewLock',
-  isUrgent: true,
-  requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
+  role: 'renewal',
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'renew_grant',
   summary: 'Renew a grant that has its own TTL',
   params: api.LockParams,
@@ -108,7 +108,8 @@ export const renewLock = operation({
 
 export const releaseLock = operation({
   name: 'releaseLock',
-  requires: { permission: 'hold', on: addressedLock, only: 'ends' },
+  role: 'release',
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'release',
   summary: 'Release a lock by its token',
   params: api.LockParams,
@@ -128,7 +129,8 @@ export const releaseLocks = operation({
   metric: 'release_several',
   summary: 'Release multiple locks together, each by its token',
   body: api.ReleaseAllBody,
-  requires: { permission: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock), only: 'ends' },
+  role: 'release',
+  requires: { permission: 'hold', on: ({ body }) => body.locks.map(({ lock }) => lock) },
   responses: { ok: api.ReleaseAllResponse },
   versions: [{ feature: 'locks', since: since.multiLock }],
   command: ({ body: { locks, session } }) => {
@@ -143,7 +145,8 @@ export const releaseLocks = operation({
 
 export const cancelRequest = operation({
   name: 'cancelRequest',
-  requires: { permission: 'hold', on: addressedLock, only: 'ends' },
+  role: 'release',
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'cancel_request',
   summary: 'Cancel a request: it stops waiting or releases its lock, and delayed retries are rejected',
   params: api.RequestParams,
@@ -155,7 +158,8 @@ export const cancelRequest = operation({
 
 export const downgradeLock = operation({
   name: 'downgradeLock',
-  requires: { permission: 'hold', on: addressedLock, only: 'keeps' },
+  role: 'grantUpdate',
+  requires: { permission: 'hold', on: addressedLock },
   metric: 'downgrade',
   summary: 'Downgrade an exclusive lock to shared mode without releasing it',
   params: api.LockParams,

@@ -16,6 +16,7 @@ import type { After, Reauthorizer } from '../auth/reauthorizer.ts'
 import type { Reads } from '../core/reads.ts'
 import type { Read, View } from '../core/reads.ts'
 import type { Input, Responder, Result, Status } from '../core/responder.ts'
+import type { WithRole } from '../core/roles.ts'
 import type { TimeSlice } from '../core/time-slice.ts'
 import type { InputSchemas } from '../core/validation.ts'
 import type { LimitMonitor } from '../limits/limit-monitor.ts'
@@ -62,7 +63,7 @@ export interface VersionGate<C = Call> {
   readonly when?: (call: C) => boolean
 }
 
-interface Common<C> {
+interface Common<C> extends WithRole {
   /** The operation id in the OpenAPI document and the audit log. */
   readonly name: string
   readonly summary: string
@@ -71,8 +72,6 @@ interface Common<C> {
   /** The permission that a caller needs, or null if the operation is public. */
   readonly requires: Requirement<Omit<C, 'auth' | 'backend'>> | null
   readonly responses: Readonly<Partial<Record<Status, TSchema>>>
-  /** Under load, it starts before the calls that wait (core/time-slice.ts). Only for renewals and probes. */
-  readonly isUrgent?: true
   /** Its own error codes, besides those that all operations of its kind have. */
   readonly errors?: readonly ErrorCode[]
 }
@@ -111,11 +110,6 @@ export interface AdminOperation<C = Call> extends Common<C> {
 }
 
 export type Operation = InputSchemas & (CommandOperation | ReadOperation | CompositeOperation | AdminOperation)
-
-/** Whether the operation only ends a grant, a request or a session. It takes effect even if its caller has disconnected. */
-export function isRelease({ requires }: Pick<Operation, 'requires'>): boolean {
-  return requires?.only === 'ends'
-}
 
 type None = typeof NoQuery
 type CallOf<P extends TSchema, Q extends TSchema, B extends TSchema> = NoInfer<Call<Static<P>, Static<Q>, Static<B>>>

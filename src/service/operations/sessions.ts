@@ -39,8 +39,8 @@ export const openSession = operation({
 
 export const renewSession = operation({
   name: 'renewSession',
-  isUrgent: true,
-  requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
+  role: 'renewal',
+  requires: { permission: 'hold', on: 'someLock' },
   metric: 'renew_session',
   summary: 'Renew a session; its deadline never moves earlier',
   params: api.SessionParams,
@@ -63,8 +63,8 @@ export const renewSession = operation({
 
 export const renewSessions = operation({
   name: 'renewSessions',
-  isUrgent: true,
-  requires: { permission: 'hold', on: 'someLock', only: 'keeps' },
+  role: 'renewal',
+  requires: { permission: 'hold', on: 'someLock' },
   metric: 'renew_sessions',
   summary: 'Renew many sessions at once',
   body: api.RenewSessionsBody,
@@ -85,7 +85,8 @@ export const renewSessions = operation({
 
 export const closeSession = operation({
   name: 'closeSession',
-  requires: { permission: 'hold', on: 'someLock', only: 'ends' },
+  role: 'release',
+  requires: { permission: 'hold', on: 'someLock' },
   metric: 'close_session',
   summary: 'Close a session: release all its locks and cancel its waiting requests',
   params: api.SessionParams,

@@ -72,7 +72,7 @@ export const readUsage = operation({
 
 export const health = operation({
   name: 'health',
-  isUrgent: true,
+  role: 'probe',
   requires: null,
   summary: 'Check that the process is alive',
   responses: { ok: api.Health },
@@ -82,7 +82,7 @@ export const health = operation({
 /** src/node/health/fitness.ts defines when a node is ready. */
 export const readiness = operation({
   name: 'readiness',
-  isUrgent: true,
+  role: 'probe',
   requires: null,
   summary:
     'Check that the node is ready: it knows a leader, is up to date, and serves all clients that other nodes serve',

@@ -124,6 +124,8 @@ t.test('an anonymous caller can only renew and end locks and sessions that have 
   t.equal((await stranger.lock('renew', 'old', { token })).status, 200)
   t.equal((await stranger.call('POST', `/v1/sessions/${session}/renew`)).status, 200)
   isProblem(t, await stranger.lock('acquire', 'new', { session }), 'unauthenticated')
+  const heartbeat = { session, count: 1, leaving: true }
+  isProblem(t, await stranger.call('POST', '/v1/partitions/team/heartbeat', heartbeat), 'unauthenticated')
   isProblem(t, await stranger.lock('release', 'team/x', { token: owned }), 'unauthenticated')
   await stranger.call('DELETE', `/v1/locks/x/requests/${requestId}`)
   t.equal(node.replica?.table.tombstones.count, 0, 'strangers leave nothing behind')

@@ -27,12 +27,19 @@ const open: UnstampedCommand = {
 const release: UnstampedCommand = { kind: 'release', lock, token: asToken(1), session: null }
 const renew: UnstampedCommand = { kind: 'renewSessions', renewals: [{ session: asSessionId('s-1'), ttlMs: null }] }
 
+const requests = [
+  { command: acquire },
+  { command: open },
+  { command: release, priority: 'release' },
+  { command: renew, priority: 'renewal' },
+] as const
+
 const idle = { open: 0, queued: 0, upkeep: 0 }
 
 /** The error codes for an acquire, a new session, a release and a renewal; null for those that are accepted. */
 function errors({ calls = {}, isLow = false }) {
-  return [acquire, open, release, renew].map((command) =>
-    admissionError(command, { calls: { ...idle, ...calls }, space: { shortage: isLow ? 'disk' : null } }),
+  return requests.map((request) =>
+    admissionError(request, { calls: { ...idle, ...calls }, space: { shortage: isLow ? 'disk' : null } }),
   )
 }
 
@@ -55,5 +62,5 @@ t.test('while disk space is low, acquires and new sessions are refused', async (
 
 t.test('new metadata does not use the reserve that renewals need', async (t) => {
   const command = { kind: 'proclaim', lock, token: asToken(1), metadata: '{}', revision: null } as const
-  t.equal(admissionError(command, { calls: { ...idle, open: 10_000 }, space: { shortage: null } }), 'overloaded')
+  t.equal(admissionError({ command }, { calls: { ...idle, open: 10_000 }, space: { shortage: null } }), 'overloaded')
 })

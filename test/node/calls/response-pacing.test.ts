@@ -67,7 +67,9 @@ t.test('L5 the response to a renewal does not wait for a burst of other response
   const { calls, answered } = grantAtOnce(2500)
   let isRenewed = false
   const command = { kind: 'renewGrant', lock: request.lock, token: granted.token, ttlMs } as const
-  calls.begin({ command, waitMs: 0, respond: () => (isRenewed = true) }).settled({ kind: 'unknown' })
+  calls
+    .begin({ command, priority: 'renewal', waitMs: 0, respond: () => (isRenewed = true) })
+    .settled({ kind: 'unknown' })
   t.same([answered(), isRenewed], [1000, true])
 })
 

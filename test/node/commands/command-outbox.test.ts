@@ -293,7 +293,9 @@ t.test('20,000 commands are canceled or rejected without a noticeable delay', as
   const harness = new OutboxHarness()
   const count = 20_000
   const submit = () =>
-    Array.from({ length: count }, () => harness.commands.submit({ command: renewal, settled: () => {} }))
+    Array.from({ length: count }, () =>
+      harness.commands.submit({ command: renewal, priority: 'renewal', settled: () => {} }),
+    )
   const [toTakeBack, since] = [submit(), process.cpuUsage()]
   t.ok(toTakeBack.every((submitted) => submitted.tryCancel()))
   submit()
@@ -457,9 +459,9 @@ t.test(
     const harness = new OutboxHarness()
     const by = { identity: 'ann', mayOperate: false, limit: 9 }
     for (let count = 0; count < 300; count++) harness.submit({ ...large, by })
-    const [closing, released] = [harness.submit({ ...close, by }), harness.submit({ ...release, by })]
+    const [acquiring, released] = [harness.submit({ ...acquire, by }), harness.submit({ ...release, by })]
     const sent = harness.send()
-    t.same([closing.number, released.number], [null, sent.length])
+    t.same([acquiring.number, released.number], [null, sent.length])
     const more = Array.from({ length: 20_000 }, () => harness.submit({ ...renewal, by }))
     harness.send()
     t.same([more[1000]?.number, more.at(-1)?.number], [sent.length + 1001, null])

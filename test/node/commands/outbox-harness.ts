@@ -14,7 +14,7 @@ import type { Acquire, Command } from '../../../src/lockfsm/state/command.ts'
 import type { Result } from '../../../src/lockfsm/state/outcome.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
 import { CommandOutbox } from '../../../src/node/commands/command-outbox.ts'
-import type { CommandResult, CommandHandle } from '../../../src/node/commands/submission.ts'
+import type { CommandResult, CommandHandle, Priority } from '../../../src/node/commands/submission.ts'
 
 export const node = asNodeId('n1')
 export const epoch = asProcessEpoch(3)
@@ -38,6 +38,14 @@ export const acquire: Acquire = {
   ...defaultLockOptions,
 }
 
+/** The priorities of the operations that send these commands. */
+const priorities: Partial<Record<Command['kind'], Priority>> = {
+  renewGrant: 'renewal',
+  release: 'release',
+  releaseAll: 'release',
+  closeSession: 'release',
+}
+
 /** One node's outbox, with the results reported for each command. */
 export class OutboxHarness {
   now = 0
@@ -51,11 +59,13 @@ export class OutboxHarness {
   })
   readonly results: string[][] = []
 
-  submit(command: Command = release): CommandHandle {
+  submit(command: Command = release, onBehalfOf?: string): CommandHandle {
     const reported: string[] = []
     this.results.push(reported)
     return this.commands.submit({
       command,
+      priority: priorities[command.kind],
+      onBehalfOf,
       queued: (index) => reported.push(`queued at ${index}`),
       settled: (result) => reported.push(textOf(result)),
     })

@@ -57,6 +57,13 @@ function sessionsOf(renewals: readonly (SessionRenewal | SessionRenewed)[]): str
   return renewals.map(({ session }) => session).join(' ')
 }
 
+t.test('L5 a batch has the priority of a renewal', async (t) => {
+  const harness = new Harness()
+  harness.renew('s-1')
+  harness.renewals.flush(1000)
+  t.match(harness.sent, [{ priority: 'renewal' }])
+})
+
 t.test('the first renewal is sent at once, and those of the next 50 ms together', async (t) => {
   const harness = new Harness()
   harness.renew('s-1')

@@ -64,3 +64,17 @@ t.test('a command has at most 250 withdrawals', async (t) => {
     [250, 250, 100],
   )
 })
+
+t.test("L5 each identity's withdrawals are sent on its behalf, also when they are retried", async (t) => {
+  const harness = new Harness()
+  for (const [number, identity] of ['ann', 'bob', 'ann'].entries())
+    harness.withdrawals.add(attemptNumber(number), identity)
+  harness.withdrawals.flush()
+  harness.sent[1]?.settled({ kind: 'notDone', code: 'no_leader' })
+  harness.withdrawals.flush()
+  t.same(harness.batches, [[0, 2], [1], [1]])
+  t.same(
+    harness.sent.map(({ onBehalfOf }) => onBehalfOf),
+    ['ann', 'bob', 'bob'],
+  )
+})

@@ -1,8 +1,7 @@
 // Tests how much work a node sends toward the log, and which commands may exceed that.
 import t from 'tap'
 import { asClusterTime, asLockName } from '../../../src/base/ids.ts'
-import { priorityOf } from '../../../src/lockfsm/rules/commands.ts'
-import type { Command, KeyChange, KeyStep } from '../../../src/lockfsm/state/command.ts'
+import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { acquire, OutboxHarness, release, renewal } from './outbox-harness.ts'
 
 /** Each of these costs 50. */
@@ -31,11 +30,6 @@ function sendRounds(harness: OutboxHarness, roundTripsMs: readonly number[], { n
   })
 }
 
-function keyChange(...changes: (KeyChange | null)[]): Command {
-  const keys = changes.map((change): KeyStep => ({ lock: asLockName('x'), expected: 'free', change }))
-  return { kind: 'changeLocks', keys, owner: null, submittedAt: asClusterTime(0) }
-}
-
 t.test('L5 a full window holds back ordinary commands, but neither a renewal nor a release', async (t) => {
   const harness = flooded()
   const handles = [acquire, renewal, release].map((command) => harness.submit(command))
@@ -59,11 +53,24 @@ t.test('L5 renewals take no room from other commands', async (t) => {
   t.equal(harness.send().length, 2001)
 })
 
-t.test("L5 another identity has a reserve beside one identity's burst, but a log barrier has none", async (t) => {
+t.test("L5 another identity has a reserve beside one identity's burst, but the node itself has none", async (t) => {
   const harness = flooded({ ...multiLock, ...as('ann') })
   const barrier = harness.submit({ kind: 'withdraw', attempts: [] })
   for (let count = 0; count < 100; count++) harness.submit({ ...multiLock, ...as('bob') })
   t.same([harness.send().length, barrier.number], [20 + 5, null])
+})
+
+t.test("L5 a log barrier overtakes another identity's waiting writes, but never those of its own", async (t) => {
+  for (const write of [multiLock, multiRelease]) {
+    const harness = flooded({ ...write, ...as('ann') })
+    const barriers = ['ann', 'bob'].map((identity) => harness.submit({ kind: 'withdraw', attempts: [] }, identity))
+    const sent = harness.send()
+    t.same(
+      barriers.map(({ number }) => number),
+      [null, sent.length],
+      write.kind,
+    )
+  }
 })
 
 t.test('L5 the window grows to a full queue, however slow a commit is', async (t) => {
@@ -101,16 +108,8 @@ t.test('a Redis write that runs out of time while it waits for room fails with o
   const harness = flooded()
   const results: unknown[] = []
   const timeLeftMs = (): number => 100 - harness.now
-  harness.commands.submit({ command: keyChange(), timeLeftMs, settled: (result) => results.push(result) })
+  const command: Command = { kind: 'changeLocks', keys: [], owner: null, submittedAt: asClusterTime(0) }
+  harness.commands.submit({ command, timeLeftMs, settled: (result) => results.push(result) })
   sendRounds(harness, [100, 0])
   t.same(results, [{ kind: 'notDone', code: 'overloaded' }])
-})
-
-t.test('L5 extending a Redis key is a renewal, and deleting it a release', async (t) => {
-  const extend = { kind: 'update', value: null, ttlMs: 1000 } as const
-  const create = { kind: 'create', value: 'v', ttlMs: 1000 } as const
-  t.same(
-    [keyChange(extend, null), keyChange({ kind: 'delete' }), keyChange(extend, create), keyChange()].map(priorityOf),
-    ['renewal', 'release', 'ordinary', 'ordinary'],
-  )
 })

@@ -163,6 +163,7 @@ export async function serveReplica(
     preference: replica.preference,
     longReads: replica.longReads,
     reruns: replica.reruns,
+    renewalReruns: replica.renewalReruns,
     logBarrier: replica.logBarrier,
     cutoffs: replica.cutoffs,
     keyWrites: replica.keyWrites,
