@@ -60,6 +60,10 @@ export interface ClusterOptions {
   readonly seed: number
   /** Default: each node builds its own. */
   readonly servers?: HttpServers | undefined
+  /** Like `servers`, for servers that run on their node's CPU. */
+  readonly serversOf?: (processor: Processor) => HttpServers
+  /** The access key of all clients and requests. Default: none. */
+  readonly accessKey?: string | undefined
   readonly maxVersion?: ClusterVersion
   readonly preferredLeaders?: readonly NodeId[]
   /** The share of a core that each process uses outside its event loop, as the compiler does in a young one. Default: 0. */
@@ -76,10 +80,12 @@ export class SlowCluster {
   readonly log: LogLine[] = []
   readonly #network = new PeerNetwork(this.time)
   readonly #chance: RandomSource
+  readonly #accessKey: string | undefined
   readonly #machines = new Map<NodeId, Machine>()
   readonly #clients = new Map<LockClient, ClientMachine>()
 
-  private constructor({ nodes, seed }: ClusterOptions) {
+  private constructor({ nodes, seed, accessKey }: ClusterOptions) {
+    this.#accessKey = accessKey
     this.ids = Array.from({ length: nodes }, (_, position) => asNodeId(`n${position + 1}`))
     this.#chance = createSeededRandom(seed)
   }
@@ -188,6 +194,12 @@ export class SlowCluster {
     return this.#exchange({ endpoint, path, body, method: method ?? (body === undefined ? 'GET' : 'POST') })
   }
 
+  /** Like `http`, with another access key than that of the cluster's options. */
+  httpWithKey(accessKey: string | undefined, id: NodeId, path: string, body?: object): Promise<ExchangeResponse> {
+    const endpoint = this.#machine(id).member.httpUrl
+    return this.#exchange({ endpoint, path, body, method: body === undefined ? 'GET' : 'POST' }, accessKey)
+  }
+
   /** Opens a connection to the client port of a node. */
   connect(id: NodeId): Duplex {
     const [near, far] = PipeEnd.pair(() => this.time.noteActivity())
@@ -219,10 +231,11 @@ export class SlowCluster {
   }
 
   async #addMachine(id: NodeId, options: ClusterOptions): Promise<void> {
-    const { servers, maxVersion, preferredLeaders, backgroundShare = 0 } = options
+    const { maxVersion, preferredLeaders, backgroundShare = 0 } = options
     const resumed = (): void => this.#clients.forEach((machine) => machine.flush())
     const processor = new Processor({ name: id, time: this.time, backgroundShare, resumed })
     const { process } = processor
+    const servers = options.serversOf?.(processor) ?? options.servers
     const disk = { writeMs: 0 }
     const report = ({ message }: Report): void => {
       const term = this.replicaOf(id)?.core.raft.currentTerm ?? 0
@@ -243,12 +256,13 @@ export class SlowCluster {
     this.#machines.set(id, { member, process, processor, disk })
   }
 
-  async #exchange(request: Omit<ExchangeRequest, 'timeoutMs'>): Promise<ExchangeResponse> {
+  async #exchange(request: Omit<ExchangeRequest, 'timeoutMs'>, accessKey = this.#accessKey): Promise<ExchangeResponse> {
     const machine = this.#machineAt(request.endpoint)
     // The request is read after the callbacks that are already due.
     if (machine?.processor.isSpending === true) await new Promise<void>((resolve) => machine.process.soon(resolve))
     const memberAt = (endpoint: string): Member | null => this.#machineAt(endpoint)?.member ?? null
-    return exchangeInProcess({ memberAt, noteActivity: () => this.time.noteActivity() }, request)
+    const credentials = { key: () => accessKey ?? null }
+    return exchangeInProcess({ memberAt, credentials, noteActivity: () => this.time.noteActivity() }, request)
   }
 
   #machineAt(endpoint: string): Machine | undefined {

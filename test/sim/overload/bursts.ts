@@ -23,6 +23,11 @@ export interface Burst {
   readonly ttlMs: number
 }
 
+export interface Sender {
+  readonly cluster: SlowCluster
+  readonly accessKey: string | undefined
+}
+
 const callsPerConnection = 250
 /** Each simulated HTTP request takes as much real time as dozens of multiplexed calls. */
 const httpCallsMax = 200
@@ -65,30 +70,33 @@ export function drawBurst(random: Random, ids: readonly NodeId[]): Burst {
 }
 
 /** Reports the error code of each response, or `ok`. Resolves when every call has one. */
-export async function sendBurst(cluster: SlowCluster, burst: Burst, report: (code: string) => void): Promise<void> {
+export async function sendBurst(sender: Sender, burst: Burst, report: (code: string) => void): Promise<void> {
+  const { cluster, accessKey } = sender
   const route = loadRoutes.find(({ operation }) => operation.name === burst.operation)
   if (route === undefined) throw new Error(`no route has the operation ${burst.operation}`)
-  const sessions = burst.operation === 'heartbeat' ? await joinGroups(cluster, burst) : []
+  const sessions = burst.operation === 'heartbeat' ? await joinGroups(sender, burst) : []
   await cluster.sleep(burst.afterMs)
   const sent = burst.nodes.flatMap((id, at) => {
     const calls = Array.from({ length: burst.calls }, (_, n) =>
       callOf(route, { ...burst, sessions }, at * burst.calls + n),
     )
     if (findRoute(route.method, calls[0]?.path ?? '') === null)
-      return calls.slice(0, httpCallsMax).map(async ({ path }) => report(codeOf(await cluster.http(id, path))))
+      return calls
+        .slice(0, httpCallsMax)
+        .map(async ({ path }) => report(codeOf(await cluster.httpWithKey(accessKey, id, path))))
     return Array.from({ length: Math.ceil(calls.length / callsPerConnection) }, () =>
-      multiplex(cluster, id, calls.splice(0, callsPerConnection), report),
+      multiplex(sender, id, calls.splice(0, callsPerConnection), report),
     )
   })
   await Promise.all(sent)
 }
 
 /** Makes each session the only member of a group, so that its next heartbeat requests as many partitions as it may. */
-function joinGroups(cluster: SlowCluster, { nodes, calls, locks }: Burst): Promise<readonly string[]> {
+function joinGroups({ cluster, accessKey }: Sender, { nodes, calls, locks }: Burst): Promise<readonly string[]> {
   const join = async (id: NodeId, group: number): Promise<string> => {
-    const { session } = Object((await cluster.http(id, '/v1/sessions', { ttlMs: 60_000 })).body)
+    const { session } = Object((await cluster.httpWithKey(accessKey, id, '/v1/sessions', { ttlMs: 60_000 })).body)
     for (let beat = 0; beat < 2; beat++)
-      await cluster.http(id, `/v1/partitions/${group}/heartbeat`, heartbeatOf(session))
+      await cluster.httpWithKey(accessKey, id, `/v1/partitions/${group}/heartbeat`, heartbeatOf(session))
     return session
   }
   const groups = [...Array(Math.min(calls, locks, groupsMax)).keys()]
@@ -121,7 +129,7 @@ function callOf(
 }
 
 async function multiplex(
-  cluster: SlowCluster,
+  { cluster, accessKey }: Sender,
   id: NodeId,
   calls: readonly Call[],
   report: (code: string) => void,
@@ -130,7 +138,10 @@ async function multiplex(
   const { process } = cluster.processorOf(id)
   const unanswered = new Set(calls.keys())
   const text = calls.map((call, n) => `${JSON.stringify({ id: n, ...call })}\n`).join('')
-  socket.write(`GET ${muxPath} HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: ${muxProtocol}\r\n\r\n`)
+  const authorization = accessKey === undefined ? '' : `Authorization: Bearer ${accessKey}\r\n`
+  socket.write(
+    `GET ${muxPath} HTTP/1.1\r\nHost: h\r\nConnection: Upgrade\r\nUpgrade: ${muxProtocol}\r\n${authorization}\r\n`,
+  )
   await new Promise<void>((resolve) => {
     const lines = createInterface({ input: socket }).on('error', () => {})
     lines.once('line', () => process.soon(() => socket.write(text)))

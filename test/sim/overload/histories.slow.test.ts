@@ -48,6 +48,14 @@ t.test('L5 a holder keeps its leases while all nodes have a backlog, and one of 
   t.same(Object.keys(counts), ['ok', 'overloaded'])
 })
 
+t.test("L5 an identity at its connection quota keeps its leases and can poll beside another's backlog", async (t) => {
+  const counts = await runScenario({
+    ...{ ...lan, nodes: 3, unitMs: 0.04, bystander: 'at connection quota' },
+    bursts: (ids) => [{ operation: 'breakLock', calls: 500, nodes: ids, afterMs: 500, locks: 10, ttlMs: 60_000 }],
+  })
+  t.same(Object.keys(counts), ['ok', 'overloaded'])
+})
+
 t.test('L5 the leader stays while it starts 15,000 calls that arrive together', async (t) => {
   const bursts = [
     { operation: 'checkToken', calls: 7500 },

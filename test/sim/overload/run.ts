@@ -1,17 +1,17 @@
 // Runs one seed of the overload simulation, which checks L5: while bursts of calls run up to the documented limits, a
 // bystander keeps its leases of 3 s, the leader keeps its leadership, and probes get a response.
-import { once } from 'node:events'
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
+import { Keyring } from '../../../src/testing/keyring.ts'
 import { createRandom } from '../../support/random.ts'
 import { SlowCluster } from '../liveness/cluster.ts'
 import { leaderOf } from '../liveness/run.ts'
-import { HeartbeatWorker } from '../workers/heartbeat-worker.ts'
-import type { Work } from '../workers/heartbeat-worker.ts'
-import { Link } from '../workers/link.ts'
 import { drawBurst, sendBurst } from './bursts.ts'
-import type { Burst } from './bursts.ts'
+import type { Burst, Sender } from './bursts.ts'
+import { holdLeases, pollRedisKey, ttlMs } from './bystander.ts'
+import type { Leases } from './bystander.ts'
 import { chargeCpuTime } from './cpu-time.ts'
+import { FrontEnds } from './front-ends.ts'
 
 export interface Scenario {
   readonly nodes: number
@@ -19,6 +19,8 @@ export interface Scenario {
   readonly unitMs: number
   readonly roundTripMs: number
   readonly writeMs: number
+  /** Whether the bystander has its own identity, and has used up its connections. Default: no access control. */
+  readonly bystander?: 'anonymous' | 'own identity' | 'at connection quota'
   /** `ids` has the leader first. */
   readonly bursts: (ids: readonly NodeId[]) => readonly Burst[]
 }
@@ -26,12 +28,12 @@ export interface Scenario {
 /** How many calls of the bursts ended with each error code, or with `ok`. */
 export type Counts = Record<string, number>
 
-const ttlMs = 3000
 const burstsMs = 20_000
 /** The timeout of a Kubernetes probe, by default. */
 const probeMs = 1000
 /** These mean that the node blamed something other than the load, or that a burst is malformed. */
-const forbiddenCodes = ['no_leader', 'outcome_unknown', 'internal', 'invalid_request']
+const forbiddenCodes = ['no_leader', 'outcome_unknown', 'internal', 'invalid_request', 'unauthenticated', 'forbidden']
+const identities = { bystander: { hold: ['*'] }, burst: { operate: ['*'], administer: true } }
 
 type Log = (line: string) => void
 
@@ -62,6 +64,7 @@ export async function runOverloadSeed(seed: number, log?: Log): Promise<Counts> 
     nodes: random.chance(0.1) ? 5 : 3,
     unitMs: random.pick([0.02, 0.04]),
     ...random.pick([lan, lan, { ...lan, roundTripMs: 100 }, { ...lan, writeMs: 50 }]),
+    bystander: random.pick(['anonymous', 'own identity', 'at connection quota'] as const),
     bursts: (ids) => Array.from({ length: random.pick([1, 1, 2, 3]) }, () => drawBurst(random, ids)),
   }
   const description: string[] = []
@@ -76,7 +79,11 @@ export async function runOverloadSeed(seed: number, log?: Log): Promise<Counts> 
 export const lan = { roundTripMs: 0, writeMs: 0 }
 
 export async function runScenario(scenario: Scenario, seed = 1, log: Log = () => {}): Promise<Counts> {
-  const cluster = await SlowCluster.start({ nodes: scenario.nodes, seed })
+  const { nodes, bystander = 'anonymous' } = scenario
+  const keyring = bystander === 'anonymous' ? undefined : new Keyring(identities, () => 0)
+  const accessKey = keyring?.keyOf('bystander')
+  const frontEnds = new FrontEnds(keyring)
+  const cluster = await SlowCluster.start({ nodes, seed, accessKey, serversOf: frontEnds.serversOf })
   try {
     const leader = leaderOf(cluster)
     const bursts = scenario.bursts([leader, ...cluster.ids.filter((id) => id !== leader)])
@@ -84,15 +91,24 @@ export async function runScenario(scenario: Scenario, seed = 1, log: Log = () =>
     cluster.separate(cluster.ids, cluster.ids, scenario.roundTripMs)
     for (const id of cluster.ids) cluster.inject(id, { kind: 'disk', writeMs: scenario.writeMs })
     chargeCpuTime(cluster, scenario.unitMs)
-    return await cluster.finish(play(cluster, bursts))
+    const redis = { port: frontEnds.openRedisPort(bursts[0]?.nodes[0] ?? leader), accessKey }
+    const leases = await cluster.finish(holdLeases(cluster, redis))
+    const pollReplies = await cluster.finish(pollRedisKey(cluster, redis))
+    if (accessKey !== undefined && bystander === 'at connection quota') frontEnds.fillConnectionQuota(accessKey)
+    const counts = await cluster.finish(play({ cluster, accessKey: keyring?.keyOf('burst') }, bursts, leases))
+    // Without an identity of its own, the bystander's polls wait among the calls of the bursts.
+    const expectedReply = bystander === 'anonymous' ? /^\$-1$|\(overloaded\)$/ : /^\$-1$/
+    for (const reply of pollReplies)
+      assert(expectedReply.test(reply), () => `a poll of the held Redis key got ${reply}`)
+    return counts
   } finally {
     await cluster.stop()
   }
 }
 
-async function play(cluster: SlowCluster, bursts: readonly Burst[]): Promise<Counts> {
+async function play(sender: Sender, bursts: readonly Burst[], leases: Leases): Promise<Counts> {
+  const { cluster } = sender
   const { term } = cluster
-  const leases = await holdLeases(cluster)
   const counts: Counts = {}
   const state = { isOver: false, slowestProbeMs: 0 }
   const probes = cluster.ids.map(async (id) => {
@@ -103,7 +119,7 @@ async function play(cluster: SlowCluster, bursts: readonly Burst[]): Promise<Cou
     }
   })
   const count = (code: string): void => void (counts[code] = (counts[code] ?? 0) + 1)
-  const sent = Promise.all(bursts.map((burst) => sendBurst(cluster, burst, count)))
+  const sent = Promise.all(bursts.map((burst) => sendBurst(sender, burst, count)))
   const hasEnded = await Promise.race([sent.then(() => true), cluster.sleep(burstsMs).then(() => false)])
   await cluster.sleep(ttlMs)
   state.isOver = true
@@ -115,22 +131,4 @@ async function play(cluster: SlowCluster, bursts: readonly Burst[]): Promise<Cou
   assert(state.slowestProbeMs < probeMs, () => `L5: a probe took ${state.slowestProbeMs} ms`)
   assert(!forbiddenCodes.some((code) => code in counts), () => `the calls ended with ${JSON.stringify(counts)}`)
   return counts
-}
-
-/** One client follows the leader, and the other rotates among the nodes, as it would behind a load balancer. */
-async function holdLeases(cluster: SlowCluster): Promise<Readonly<Record<string, AbortSignal>>> {
-  const [direct, balanced] = [cluster.client(), cluster.client({ followLeader: false })]
-  const lead = (leads: (signal: AbortSignal) => void): void =>
-    void direct.lead('elected', ({ signal }) => (leads(signal), once(signal, 'abort')), { ttlMs }).catch(() => {})
-  const work = (works: (signal: AbortSignal) => void): void => {
-    const run: Work = ({ signal }) => (works(signal), once(signal, 'abort'))
-    void new HeartbeatWorker(cluster, new Link(cluster), { group: 'shards', count: 1, ttlMs, work: run })
-  }
-  return {
-    lock: (await direct.acquire('held', { ttlMs })).signal,
-    'balanced lock': (await balanced.acquire('held too', { ttlMs })).signal,
-    session: (await (await direct.session({ ttlMs })).acquire('held in a session')).signal,
-    leadership: await new Promise(lead),
-    partition: await new Promise(work),
-  }
 }
