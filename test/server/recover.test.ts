@@ -27,6 +27,7 @@ import { StoppedNode } from '../../src/server/stopped-node.ts'
 import { BootstrapFile } from '../../src/storage/bootstrap-store.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { closeWithoutDraining } from '../storage/journal-builders.ts'
 import { Table } from '../lockfsm/table.ts'
 
 const members = ['n1', 'n2', 'n3'].map((id) => ({ id: asNodeId(id), diskId: asDiskId(id.slice(1).padStart(32, '0')) }))
@@ -60,7 +61,7 @@ async function survivor(t: Test, notes: readonly EntryNote[] = []): Promise<stri
   await write({ meta, hardState, entries: entries.slice(0, 1), ...unchanged })
   // Only the journal has these entries.
   await write({ meta: null, hardState: null, entries: entries.slice(1), ...unchanged })
-  await log.close()
+  await closeWithoutDraining(t, log)
   return directory
 }
 

@@ -5,6 +5,7 @@ import type { ClusterVersion } from '../../src/base/ids.ts'
 import type { Entry } from '../../src/raft/entry.ts'
 import { journalSince, sectorBytes } from '../../src/storage/journal-format.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import { LogFiles } from '../../src/storage/log-files.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { someEntry, someHardState, someMeta, write } from './builders.ts'
@@ -45,4 +46,11 @@ export function torn({ before, after }: { before: Buffer; after: Buffer }, offse
 
 export function subsetsOf<Item>(items: readonly Item[]): Item[][] {
   return Array.from({ length: 2 ** items.length }, (_, bits) => items.filter((_, bit) => (bits >> bit) & 1))
+}
+
+/** Closes a store but leaves its batches in the journal, as a crash and release 0.7.0 do. */
+export async function closeWithoutDraining(t: Test, store: LogStore): Promise<void> {
+  const { restore } = t.capture(LogFiles.prototype, 'drainJournal', async () => {})
+  await store.close()
+  restore()
 }

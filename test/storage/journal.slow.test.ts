@@ -8,7 +8,6 @@ import type { Test } from 'tap'
 import { asClusterVersion, asDiskId, asIndex } from '../../src/base/ids.ts'
 import { journalSince } from '../../src/storage/journal-format.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
-import { LogFiles } from '../../src/storage/log-files.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { createRandom, type Random } from '../support/random.ts'
@@ -26,7 +25,15 @@ import {
   write,
 } from './builders.ts'
 import { copyOf, flip, newest, overwrite } from './corrupt-files.ts'
-import { append, changedSectors, firstBatch, journaledLog, subsetsOf, torn } from './journal-builders.ts'
+import {
+  append,
+  changedSectors,
+  closeWithoutDraining,
+  firstBatch,
+  journaledLog,
+  subsetsOf,
+  torn,
+} from './journal-builders.ts'
 
 const journalIn = (directory: string): string => join(directory, 'journal')
 
@@ -60,13 +67,6 @@ async function interceptLevel(t: Test, around: (write: () => Promise<void>, isSy
   t.capture(prototype, 'write', function (this: object, options) {
     return around(() => original.call(this, options), options?.sync === true)
   })
-}
-
-/** Closes a store but leaves its batches in the journal, as releases before 0.8.0 do. */
-async function closeWithoutDraining(t: Test, store: LogStore): Promise<void> {
-  const { restore } = t.capture(LogFiles.prototype, 'drainJournal', async () => {})
-  await store.close()
-  restore()
 }
 
 async function fileHandles(): Promise<FileHandle> {
