@@ -215,7 +215,7 @@ export class Connection {
       // Only running a script shows whether it is a renewal. The write window decides what an overdue command may do.
       if (!slice.mayStart(false)) {
         this.#awaitsSlice = true
-        slice.wait(false, () => {
+        slice.waitUnclassified(() => {
           this.#awaitsSlice = false
           this.#advance()
         })

@@ -10,11 +10,13 @@ function start() {
     afterTicks: (run) => run(),
   })
   const started: string[] = []
-  /** A connection whose calls take `ms` each. Those that start with `!` are urgent. */
+  /** A connection whose calls take `ms` each. Those that start with `!` are urgent, and those with `?` unclassified. */
   const connect = (calls: string[], ms = 4, isOverdue = false): void => {
     for (let call = calls[0]; call !== undefined; call = calls[0]) {
       const isUrgent = call.startsWith('!')
-      if (!slice.mayStart(isUrgent)) return slice.wait(isUrgent, (overdue) => connect(calls, ms, overdue))
+      const resume = (overdue: boolean): void => connect(calls, ms, overdue)
+      if (!slice.mayStart(isUrgent))
+        return call.startsWith('?') ? slice.waitUnclassified(resume) : slice.wait(isUrgent, resume)
       started.push(`${calls.shift()}${isOverdue ? ' (overdue)' : ''}`)
       loop.time += ms
     }
@@ -52,6 +54,24 @@ t.test('L5 an urgent call overtakes those of other connections, but takes none o
       ['f', '!3'],
     ],
   )
+})
+
+t.test('L5 unclassified and ordinary calls get every other slice, and urgent calls overtake both', async (t) => {
+  const { connect, iterate } = start()
+  connect(['slow'], 10)
+  for (const call of 'abcde???????!') connect([call])
+  iterate()
+  t.same(
+    Array.from({ length: 5 }, () => iterate().join('')),
+    ['!??', 'abc', '???', 'de?', '?'],
+  )
+})
+
+t.test('slow urgent calls starve neither the unclassified calls nor the ordinary ones', async (t) => {
+  const { connect, iterate } = start()
+  for (const call of ['slow', ...'ab??!!!!'.split('')]) connect([call], 10)
+  iterate()
+  t.equal(Array.from({ length: 8 }, iterate).join(''), '!?!a!?!b')
 })
 
 t.test('L5 a probe waits for only four renewals of each connection', async (t) => {

@@ -1,6 +1,9 @@
 // Limits the time that the calls of all transports take from one iteration of the event loop, which also runs Raft and
 // accepts connections (L5). A call that does not fit waits for a later iteration. Urgent calls, which are renewals and
 // probes, go first, and the others keep their order. A connection with many calls takes turns with the other connections.
+//
+// Only running a Redis script shows whether it is a renewal. Scripts may be slow, so they cannot all be urgent. Such
+// unclassified calls have their own queue instead, which precedes the ordinary one in every other slice.
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import { Fifo } from '../../lockfsm/collections/fifo.ts'
 import { LatencyBuckets } from '../../node/host/latency.ts'
@@ -47,6 +50,10 @@ export class TimeSlice {
   readonly #loop: EventLoop
   readonly #urgent = new Fifo<Waiter>()
   readonly #ordinary = new Fifo<Waiter>()
+  readonly #unclassified = new Fifo<Waiter>()
+  /** Changes after each slice in which a waiter that is not urgent has had a turn. */
+  #isUnclassifiedFirst = true
+  #hasServedOthers = false
   /** When the slice of this iteration began, or null if it has not. */
   #since: number | null = null
   #isAccepting = false
@@ -71,7 +78,7 @@ export class TimeSlice {
     const turn = this.#turn
     if (turn !== null && (isUrgent || !turn.isUrgent) && turn.calls < turn.callsMax)
       return turn.calls++ === 0 || this.#hasTime(isUrgent)
-    return this.#urgent.length === 0 && (isUrgent || this.#ordinary.length === 0) && this.#hasTime(isUrgent)
+    return this.#urgent.length === 0 && (isUrgent || this.#others.length === 0) && this.#hasTime(isUrgent)
   }
 
   /** Calls `start` in a later slice, in which at least one call may start. An overdue call should be rejected. */
@@ -80,9 +87,20 @@ export class TimeSlice {
     queue.push({ since: this.#loop.now(), start })
   }
 
+  /** Like `wait`, for a call that is not urgent but may turn out to be a renewal. */
+  waitUnclassified(start: Waiter['start']): void {
+    this.#unclassified.push({ since: this.#loop.now(), start })
+  }
+
   /** Call for each accepted connection. */
   accepted(): void {
     this.#hasAccepted = true
+  }
+
+  /** The queue with the next waiter that is not urgent. It is empty only if there is none. */
+  get #others(): Fifo<Waiter> {
+    if (this.#unclassified.length === 0) return this.#ordinary
+    return this.#isUnclassifiedFirst || this.#ordinary.length === 0 ? this.#unclassified : this.#ordinary
   }
 
   #hasTime(isUrgent: boolean, spentMs = this.#spentMs()): boolean {
@@ -105,19 +123,22 @@ export class TimeSlice {
     this.#since = null
     this.#isReserveDue = this.#hasServedUrgent
     this.#hasServedUrgent = false
+    if (this.#hasServedOthers) this.#isUnclassifiedFirst = !this.#isUnclassifiedFirst
+    this.#hasServedOthers = false
     this.#startNext()
   }
 
   readonly #startNext = (): void => {
-    if (this.#urgent.length + this.#ordinary.length === 0) return
+    if (this.#urgent.length + this.#others.length === 0) return
     const spentMs = this.#spentMs()
     const isReserved = this.#isReserveDue && spentMs < ordinaryReserveMs && this.#hasTime(false, spentMs)
-    const isUrgent = this.#urgent.length > 0 && !(isReserved && this.#ordinary.length > 0)
-    const queue = isUrgent ? this.#urgent : this.#ordinary
+    const isUrgent = this.#urgent.length > 0 && !(isReserved && this.#others.length > 0)
+    const queue = isUrgent ? this.#urgent : this.#others
     const waiter = queue.at(0)
     if (waiter === undefined || !this.#hasTime(isUrgent, spentMs)) return
     queue.remove(0)
     this.#hasServedUrgent ||= isUrgent
+    this.#hasServedOthers ||= !isUrgent
     const waitedMs = this.#loop.now() - waiter.since
     this.waits.observe(waitedMs)
     this.#turn = { isUrgent, callsMax: isUrgent ? callsPerTurn.urgent : callsPerTurn.ordinary, calls: 0 }

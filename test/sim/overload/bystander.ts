@@ -16,16 +16,17 @@ const extendScript = `
   if redis.call('get', KEYS[1]) ~= ARGV[1] or redis.call('pttl', KEYS[1]) < 0 then return 0 end
   return redis.call('pexpire', KEYS[1], ARGV[2])`
 
-export interface RedisAccess {
+export interface RedisOptions {
   readonly port: Endpoint
   readonly accessKey: string | undefined
+  readonly keyTtlMs: number
 }
 
 /** Each signal is aborted when its lease is lost. */
 export type Leases = Readonly<Record<string, AbortSignal>>
 
 /** One client follows the leader, and the other rotates among the nodes, as it would behind a load balancer. */
-export async function holdLeases(cluster: SlowCluster, redis: RedisAccess): Promise<Leases> {
+export async function holdLeases(cluster: SlowCluster, redis: RedisOptions): Promise<Leases> {
   const direct = cluster.client()
   const balanced = cluster.client({ followLeader: false })
   const lead = (leads: (signal: AbortSignal) => void): void =>
@@ -40,12 +41,12 @@ export async function holdLeases(cluster: SlowCluster, redis: RedisAccess): Prom
     session: (await (await direct.session({ ttlMs })).acquire('held in a session')).signal,
     leadership: await new Promise(lead),
     partition: await new Promise(work),
-    'Redis key': await holdRedisKey(cluster, await connect(cluster, redis)),
+    'Redis key': await holdRedisKey(cluster, redis),
   }
 }
 
 /** Keeps trying to take the held key, as a blocked redis-py does. Returns the set to which each reply is added. */
-export async function pollRedisKey(cluster: SlowCluster, redis: RedisAccess): Promise<ReadonlySet<string>> {
+export async function pollRedisKey(cluster: SlowCluster, redis: RedisOptions): Promise<ReadonlySet<string>> {
   const wire = await connect(cluster, redis)
   const replies = new Set<string>()
   const poll = async (): Promise<never> => {
@@ -58,23 +59,25 @@ export async function pollRedisKey(cluster: SlowCluster, redis: RedisAccess): Pr
   return replies
 }
 
-async function connect({ time }: SlowCluster, { port, accessKey }: RedisAccess): Promise<Wire> {
+async function connect({ time }: SlowCluster, { port, accessKey }: RedisOptions): Promise<Wire> {
   const wire = new Wire(time, port)
   if (accessKey !== undefined) await expectOk(wire.call(['AUTH', accessKey]))
   return wire
 }
 
 /** redis-py raises an error for any other reply than 1, so the holder does not retry. */
-async function holdRedisKey(cluster: SlowCluster, wire: Wire): Promise<AbortSignal> {
+async function holdRedisKey(cluster: SlowCluster, redis: RedisOptions): Promise<AbortSignal> {
+  const { keyTtlMs } = redis
+  const wire = await connect(cluster, redis)
   let sentAt = cluster.time.now()
-  await expectOk(wire.call(['SET', redisKey, 'holder', 'NX', 'PX', ttlMs]))
+  await expectOk(wire.call(['SET', redisKey, 'holder', 'NX', 'PX', keyTtlMs]))
   const loss = new AbortController()
   const keepExtending = async (): Promise<void> => {
     while (!loss.signal.aborted) {
-      await cluster.sleep(Math.max(0, sentAt + ttlMs / 3 - cluster.time.now()))
-      const validUntil = sentAt + ttlMs
+      await cluster.sleep(Math.max(0, sentAt + keyTtlMs / 3 - cluster.time.now()))
+      const validUntil = sentAt + keyTtlMs
       sentAt = cluster.time.now()
-      const reply = await wire.call(['EVAL', extendScript, 1, redisKey, 'holder', ttlMs], validUntil - sentAt)
+      const reply = await wire.call(['EVAL', extendScript, 1, redisKey, 'holder', keyTtlMs], validUntil - sentAt)
       if (reply !== ':1') loss.abort(reply)
     }
   }

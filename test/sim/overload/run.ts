@@ -21,6 +21,8 @@ export interface Scenario {
   readonly writeMs: number
   /** Whether the bystander has its own identity, and has used up its connections. Default: no access control. */
   readonly bystander?: 'anonymous' | 'own identity' | 'at connection quota'
+  /** The TTL of the bystander's Redis key. Default: that of its other leases. */
+  readonly keyTtlMs?: number
   /** `ids` has the leader first. */
   readonly bursts: (ids: readonly NodeId[]) => readonly Burst[]
 }
@@ -65,6 +67,8 @@ export async function runOverloadSeed(seed: number, log?: Log): Promise<Counts> 
     unitMs: random.pick([0.02, 0.04]),
     ...random.pick([lan, lan, { ...lan, roundTripMs: 100 }, { ...lan, writeMs: 50 }]),
     bystander: random.pick(['anonymous', 'own identity', 'at connection quota'] as const),
+    // An extension that reads its TTL needs two commits, and other renewals need one.
+    keyTtlMs: 2 * ttlMs,
     bursts: (ids) => Array.from({ length: random.pick([1, 1, 2, 3]) }, () => drawBurst(random, ids)),
   }
   const description: string[] = []
@@ -79,7 +83,7 @@ export async function runOverloadSeed(seed: number, log?: Log): Promise<Counts> 
 export const lan = { roundTripMs: 0, writeMs: 0 }
 
 export async function runScenario(scenario: Scenario, seed = 1, log: Log = () => {}): Promise<Counts> {
-  const { nodes, bystander = 'anonymous' } = scenario
+  const { nodes, bystander = 'anonymous', keyTtlMs = ttlMs } = scenario
   const keyring = bystander === 'anonymous' ? undefined : new Keyring(identities, () => 0)
   const accessKey = keyring?.keyOf('bystander')
   const frontEnds = new FrontEnds(keyring)
@@ -91,7 +95,7 @@ export async function runScenario(scenario: Scenario, seed = 1, log: Log = () =>
     cluster.separate(cluster.ids, cluster.ids, scenario.roundTripMs)
     for (const id of cluster.ids) cluster.inject(id, { kind: 'disk', writeMs: scenario.writeMs })
     chargeCpuTime(cluster, scenario.unitMs)
-    const redis = { port: frontEnds.openRedisPort(bursts[0]?.nodes[0] ?? leader), accessKey }
+    const redis = { port: frontEnds.openRedisPort(bursts[0]?.nodes[0] ?? leader), accessKey, keyTtlMs }
     const leases = await cluster.finish(holdLeases(cluster, redis))
     const pollReplies = await cluster.finish(pollRedisKey(cluster, redis))
     if (accessKey !== undefined && bystander === 'at connection quota') frontEnds.fillConnectionQuota(accessKey)
