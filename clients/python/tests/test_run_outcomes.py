@@ -1,6 +1,7 @@
 """A run whose work is complete is recorded as done, despite a shutdown, a later exception or an outage."""
 
 import asyncio
+import socket
 import threading
 
 import pytest
@@ -12,6 +13,22 @@ from support.waiting import until, until_async
 def is_done(operator, job):
     [run] = operator.runs(job)
     return run["state"] == "done"
+
+
+def test_a_run_that_finishes_in_an_outage_is_done_when_the_outage_has_outlasted_its_lease(url, clock, operator, name):
+    def fail_slowly(*_):
+        if clock.read() < ends_at:
+            clock.advance(200)
+        raise ConnectionResetError
+
+    # The node's clock does not advance, as in a real outage.
+    with holdfast.Client(url, ttl=600) as client:
+        with pytest.MonkeyPatch.context() as outage:
+            ends_at = clock.read() + 1200
+            with pytest.raises(holdfast.Unavailable):
+                client.once(name, "only", lambda lock: outage.setattr(socket.socket, "sendall", fail_slowly))
+            until(lambda: clock.read() >= ends_at)
+        until(lambda: is_done(operator, name))
 
 
 def test_a_marked_run_is_done_although_its_work_raises(client, operator, name):

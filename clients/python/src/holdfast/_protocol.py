@@ -229,10 +229,11 @@ class LockProtocol:
         try:
             return self._call_to_completion(call)
         except Unavailable as error:
-            until = self._lease.deadline
+            # Without a known cluster, the token of a late release could belong to a holder in a rebuilt one.
+            until = self._lease.deadline if request.cluster is None else now() + _RELEASE_RETRY
             if now() >= until:
                 raise
-            logger.warning("lock %r was not released, and the client retries until it expires: %s", self._name, error)
+            logger.warning("lock %r was not released, and the client keeps trying: %s", self._name, error)
             request.failure = error
             request.advance(ProtocolState.RETRYING_RELEASE)
             try:
