@@ -20,7 +20,7 @@ from ._clock import Duration, now
 from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
-from ._errors import ClientClosed, HoldfastError, LockBusy
+from ._errors import ClientClosed, HoldfastError, LockBusy, logger
 from ._inspection import LockInfo, lock_info, read_call
 from ._options import (
     HoldOptions,
@@ -28,10 +28,10 @@ from ._options import (
     PartitionOptions,
     RunOptions,
     ScheduleOptions,
+    check_work,
     election_fields,
     lock_fields,
     lock_names,
-    reject_generator,
     run_fields,
     wait_seconds,
 )
@@ -158,7 +158,7 @@ class AsyncClient(BaseClient):
         **options: Unpack[RunOptions],
     ) -> OnceResult[T]:
         """Executes one run of a job, or waits as a standby until another client has completed it."""
-        reject_generator(work)
+        check_work(work)
         request = self._request(job, run_fields(run, options), wait_seconds(wait))
         try:
             async with self._hold(request) as lock:
@@ -177,7 +177,7 @@ class AsyncClient(BaseClient):
         **options: Unpack[HoldOptions],
     ) -> None:
         """Campaigns in an election, and awaits `work` whenever this client becomes the leader."""
-        reject_generator(work)
+        check_work(work)
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
@@ -203,7 +203,9 @@ class AsyncClient(BaseClient):
         **options: Unpack[ScheduleOptions],
     ) -> None:
         """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed."""
-        await _WorkerTasks(self, self._scheduler(job, cron, options), work, on_error).run()
+        with _logging_rejection(job):
+            tasks = _WorkerTasks(self, self._scheduler(job, cron, options), work, on_error)
+        await tasks.run()
 
     async def partitions(
         self,
@@ -215,7 +217,9 @@ class AsyncClient(BaseClient):
         **options: Unpack[PartitionOptions],
     ) -> None:
         """Runs `work` in a task for each partition of this worker's share, until canceled or closed."""
-        await _WorkerTasks(self, self._partition_worker(group, partitions, options), work, on_error).run()
+        with _logging_rejection(group):
+            tasks = _WorkerTasks(self, self._partition_worker(group, partitions, options), work, on_error)
+        await tasks.run()
 
     async def inspect(self, name: str) -> LockInfo:
         """Returns the current holders and waiters of a lock."""
@@ -296,7 +300,7 @@ class _WorkerTasks:
         work: Callable[[AsyncLock], object],
         on_error: ErrorHandler | None,
     ) -> None:
-        reject_generator(work)
+        check_work(work)
         self._client = client
         self._worker = worker
         self._work = work
@@ -312,7 +316,8 @@ class _WorkerTasks:
         worker.reporter = asyncio.current_task()
         worker.launch = lambda request: loop.call_soon_threadsafe(self._start_task, request, context=context)
         try:
-            self._client._start(worker)
+            with _logging_rejection(worker.name):
+                self._client._start(worker)
             await self._report_until_end()
         except asyncio.CancelledError:
             await self._shut_down()
@@ -372,6 +377,16 @@ class _WorkerTasks:
                 self._worker.close()
             request.fail_unless_stopped(error)
             raise
+
+
+@contextlib.contextmanager
+def _logging_rejection(name: str) -> Iterator[None]:
+    """Logs why a worker cannot start, because its task may not be awaited until the service shuts down."""
+    try:
+        yield
+    except Exception as error:
+        logger.error("the worker for %r did not start: %s", name, error)
+        raise
 
 
 @contextlib.contextmanager

@@ -24,10 +24,10 @@ from ._options import (
     PartitionOptions,
     RunOptions,
     ScheduleOptions,
+    check_work,
     election_fields,
     lock_fields,
     lock_names,
-    reject_generator,
     run_fields,
     wait_seconds,
 )
@@ -162,7 +162,7 @@ class Client(BaseClient):
         If the work raises or loses the lock, the attempt fails, and this call raises. A standby then makes the next
         attempt. Raises AttemptsExhausted if the run was given up.
         """
-        reject_generator(work)
+        check_work(work)
         request = self._request(job, run_fields(run, options), wait_seconds(wait))
         try:
             with self._hold(request) as lock:
@@ -186,7 +186,7 @@ class Client(BaseClient):
         `on_error` or logging it. It returns when the work returns while leading, or when the client is closed.
         It raises AccessDenied unless `retry_denied` is true. Set that if a valid key may still reach the key file.
         """
-        reject_generator(work)
+        check_work(work)
         fields = election_fields(value, options)
         campaign = Campaign(on_error, retry_denied=retry_denied)
         while True:
@@ -256,7 +256,7 @@ class Client(BaseClient):
     def _run_worker(
         self, worker: Worker[Any], work: Callable[[Lock], object], on_error: ErrorHandler | None
     ) -> Running:
-        reject_generator(work)
+        check_work(work)
         if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(on_error):
             raise TypeError(NEEDS_ASYNC_CLIENT)
 
@@ -294,6 +294,7 @@ class Client(BaseClient):
 
         launched: queue.SimpleQueue[WorkRequest | None] = queue.SimpleQueue()
         worker.on_error = on_error
+        worker.is_start_awaited = True
         worker.launch = launched.put
         worker.add_listener(lambda: launched.put(None) if worker.is_cleaned_up() else None)
         try:

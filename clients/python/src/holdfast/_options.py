@@ -91,6 +91,25 @@ def reject_generator(work: object) -> None:
         raise TypeError("the work cannot be a generator function, because its body would run after the release")
 
 
+def check_work(work: object) -> None:
+    """Rejects at once what would otherwise fail only when the lock is granted, which may be days later."""
+    if not callable(work):
+        raise TypeError(f"the work must be a function that takes the lock, not {work!r}")
+    reject_generator(work)
+    # A decorator may supply some of the arguments in the signature that it advertises.
+    if hasattr(work, "__wrapped__") or hasattr(work, "__signature__"):
+        return
+    try:
+        signature = inspect.signature(work, follow_wrapped=False)
+    except (TypeError, ValueError, NameError):
+        # A built-in function may have no signature, and since Python 3.14 this evaluates annotations.
+        return
+    try:
+        signature.bind("lock")
+    except TypeError as error:
+        raise TypeError(f"the work must take the lock as its only argument, but {work!r} cannot: {error}") from None
+
+
 def wait_seconds(wait: Duration | None) -> float:
     return math.inf if wait is None else seconds("wait", wait, maximum=math.inf)
 

@@ -66,6 +66,8 @@ class Worker(Activity, Generic[RequestT]):
     on_error: ErrorHandler | None = None
     # The thread or task that passes `errors` to `on_error`.
     reporter: object = None
+    # Whether the application waits for `has_start_result`. An asyncio worker often runs in a task that is not awaited.
+    is_start_awaited = False
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:
         super().__init__(transport, name, fields, timeout=timeout)
@@ -203,8 +205,8 @@ class Worker(Activity, Generic[RequestT]):
             self._attend()
         except Exception as error:
             self.failure = error
-            # The call that started the worker raises an early failure. A later one may have no caller that waits.
-            if self.has_start_result():
+            # A caller that waits for the start gets the failure as an exception. Otherwise it could go unnoticed.
+            if self.has_start_result() or not self.is_start_awaited:
                 self._report_error(error)
             self.shut_down()
             self._drain()
