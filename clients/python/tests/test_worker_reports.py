@@ -2,10 +2,12 @@
 
 import asyncio
 import functools
+import queue
 
 import pytest
 
 import holdfast
+from support.waiting import TIMEOUT
 
 ARGUMENTS = {"schedule": ["@yearly"], "partitions": [1], "once": ["only"], "lead": []}
 
@@ -48,3 +50,24 @@ async def test_a_task_that_is_not_awaited_logs_its_rejection(async_client, name,
     [message] = caplog.messages
     assert name in message
     assert str(task.exception()) in message
+
+
+def test_a_session_has_the_name_of_its_owner(client, operator, name):
+    with client.partitions(name, 1, lambda lock: lock.lost.wait(), owner="web-1:17"):
+        [worker] = operator.get(f"/v1/partitions/{name}")["workers"]
+        assert operator.get(f"/v1/sessions/{worker['session']}")["name"] == "web-1:17"
+
+
+def test_the_handler_learns_why_a_partition_was_revoked(client, operator, name):
+    errors = queue.SimpleQueue()
+    events = queue.SimpleQueue()
+
+    def work(lock):
+        events.put(lock.name)
+        lock.lost.wait()
+
+    with client.partitions(name, 1, work, on_error=errors.put):
+        operator.send("revoke", events.get(timeout=TIMEOUT), reason="wrong file")
+        error = errors.get(timeout=TIMEOUT)
+    assert error.ended_by == "revoked"
+    assert "wrong file" in error.detail

@@ -65,7 +65,7 @@ class PartitionRequest(WorkRequest):
             is_capped = entry["validForMs"] + self.lease.margin * 1000 < response.body["validForMs"]
             self.lease.hold_limit = self.lease.deadline if is_capped and "maxHoldMs" in self.fields else math.inf
             if entry.get("reason") == "revoked":
-                self.lose(LockLost("it was revoked", {"endedBy": "revoked"}))
+                self.lose(_revocation(entry.get("revocationReason")))
             elif entry["action"] != "run" and not self.is_moving:
                 self.is_moving = True
                 self._notify()
@@ -162,7 +162,12 @@ class PartitionWorker(Worker[PartitionRequest]):
                 self._end_session(self._session)
 
     def _open_session(self) -> Session:
-        body = {"ttlMs": self.fields["ttlMs"], "supportsRevoke": True, "requestId": secrets.token_hex(16)}
+        body = {
+            "name": self.fields["owner"],
+            "ttlMs": self.fields["ttlMs"],
+            "supportsRevoke": True,
+            "requestId": secrets.token_hex(16),
+        }
         call = Call("POST", "/v1/sessions", body, {"ttlMs": body["ttlMs"]})
         opened = self.transport.call(call, until=now() + self.timeout, cancellation=self.work_calls)
         return Session(opened.body["session"], opened.cluster, self._stop_time(opened))
@@ -315,3 +320,9 @@ class PartitionWorker(Worker[PartitionRequest]):
                 if self.is_stopping() or not isinstance(error, Unavailable):
                     logger.warning("a session of %r was not closed, and expires after its TTL: %s", self.name, error)
                     return
+
+
+def _revocation(reason: str | None) -> LockLost:
+    if reason is None:
+        return LockLost("it was revoked", {"endedBy": "revoked"})
+    return LockLost(f"it was revoked ({reason})", {"endedBy": "revoked", "reason": reason})
