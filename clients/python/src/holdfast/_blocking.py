@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import inspect
 import math
-import queue
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator
 from datetime import date
@@ -32,6 +31,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
+from ._work_threads import WorkThreads
 from ._worker import Worker, WorkRequest, current_work
 
 if TYPE_CHECKING:
@@ -260,48 +260,14 @@ class Client(BaseClient):
         if inspect.iscoroutinefunction(work) or inspect.iscoroutinefunction(on_error):
             raise TypeError(NEEDS_ASYNC_CLIENT)
 
-        def execute(request: WorkRequest) -> None:
-            current_work.set(request)
-            try:
-                with self._hold(request) as lock:
-                    try:
-                        completed(work(lock))
-                    except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
-                        # Signal handlers run in the main thread, so only closing this client is a shutdown.
-                        if not self._is_closed:
-                            request.fail_unless_stopped(error)
-                        raise
-            except BaseException as error:
-                worker.end_work(request, error)
-            else:
-                worker.end_work(request, None)
-
-        # Starting a thread waits for the GIL several times, which beside busy work would delay the heartbeats.
-        def dispatch() -> None:
-            while (request := launched.get()) is not None:
-                try:
-                    threading.Thread(target=execute, args=(request,), name=request.name, daemon=True).start()
-                except RuntimeError as error:
-                    worker.end_work(request, error)
-
-        def report(handler: ErrorHandler) -> None:
-            try:
-                while worker.wait_for(worker.has_news) and worker.errors:
-                    with worker.next_error() as error:
-                        handler(error)
-            finally:
-                worker.drop_handler()
-
-        launched: queue.SimpleQueue[WorkRequest | None] = queue.SimpleQueue()
         worker.on_error = on_error
         worker.is_start_awaited = True
-        worker.launch = launched.put
-        worker.add_listener(lambda: launched.put(None) if worker.is_cleaned_up() else None)
         try:
-            threading.Thread(target=dispatch, name=f"holdfast {worker.name}", daemon=True).start()
+            WorkThreads(worker, lambda request: self._hold_and_work(request, work)).start()
             self._start(worker)
             if on_error is not None:
-                worker.reporter = reporter = threading.Thread(target=report, args=(on_error,), daemon=True)
+                reporter = threading.Thread(target=_report_until_end, args=(worker, on_error), daemon=True)
+                worker.reporter = reporter
                 reporter.start()
             worker.wait_for(worker.has_start_result)
             worker.raise_failure()
@@ -309,6 +275,17 @@ class Client(BaseClient):
             worker.shut_down()
             raise
         return Running(worker)
+
+    def _hold_and_work(self, request: WorkRequest, work: Callable[[Lock], object]) -> None:
+        current_work.set(request)
+        with self._hold(request) as lock:
+            try:
+                completed(work(lock))
+            except (SystemExit, KeyboardInterrupt, asyncio.CancelledError, ClientClosed) as error:
+                # Signal handlers run in the main thread, so only closing this client is a shutdown.
+                if not self._is_closed:
+                    request.fail_unless_stopped(error)
+                raise
 
     def _acquire(self, request: Request) -> Lock:
         try:
@@ -341,6 +318,18 @@ class Client(BaseClient):
             with contextlib.suppress(LockBusy):
                 lock = stack.enter_context(self._hold(request))
             yield lock
+
+
+def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
+    try:
+        while True:
+            worker.wait_for(worker.has_news)
+            if not worker.errors:
+                return
+            with worker.next_error() as error:
+                on_error(error)
+    finally:
+        worker.drop_handler()
 
 
 def _finish(request: Request, error: BaseException | None) -> None:

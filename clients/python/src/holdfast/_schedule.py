@@ -168,7 +168,7 @@ class Scheduler(Worker[RunRequest]):
         # Work that has lost its lock may never return, and must not keep later runs from starting.
         return self._current is not None and not self._current.has_returned and self._current.detect_loss() is None
 
-    def _is_expected(self, request: RunRequest, error: BaseException) -> bool:
+    def _is_expected(self, request: RunRequest, error: BaseException | None) -> bool:
         # The node reports a run that was given up.
         codes = ("lock_held", "wait_timeout", "already_done", "attempts_exhausted")
         return not request.is_taken and isinstance(error, HoldfastError) and error.code in codes

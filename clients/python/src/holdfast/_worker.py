@@ -41,6 +41,11 @@ class WorkRequest(Request):
         """Whether the client has asked the work to stop."""
         return self.is_closing or self.loss is not None
 
+    def is_failure(self, error: BaseException | None) -> bool:
+        """Whether there is an error, other than the one with which the work follows a request to stop."""
+        is_stop = self.was_interrupted() and isinstance(error, LockLost | ClientClosed | asyncio.CancelledError)
+        return error is not None and not is_stop
+
     def fail_unless_stopped(self, error: BaseException) -> None:
         """Turns an exit that the work chose itself into a failure.
 
@@ -61,6 +66,9 @@ current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", defau
 
 
 class Worker(Activity, Generic[RequestT]):
+    # How long a thread of the blocking interface waits for its next call. None means until the worker ends.
+    thread_idle_limit: float | None = None
+
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
     launch: Callable[[RequestT], object]
     on_error: ErrorHandler | None = None
@@ -147,8 +155,7 @@ class Worker(Activity, Generic[RequestT]):
                 self._report_error(self.errors.popleft())
 
     def end_work(self, request: RequestT, error: BaseException | None) -> None:
-        is_stop = request.was_interrupted() and isinstance(error, LockLost | ClientClosed | asyncio.CancelledError)
-        if error is not None and not is_stop and not self._is_expected(request, error):
+        if request.is_failure(error) and not self._is_expected(request, error):
             failure = error if isinstance(error, Exception) else RuntimeError(f"the work ended with {error!r}")
             self._report_error(failure, request)
         with self._mutex:
@@ -180,7 +187,7 @@ class Worker(Activity, Generic[RequestT]):
         """Waits for the work that the stopped worker leaves alone, and enters STOPPING."""
         self._stop_starting_work(WorkerState.STOPPING)
 
-    def _is_expected(self, request: RequestT, error: BaseException) -> bool:
+    def _is_expected(self, request: RequestT, error: BaseException | None) -> bool:
         """Whether the error is part of normal operation, and needs no report."""
         return False
 
