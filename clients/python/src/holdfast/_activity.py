@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator
 
 from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now
 from ._connections import Forked, ProcessCancellation
+from ._thread_cache import ThreadCache
 from ._transport import Json, Transport
 
 _running: set["Activity"] = set()
@@ -60,9 +61,9 @@ class Activity(ABC):
     def _serve(self) -> None:
         """Makes all the calls, on the activity's thread."""
 
-    def start(self) -> None:
+    def start(self, threads: ThreadCache) -> None:
         """Raises RuntimeError if the process has run out of threads, or is exiting."""
-        threading.Thread(target=self._run, name=f"holdfast {self.name}", daemon=True).start()
+        threads.run(self._run, name=f"holdfast {self.name}")
 
     def abandon(self) -> None:
         """Gives up the handover, because the closing client waits no longer."""

@@ -33,6 +33,7 @@ from ._request import Request
 from ._routing import Router
 from ._schedule import Scheduler, begin_drains
 from ._settings import Credentials, FilePath, parse_endpoints
+from ._thread_cache import ThreadCache
 from ._threads import trace_context
 from ._transport import Call, Json, Transport
 from ._worker import close_all, current_work
@@ -65,6 +66,7 @@ class Process:
 
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
+        self.threads = ThreadCache()
         self.mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self.activities: weakref.WeakSet[Activity] = weakref.WeakSet()
@@ -155,7 +157,7 @@ class BaseClient:
                 activity.close()
                 raise ClientClosed
             process.activities.add(activity)
-        activity.start()
+        activity.start(process.threads)
 
     def _start_block(self, request: Request, *, holder: object) -> None:
         """Starts the request for a block of the given thread or task."""
@@ -226,6 +228,7 @@ class BaseClient:
         for cancellation in cancellations:
             cancellation.cancel()
         close_all(activities)
+        process.threads.close()
         return [activity for activity in activities if not activity.depends_on(caller)]
 
     def _end_close(self, activities: list[Activity]) -> None:

@@ -20,6 +20,7 @@ from ._lease import Lease
 from ._outcomes import DONE, is_clean_exit, run_outcome
 from ._protocol import LockProtocol, MultiLockProtocol, tokens_in
 from ._states import CallerState, ProtocolState, transition
+from ._thread_cache import ThreadCache
 from ._threads import BlockThreads
 from ._transport import Json, Transport, lock_path
 
@@ -97,10 +98,10 @@ class Request(Activity):
 
     # The caller acquires the lock.
 
-    def start(self) -> None:
+    def start(self, threads: ThreadCache) -> None:
         # The request may have been created before a fork.
         self.check()
-        super().start()
+        super().start(threads)
 
     def waits_for_own(self, other: "Request") -> bool:
         """Whether this conflicts with the request of an enclosing block. Locks are not reentrant."""

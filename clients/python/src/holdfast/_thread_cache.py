@@ -1,0 +1,64 @@
+"""Reuses the threads that make a client's calls.
+
+`Thread.start` blocks its caller, even an event loop, until the new thread has got the GIL. With 64 asyncio tasks that
+take short locks, avoiding that gives about 1.5 times the throughput.
+"""
+
+from __future__ import annotations
+
+import queue
+import threading
+from collections.abc import Callable
+from typing import TypeAlias
+
+# Only a busy client profits, and a program should not find idle threads when it forks or looks for leaks.
+_IDLE_LIMIT = 0.1
+
+# None tells the thread to end.
+Inbox: TypeAlias = "queue.SimpleQueue[Callable[[], None] | None]"
+
+
+class ThreadCache:
+    """It has no mutex, because a signal handler may use the client while the same thread is inside `run`."""
+
+    def __init__(self) -> None:
+        # Removing an entry is atomic. A thread whose entry was removed for it gets exactly one message.
+        self._idle: dict[threading.Thread, Inbox] = {}
+        self._is_closed = False
+
+    def run(self, function: Callable[[], None], *, name: str) -> None:
+        """Calls the function in a daemon thread. Raises RuntimeError if none is idle, and none can be started."""
+        try:
+            thread, inbox = self._idle.popitem()
+        except KeyError:
+            inbox = queue.SimpleQueue()
+            inbox.put(function)
+            threading.Thread(target=self._serve, args=(inbox,), name=name, daemon=True).start()
+        else:
+            thread.name = name
+            inbox.put(function)
+
+    def close(self) -> None:
+        """Ends the idle threads, and lets the others end when their functions have returned."""
+        self._is_closed = True
+        for thread in self._idle.copy():
+            inbox = self._idle.pop(thread, None)
+            if inbox is not None:
+                inbox.put(None)
+
+    def _serve(self, inbox: Inbox) -> None:
+        function = inbox.get()
+        while function is not None:
+            function()
+            # An idle thread must not keep a request alive.
+            del function
+            function = self._next_function(inbox)
+
+    def _next_function(self, inbox: Inbox) -> Callable[[], None] | None:
+        thread = threading.current_thread()
+        self._idle[thread] = inbox
+        try:
+            return inbox.get(block=not self._is_closed, timeout=_IDLE_LIMIT)
+        except queue.Empty:
+            was_claimed = self._idle.pop(thread, None) is None
+            return inbox.get() if was_claimed else None

@@ -1,0 +1,54 @@
+"""The threads of a client's requests are reused, and do not stay."""
+
+import queue
+import threading
+
+import pytest
+
+from holdfast import _thread_cache
+from support.waiting import TIMEOUT, until
+
+
+@pytest.fixture
+def cache():
+    cache = _thread_cache.ThreadCache()
+    yield cache
+    cache.close()
+
+
+def thread_of_a_call(cache):
+    threads = queue.SimpleQueue()
+    cache.run(lambda: threads.put(threading.current_thread()), name="test")
+    return threads.get(timeout=TIMEOUT)
+
+
+def test_an_idle_thread_is_reused_until_the_cache_is_closed(cache, monkeypatch):
+    monkeypatch.setattr(_thread_cache, "_IDLE_LIMIT", 600)
+    thread = thread_of_a_call(cache)
+    until(lambda: cache._idle)
+    assert thread_of_a_call(cache) is thread
+    cache.close()
+    until(lambda: not thread.is_alive())
+
+
+def test_an_idle_thread_ends_by_itself(cache):
+    thread = thread_of_a_call(cache)
+    until(lambda: not thread.is_alive())
+
+
+def test_a_call_does_not_wait_for_a_busy_thread(cache):
+    barrier = threading.Barrier(4, timeout=TIMEOUT)
+    for _ in range(3):
+        cache.run(barrier.wait, name="test")
+    assert barrier.wait() in range(4)
+
+
+def test_a_thread_that_is_claimed_as_its_wait_ends_still_makes_the_call(cache):
+    class LateInbox(queue.Queue):
+        def get(self, block=True, timeout=None):
+            if timeout is None:
+                return super().get()
+            cache.run(print, name=threading.current_thread().name)
+            raise queue.Empty
+
+    assert cache._next_function(LateInbox()) is print
