@@ -22,6 +22,7 @@ from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy, logger
 from ._inspection import LockInfo, lock_info, read_call
+from ._leftover import BlockWork, Leftover
 from ._options import (
     HoldOptions,
     LockOptions,
@@ -36,7 +37,6 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
-from ._threads import BlockThreads
 from ._transport import Json
 from ._worker import Worker, WorkRequest, current_work
 
@@ -86,6 +86,8 @@ class AsyncLock(BaseLock):
 
 class AsyncClient(BaseClient):
     """The asyncio counterpart of `Client`, whose methods are documented in full. It is not bound to one event loop."""
+
+    _cancels_blocks = True
 
     async def __aenter__(self) -> Self:
         return self
@@ -418,7 +420,8 @@ def _cancel_on_stop(request: Request) -> Iterator[None]:
 @contextlib.contextmanager
 def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[None]:
     """Delays the release of a canceled block for the work that it may have left in other threads."""
-    threads = request.threads = BlockThreads(delegates_work=delegates_work)
+    block_work = BlockWork(delegates_work=delegates_work)
+    request.block_work = block_work
     cancellation: BaseException | None = None
     try:
         yield
@@ -427,12 +430,15 @@ def _outlasting_threads(request: Request, *, delegates_work: bool) -> Iterator[N
         cancellation = next((cause for cause in causes if isinstance(cause, asyncio.CancelledError)), None)
         raise
     finally:
-        threads.end()
+        block_work.end()
         # The client may also have canceled the task because of an inner or an outer lock.
-        by_client = request.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args)
-        if (by_client or cancellation is not None) and not request.has_caller_left():
-            request.leftover = threads if threads.find_leftover(users_only=not by_client) else None
-        request.threads = None
+        if request.must_stop() or (cancellation is not None and _STOP_MESSAGE in cancellation.args):
+            leftover = block_work.possible_work()
+        elif cancellation is not None:
+            leftover = block_work.users()
+        else:
+            leftover = Leftover()
+        request.end_block(block_work, leftover)
 
 
 def _cancellations(task: asyncio.Task[object]) -> int:

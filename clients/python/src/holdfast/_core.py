@@ -33,8 +33,8 @@ from ._request import Request
 from ._routing import Router
 from ._schedule import Scheduler, begin_drains
 from ._settings import Credentials, FilePath, parse_endpoints
+from ._submissions import record_submissions, trace_context, unrecorded_threads
 from ._thread_cache import ThreadCache
-from ._threads import trace_context
 from ._transport import Call, Json, Transport
 from ._worker import close_all, current_work
 
@@ -74,6 +74,9 @@ class Process:
 
 
 class BaseClient:
+    # Whether the interface cancels blocks, which can leave their work running in other threads.
+    _cancels_blocks = False
+
     def __init__(
         self,
         endpoints: str | Iterable[str] | None = None,
@@ -116,6 +119,8 @@ class BaseClient:
         self._is_closed = False
         # The client may be created in another thread than the one that imported the package.
         trace_context()
+        if self._cancels_blocks:
+            record_submissions()
 
     @property
     def _process(self) -> Process:
@@ -201,7 +206,8 @@ class BaseClient:
             return False
         try:
             # It is not a daemon, so that the process does not exit before its locks are released.
-            threading.Thread(target=self._close_blocking, name="holdfast close", daemon=False).start()
+            with unrecorded_threads():
+                threading.Thread(target=self._close_blocking, name="holdfast close", daemon=False).start()
         except RuntimeError as error:
             logger.warning("the client stays open after its drain, because it cannot start a thread: %s", error)
         return True

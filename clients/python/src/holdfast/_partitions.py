@@ -13,6 +13,7 @@ from ._activity import open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger, rejection
 from ._lease import deadline_in, effective_ttl, safety_margin
+from ._leftover import BlockWork, Leftover
 from ._outcomes import cause_of
 from ._states import ProtocolState
 from ._transport import Call, Json, Response, Transport
@@ -31,6 +32,11 @@ class PartitionRequest(WorkRequest):
 
     # The previous call under the same token, which may have left work in a thread.
     predecessor: WorkRequest | None = None
+    # What this call and the earlier ones under its token have left running. The heartbeats keep the grant for it.
+    own_work = Leftover()
+    # The rest of `leftover`, which may be unrelated.
+    _uncertain_work = Leftover()
+    _has_warned = False
     began_at: float | None = None
     is_moving = False
     # The number of grants in its session.
@@ -47,6 +53,27 @@ class PartitionRequest(WorkRequest):
 
     def was_interrupted(self) -> bool:
         return self.is_moving or super().was_interrupted()
+
+    def has_work_ended(self) -> bool:
+        return super().has_work_ended() and not self.own_work.is_running()
+
+    def end_block(self, block_work: BlockWork, leftover: Leftover) -> None:
+        self.own_work = Leftover(self.own_work.unfinished() | block_work.own_work().work)
+        self._uncertain_work = Leftover(leftover.work - self.own_work.work)
+        super().end_block(block_work, leftover)
+
+    def succeed(self, previous: "PartitionRequest") -> None:
+        """Takes over from the previous call under the same token."""
+        self.predecessor = previous
+        self.lease = previous.lease
+        self.own_work = previous.own_work
+        previous.own_work = Leftover()
+
+    def warn_if_delayed(self) -> None:
+        """Says once why a partition is still busy, although its call has ended."""
+        if not self._has_warned and super().has_work_ended() and self.own_work.is_running():
+            self._has_warned = True
+            logger.warning("the work of %r has not stopped, because it still runs %s", self.name, str(self.own_work))
 
     def next_check(self) -> float:
         # The worker's thread also notices a suspension. With 1,000 partitions, this saves 75% of the idle CPU time.
@@ -83,8 +110,8 @@ class PartitionRequest(WorkRequest):
             self.work_calls.sleep(3600)
         # A release causes no lock delay, so the wait includes the one that an expiry would have.
         until = self.lease.deadline + self.fields.get("lockDelayMs", 0) / 1000
-        if self.leftover is not None and not self.leftover.wait(self.name, until):
-            logger.warning("lock %r was left to expire, because a thread may still work under it", self.name)
+        if not self.leftover.wait(self.name, until) and self._uncertain_work.is_running():
+            logger.warning("%r waits no longer for %s, which may be unrelated", self.name, str(self._uncertain_work))
 
     def _outlast_predecessor(self) -> None:
         previous = self.predecessor
@@ -95,7 +122,8 @@ class PartitionRequest(WorkRequest):
         while not previous.is_cleaned_up() and not self.has_caller_left():
             self.work_calls.sleep(_PREDECESSOR_CHECK_INTERVAL)
         # Only a new token lets a resource reject the writes of a thread that has outlasted the wait.
-        if previous.leftover is not None and previous.leftover.is_running() and not self.must_stop():
+        if previous.leftover.is_running() and not self.must_stop():
+            self.own_work = Leftover()
             self.lose(LockLost("it was given up, because a thread of its previous call is still running"))
 
 
@@ -182,6 +210,7 @@ class PartitionWorker(Worker[PartitionRequest]):
         path = f"/v1/partitions/{self._quoted_name}/heartbeat"
         failure = ""
         while now() < session.stop_at:
+            self._check_own_work()
             body = self._heartbeat(session)
             expect = {"session": session.id}
             call = Call("POST", path, body, expect, cluster=session.cluster, lane="renew", since="0.7.0")
@@ -203,6 +232,12 @@ class PartitionWorker(Worker[PartitionRequest]):
                 self._follow(session, response, stopped=body["stopped"])
                 self._sleep(response.body["askInMs"] / 1000)
         raise LockLost(f"it was not renewed in time{failure}")
+
+    def _check_own_work(self) -> None:
+        """Looks at the jobs and threads that calls have left running, because they do not announce their end."""
+        for request in self._requests:
+            request.warn_if_delayed()
+        self._leave_if_idle()
 
     def _heartbeat(self, session: Session) -> Json:
         workers = [each for each in open_activities() if isinstance(each, PartitionWorker)]
@@ -269,7 +304,7 @@ class PartitionWorker(Worker[PartitionRequest]):
             self._wake()
         successor = self._claim(partition, request.token, request.lease.deadline)
         successor.delay = delay
-        successor.predecessor = request
+        successor.succeed(request)
         self._start_work(successor)
 
     def _count_failure(self, partition: str, cause: str, *, lasted: float) -> int:
@@ -287,10 +322,13 @@ class PartitionWorker(Worker[PartitionRequest]):
             self._wake()
 
     def _wake(self) -> None:
+        self._leave_if_idle()
+        super()._wake()
+
+    def _leave_if_idle(self) -> None:
         # Closing the session releases everything, so a worker without work need not wait for its last heartbeat.
         if self.is_stopping() and all(each.has_work_ended() for each in self._requests):
             self.handover_calls.cancel()
-        super()._wake()
 
     def _end_session(self, session: Session) -> None:
         session.stop_at = -math.inf

@@ -196,8 +196,7 @@ class LockProtocol:
 
     def _outlast_leftover(self, until: float) -> bool:
         """Waits for the work that has outlived the block. Returns False if it has not ended in time."""
-        leftover = self._request.leftover
-        if leftover is None or leftover.wait(self._name, until):
+        if self._request.leftover.wait(self._name, until):
             return True
         logger.warning("lock %r was left to expire, because a thread may still work under it", self._name)
         return False

@@ -17,11 +17,11 @@ from ._activity import Activity, open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from ._lease import Lease
+from ._leftover import BlockWork, Leftover
 from ._outcomes import DONE, is_clean_exit, run_outcome
 from ._protocol import LockProtocol, MultiLockProtocol, tokens_in
 from ._states import CallerState, ProtocolState, transition
 from ._thread_cache import ThreadCache
-from ._threads import BlockThreads
 from ._transport import Json, Transport, lock_path
 
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
@@ -58,10 +58,10 @@ class Request(Activity):
         self.caller_state = CallerState.WAITING
         # The thread or task whose block holds the lock; None for a lock that is released manually.
         self.holder: object = None
-        # The threads of an asyncio block, while it runs.
-        self.threads: BlockThreads | None = None
+        # The jobs and threads of an asyncio block, while it runs.
+        self.block_work: BlockWork | None = None
         # Work that outlives the block. The release waits for it.
-        self.leftover: BlockThreads | None = None
+        self.leftover = Leftover()
         # What the release reports about a run.
         self.outcome: Json = {}
 
@@ -152,8 +152,8 @@ class Request(Activity):
         return min(CLOCK_CHECK_INTERVAL, self.remaining() or math.inf)
 
     def add_user(self) -> None:
-        if (threads := self.threads) is not None:
-            threads.add_user()
+        if (block_work := self.block_work) is not None:
+            block_work.add_user()
 
     def mark_done(self) -> None:
         if not self.is_run:
@@ -168,6 +168,12 @@ class Request(Activity):
                 self.check()
 
     # The caller leaves.
+
+    def end_block(self, block_work: BlockWork, leftover: Leftover) -> None:
+        """Makes the release wait for the leftover of an asyncio block, unless the block has released the lock."""
+        self.block_work = None
+        if not self.has_caller_left():
+            self.leftover = leftover
 
     def finish(self, error: BaseException | None) -> None:
         """Ends the caller's side, after the wait or the work has returned or raised `error`."""
@@ -186,7 +192,7 @@ class Request(Activity):
 
     def release_timeout(self) -> float:
         """Returns how long the caller waits for `has_release_result`."""
-        if self.is_taken and self.leftover is None:
+        if self.is_taken and not self.leftover.work:
             return self.timeout + _WITHDRAWAL_GRACE
         return _WITHDRAWAL_GRACE
 
@@ -236,7 +242,7 @@ class Request(Activity):
             return True
         if self.protocol_state is ProtocolState.RELEASING_LOST:
             # The release is worth a short wait, but the work under a lost lock is not.
-            return not self.has_caller_left() or self.leftover is not None
+            return not self.has_caller_left() or bool(self.leftover.work)
         return self.protocol_state in (ProtocolState.NEW, ProtocolState.RETRYING_LOST, ProtocolState.ENDED)
 
     def abandon(self) -> None:

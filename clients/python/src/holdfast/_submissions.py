@@ -1,0 +1,242 @@
+"""Records the jobs that are submitted to pools, and the threads that are started, with the blocks that they come from.
+
+Python does not record which task started a function in another thread. So the first `AsyncClient` wraps the calls that
+start one: `submit` of the two standard executors, its counterpart in AnyIO, and `Thread.start`. `_leftover` decides
+which of them a lock must wait for.
+"""
+
+import concurrent.futures
+import contextlib
+import functools
+import importlib
+import importlib.util
+import itertools
+import os
+import threading
+import weakref
+from collections.abc import Awaitable, Callable, Iterator
+from concurrent.futures import Future
+from contextvars import Context, ContextVar
+from dataclasses import dataclass
+from types import BuiltinFunctionType, FunctionType, MethodType
+from typing import Any
+
+from ._errors import logger
+
+
+@dataclass(frozen=True)
+class Origin:
+    """The blocks inside which a context was created, by their serial numbers."""
+
+    blocks: frozenset[int]
+    # A context that began empty, as that of a new thread does, may also have been created inside any other block.
+    is_complete: bool
+
+
+@dataclass(frozen=True)
+class Submission:
+    """When and from where a job was submitted, or a thread was started."""
+
+    serial: int
+    origin: Origin
+
+
+class Job:
+    """A function that was submitted to a pool. It is unfinished while it is queued, too."""
+
+    def __init__(self, function: Callable[..., object]) -> None:
+        self._function_name = _function_name(function)
+        self._thread_name: str | None = None
+        _unfinished_jobs[self] = _new_submission()
+
+    def __str__(self) -> str:
+        place = "a pool" if self._thread_name is None else f"thread {self._thread_name!r}"
+        return f"{self._function_name} in {place}"
+
+    def run(self, function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+        self._thread_name = threading.current_thread().name
+        # This stays set afterwards, so that the thread of a pool is never taken for work of its own.
+        _this_thread.job = self
+        # The context may have been copied during the submission.
+        _unrecorded_in.set(None)
+        try:
+            return function(*args, **kwargs)
+        finally:
+            self.finish()
+
+    def finish(self) -> None:
+        _unfinished_jobs.pop(self, None)
+
+
+Work = Job | threading.Thread
+
+_UNKNOWN_ORIGIN = Origin(frozenset(), is_complete=False)
+_origin: ContextVar[Origin] = ContextVar("holdfast_origin")
+# The process in which this context's new threads are not recorded. A process pool can fork during a submission.
+_unrecorded_in: ContextVar[int | None] = ContextVar("holdfast_unrecorded_in", default=None)
+_this_thread = threading.local()
+# Blocks and submissions are numbered in one sequence, which tells what was submitted during a block.
+_serials = itertools.count()
+_open_blocks: set[int] = set()
+_unfinished_jobs: dict[Job, Submission] = {}
+_started_threads: weakref.WeakKeyDictionary[threading.Thread, Submission] = weakref.WeakKeyDictionary()
+
+
+# Blocks mark their context, and the tasks that they create inherit the mark.
+
+
+def trace_context() -> None:
+    """Records that the current context is outside all blocks, unless it is known to be inside one."""
+    _origin.set(_origin.get(Origin(frozenset(), is_complete=True)))
+
+
+trace_context()
+
+
+def enter_block() -> int:
+    """Marks the current context, and returns the block's serial number."""
+    block = next(_serials)
+    _open_blocks.add(block)
+    outer = _origin.get(_UNKNOWN_ORIGIN)
+    enclosing = [each for each in outer.blocks if each in _open_blocks]
+    _origin.set(Origin(frozenset([*enclosing, block]), outer.is_complete))
+    return block
+
+
+def leave_block(block: int) -> bool:
+    """Returns whether the block has ended in a context that has its mark."""
+    _open_blocks.discard(block)
+    return block in _origin.get(_UNKNOWN_ORIGIN).blocks
+
+
+# What has been recorded.
+
+
+def calling_work() -> Work:
+    """Returns the job that the calling thread runs, or the thread itself if it belongs to no pool."""
+    return getattr(_this_thread, "job", None) or threading.current_thread()
+
+
+def unfinished_work() -> dict[Work, Submission | None]:
+    """Returns all unfinished jobs and threads. A thread whose start was not recorded has no submission."""
+    work: dict[Work, Submission | None] = {thread: _started_threads.get(thread) for thread in threading.enumerate()}
+    work.update(_unfinished_jobs.copy().items())
+    return work
+
+
+def is_unfinished(work: Work) -> bool:
+    # `is_alive` can raise for a thread that was started in C.
+    return work in _unfinished_jobs if isinstance(work, Job) else work in threading.enumerate()
+
+
+# The recording.
+
+
+@functools.cache
+def record_submissions() -> None:
+    """Installs the wrappers, once in each process."""
+    _wrap(threading.Thread, "start", _recording_start)
+    _wrap(concurrent.futures.ThreadPoolExecutor, "submit", _recording_submit)
+    _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
+    try:
+        _wrap_anyio()
+    except Exception as error:
+        logger.warning("a canceled block cannot wait for its work in the threads of this AnyIO release: %r", error)
+
+
+@contextlib.contextmanager
+def unrecorded_threads() -> Iterator[None]:
+    """Ignores the threads that this context starts. Those of a pool are mostly idle, and its jobs stand for them."""
+    previous = _unrecorded_in.get()
+    _unrecorded_in.set(os.getpid())
+    try:
+        yield
+    finally:
+        # `reset` would raise if an abandoned coroutine is closed in another context.
+        _unrecorded_in.set(previous)
+
+
+def _wrap(owner: object, name: str, make_wrapper: Callable[[Any], Any]) -> None:
+    original = getattr(owner, name)
+    setattr(owner, name, functools.wraps(original)(make_wrapper(original)))
+
+
+def _wrap_anyio() -> None:
+    """Wraps the backend, because a program may already have imported `to_thread.run_sync` by name.
+
+    It imports AnyIO if that is installed, because the program may first do so inside a block.
+    """
+    if importlib.util.find_spec("anyio") is None:
+        return
+    module = importlib.import_module("anyio._backends._asyncio")
+    # Before AnyIO 4, the module itself was the backend.
+    _wrap(getattr(module, "backend_class", module), "run_sync_in_worker_thread", _recording_run_sync)
+
+
+def _recording_start(start: Callable[..., None]) -> Callable[..., None]:
+    def start_recorded(thread: threading.Thread, /, *args: object, **kwargs: object) -> None:
+        if _unrecorded_in.get() != os.getpid():
+            _started_threads[thread] = _new_submission()
+        start(thread, *args, **kwargs)
+
+    return start_recorded
+
+
+def _recording_submit(submit: Callable[..., Future[Any]]) -> Callable[..., Future[Any]]:
+    # These pickle the function, so it cannot be wrapped. It cannot use the lock there either.
+    pickling = concurrent.futures.ProcessPoolExecutor, getattr(concurrent.futures, "InterpreterPoolExecutor", ())
+
+    def submit_recorded(
+        pool: object, function: Callable[..., object], /, *args: object, **kwargs: object
+    ) -> Future[Any]:
+        job = Job(function)
+        try:
+            if not isinstance(pool, pickling):
+                function = functools.partial(job.run, function)
+            with unrecorded_threads():
+                future = submit(pool, function, *args, **kwargs)
+            future.add_done_callback(lambda _: job.finish())
+        except BaseException:
+            job.finish()
+            raise
+        return future
+
+    return submit_recorded
+
+
+def _recording_run_sync(run_sync: Callable[..., Awaitable[object]]) -> Callable[..., Awaitable[object]]:
+    async def run_sync_recorded(function: Callable[..., object], /, *args: object, **kwargs: object) -> object:
+        job = Job(function)
+        # AnyIO drops a job that is canceled before it has begun, but does not say so. This decides which came first.
+        first = threading.Lock()
+
+        def run(*arguments: object) -> object:
+            return job.run(function, *arguments) if first.acquire(blocking=False) else None
+
+        try:
+            with unrecorded_threads():
+                return await run_sync(run, *args, **kwargs)
+        finally:
+            if first.acquire(blocking=False):
+                job.finish()
+
+    return run_sync_recorded
+
+
+def _new_submission() -> Submission:
+    origin = _origin.get(_UNKNOWN_ORIGIN)
+    # `run_in_executor` does not pass the context on, but whatever its job submits belongs to the same blocks.
+    parent = _unfinished_jobs.get(_this_thread.job) if hasattr(_this_thread, "job") else None
+    if parent is not None:
+        origin = Origin(origin.blocks | parent.origin.blocks, origin.is_complete)
+    return Submission(next(_serials), origin)
+
+
+def _function_name(function: object) -> str:
+    while isinstance(function, functools.partial):
+        # `asyncio.to_thread` submits `partial(context.run, function)`.
+        runs_in_context = isinstance(function.func, BuiltinFunctionType) and type(function.func.__self__) is Context
+        function = function.args[0] if runs_in_context and function.args else function.func
+    # The attributes of another callable, such as an RPC proxy, can run the application's code.
+    named = function if isinstance(function, FunctionType | MethodType | BuiltinFunctionType) else type(function)
+    return f"{getattr(named, '__module__', '?')}.{getattr(named, '__name__', '?')}"

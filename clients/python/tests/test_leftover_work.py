@@ -1,0 +1,449 @@
+"""Which work in other threads and processes the lock of an asyncio block waits for.
+
+`TABLE` is the rule. Each cell starts one kind of work in one way, stops the block, and watches the lock.
+"""
+
+import asyncio
+import contextlib
+import contextvars
+import itertools
+import multiprocessing
+import threading
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+
+import anyio
+import pytest
+import uvloop
+from anyio.to_thread import run_sync
+from asgiref.sync import sync_to_async
+from starlette.concurrency import run_in_threadpool
+
+import holdfast
+from support.steps import Step
+from support.waiting import until_async
+
+NEVER = "never waits"
+UNLESS_OPTION = "waits when the client stops the block, unless delegates_work=False"
+IF_STOPPED = "waits when the client stops the block"
+IF_CANCELED = "also waits when other code cancels the block"
+
+# For each way to submit work: the rule for a job in a pool, for a thread, and for a daemon thread.
+TABLE = {
+    "by_block": (IF_STOPPED, IF_STOPPED, NEVER),
+    "by_subtask": (IF_STOPPED, IF_STOPPED, NEVER),
+    "by_block_using_lock": (IF_CANCELED, IF_CANCELED, IF_CANCELED),
+    "by_other_task": (UNLESS_OPTION, UNLESS_OPTION, NEVER),
+    "by_other_task_using_lock": (IF_CANCELED, IF_CANCELED, IF_CANCELED),
+    "by_other_task_after_one_using_lock": (UNLESS_OPTION, UNLESS_OPTION, NEVER),
+    "delegated_to_older_task": (UNLESS_OPTION, UNLESS_OPTION, NEVER),
+    "before_block": (NEVER, NEVER, NEVER),
+    "already_finished": (NEVER, NEVER, NEVER),
+}
+# A partition waits for these beyond its deadline.
+OWN_JOBS = ("by_block", "by_subtask", "by_block_using_lock", "by_other_task_using_lock")
+OWN_THREADS = ("by_block_using_lock",)
+
+# Rarer ways to submit a job, which are tried with one pool, and a client that closes.
+SPECIAL_CASES = {
+    "by_canceled_other_task": UNLESS_OPTION,
+    "by_concurrent_block": UNLESS_OPTION,
+    "delegated_to_task_of_earlier_block": UNLESS_OPTION,
+    "queued_by_other_task_behind_older_job": UNLESS_OPTION,
+    "queued_by_block_behind_older_job": IF_STOPPED,
+    "queued_by_block_behind_own_job": IF_STOPPED,
+    "by_block_and_awaited_by_other_task": IF_STOPPED,
+    "by_subtask_with_empty_context": IF_STOPPED,
+    "by_block_that_other_task_entered": IF_STOPPED,
+    "by_nested_block": IF_STOPPED,
+    "by_nested_block_that_ended": IF_STOPPED,
+    "by_job_of_block": IF_STOPPED,
+}
+
+STOPS = ("close", "revocation", "handover", "cancellation", "return")
+
+
+async def in_new_thread(function, *, daemon):
+    thread = threading.Thread(target=function, daemon=daemon)
+    thread.start()
+    await until_async(lambda: not thread.is_alive())
+
+
+KINDS = {
+    "to_thread": lambda scene, work: asyncio.to_thread(work),
+    "default_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(None, work),
+    "own_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.pool, work),
+    "submit": lambda scene, work: asyncio.wrap_future(scene.pool.submit(work)),
+    "process_pool": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.processes, work),
+    "anyio": lambda scene, work: anyio.to_thread.run_sync(work),
+    "anyio_by_name": lambda scene, work: run_sync(work, abandon_on_cancel=True),
+    "starlette": lambda scene, work: run_in_threadpool(work),
+    "asgiref": lambda scene, work: sync_to_async(work)(),
+    "thread": lambda scene, work: in_new_thread(work, daemon=False),
+    "daemon_thread": lambda scene, work: in_new_thread(work, daemon=True),
+}
+# The other kinds reach the client in the same way as one of these.
+DISTINCT_KINDS = ("to_thread", "process_pool", "anyio_by_name", "thread", "daemon_thread")
+
+
+def expected_result(rule, stop, delegates_work):
+    if stop == "return" or rule == NEVER:
+        return "passes on"
+    if stop == "cancellation":
+        return "waits" if rule == IF_CANCELED else "passes on"
+    return "passes on" if rule == UNLESS_OPTION and not delegates_work else "waits"
+
+
+def cells():
+    for kind, way, stop, delegates_work in itertools.product(KINDS, TABLE, STOPS, (True, False)):
+        if kind == "process_pool" and "using_lock" in way:
+            continue
+        if stop != "close" and kind not in DISTINCT_KINDS:
+            continue
+        if (way, stop) == ("by_block", "return"):
+            continue
+        column = {"thread": 1, "daemon_thread": 2}.get(kind, 0)
+        expected = expected_result(TABLE[way][column], stop, delegates_work)
+        if stop == "handover" and way in (OWN_JOBS if column == 0 else OWN_THREADS):
+            expected = "waits beyond the deadline"
+        yield kind, way, stop, delegates_work, expected
+    for (way, rule), delegates_work in itertools.product(SPECIAL_CASES.items(), (True, False)):
+        yield "to_thread", way, "close", delegates_work, expected_result(rule, "close", delegates_work)
+
+
+def is_in_ci(kind, way, stop, delegates_work):
+    if kind == "to_thread":
+        return stop in ("close", "cancellation") or (way == "by_other_task" and delegates_work)
+    is_basic = way in ("by_block", "by_other_task", "already_finished")
+    return kind in DISTINCT_KINDS and is_basic and stop == "close" and not delegates_work
+
+
+def parameters():
+    for *cell, expected in cells():
+        title = "-".join(map(str, cell))
+        yield pytest.param(asyncio.run, *cell, expected, id=title, marks=() if is_in_ci(*cell) else pytest.mark.release)
+        if "close" in cell:
+            yield pytest.param(uvloop.run, *cell, expected, id=f"uvloop-{title}", marks=pytest.mark.release)
+
+
+class Scene:
+    """A block that runs in a task of its own. Each way to submit work is a method, which runs outside of that task."""
+
+    def __init__(self, client, name, directory, *, kind, is_partition=False):
+        self.client = client
+        self.name = name
+        self.pool = ThreadPoolExecutor(1)
+        self.processes = ProcessPoolExecutor(1, multiprocessing.get_context("spawn"))
+        self.step = Step(directory / "step")
+        # It occupies the pool until the block has ended.
+        self.blocker = Step(directory / "blocker")
+        self.may_return = asyncio.Event()
+        self.lock = None
+        self.block = None
+        self._kind = kind
+        self._is_partition = is_partition
+        self._tasks = []
+
+    async def aclose(self):
+        self.blocker.let_end()
+        self.step.let_end()
+        await self.client.close()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        self.pool.shutdown()
+        self.processes.shutdown()
+
+    def spawn(self, awaitable):
+        self._tasks.append(asyncio.ensure_future(awaitable))
+        return self._tasks[-1]
+
+    async def submit(self, work=None):
+        await KINDS[self._kind](self, work or self.step.run)
+
+    async def enter(self, inside=lambda: None, *, entering=lambda awaitable: awaitable):
+        """Starts the block. It calls `inside`, awaits the result if that is a coroutine, and then stays open."""
+
+        async def work(lock):
+            self.lock = lock
+            result = inside()
+            if asyncio.iscoroutine(result):
+                await result
+            await self.may_return.wait()
+
+        async def hold():
+            async with contextlib.AsyncExitStack() as stack:
+                await work(await entering(stack.enter_async_context(self.client.lock(self.name))))
+
+        self.block = self.spawn(self.client.partitions(self.name, 1, work) if self._is_partition else hold())
+        await until_async(lambda: self.lock)
+
+    def _check_and_run(self):
+        self.lock.check()
+        self.step.run()
+
+    async def _consume(self, jobs):
+        await self.submit(await jobs.get())
+
+    async def _submit_under_other_lock(self):
+        async with self.client.lock(f"{self.name}/other"):
+            await self.submit()
+
+    async def _enter_and_complete(self, work):
+        subtasks = []
+        await self.enter(lambda: subtasks.append(self.spawn(self.submit(work))))
+        await subtasks[0]
+
+    async def by_block(self):
+        await self.enter(self.submit)
+
+    async def by_subtask(self):
+        await self.enter(lambda: self.spawn(self.submit()))
+
+    async def by_block_using_lock(self):
+        await self.enter(lambda: self.spawn(self.submit(self._check_and_run)))
+
+    async def by_other_task(self):
+        await self.enter()
+        self.spawn(self.submit())
+
+    async def by_other_task_using_lock(self):
+        await self.enter()
+        self.spawn(self.submit(self._check_and_run))
+
+    async def by_other_task_after_one_using_lock(self):
+        await self._enter_and_complete(lambda: self.lock.check())
+        self.spawn(self.submit())
+
+    async def delegated_to_older_task(self):
+        jobs = asyncio.Queue()
+        self.spawn(self._consume(jobs))
+        await self.enter(lambda: jobs.put_nowait(self.step.run))
+
+    async def before_block(self):
+        self.spawn(self.submit())
+        await self.step.started()
+        await self.enter()
+
+    async def already_finished(self):
+        self.step.let_end()
+        await self._enter_and_complete(self.step.run)
+
+    async def by_canceled_other_task(self):
+        await self.enter()
+        task = self.spawn(self.submit())
+        await self.step.started()
+        task.cancel()
+
+    async def by_concurrent_block(self):
+        await self.enter()
+        self.spawn(self._submit_under_other_lock())
+
+    async def delegated_to_task_of_earlier_block(self):
+        jobs = asyncio.Queue()
+        async with self.client.lock(self.name):
+            self.spawn(self._consume(jobs))
+        await self.enter(lambda: jobs.put_nowait(self.step.run))
+
+    async def queued_by_other_task_behind_older_job(self):
+        self.pool.submit(self.blocker.run)
+        await self.blocker.started()
+        await self.enter()
+        self.pool.submit(self.step.run)
+
+    async def queued_by_block_behind_older_job(self):
+        self.pool.submit(self.blocker.run)
+        await self.blocker.started()
+        await self.enter(lambda: self.pool.submit(self.step.run))
+
+    async def queued_by_block_behind_own_job(self):
+        await self.enter(lambda: [self.pool.submit(each.run) for each in (self.blocker, self.step)])
+
+    async def by_block_and_awaited_by_other_task(self):
+        jobs = []
+
+        async def inside():
+            jobs.append(self.pool.submit(self.step.run))
+            await asyncio.wrap_future(jobs[0])
+
+        await self.enter(inside)
+        self.spawn(asyncio.wrap_future(jobs[0]))
+
+    async def by_subtask_with_empty_context(self):
+        await self.enter(lambda: contextvars.Context().run(self.spawn, self.submit()))
+
+    async def by_block_that_other_task_entered(self):
+        await self.enter(lambda: self.spawn(self.submit()), entering=asyncio.ensure_future)
+        # The client can cancel only the task that has entered the block.
+        self.spawn(self.lock.lost.wait()).add_done_callback(lambda _: self.may_return.set())
+
+    async def by_nested_block(self):
+        await self.enter(self._submit_under_other_lock)
+
+    async def by_nested_block_that_ended(self):
+        has_ended = asyncio.Event()
+
+        async def inside():
+            async with self.client.lock(f"{self.name}/inner"):
+                self.spawn(self.submit())
+            has_ended.set()
+
+        await self.enter(inside)
+        await has_ended.wait()
+
+    async def by_job_of_block(self):
+        await self.enter(lambda: self.pool.submit(self.pool.submit, self.step.run))
+
+
+class Observer:
+    """Tells whether a lock waits without measuring time: it either passes on, or the client says what it waits for."""
+
+    def __init__(self, operator, clock, caplog):
+        self._operator = operator
+        self._clock = clock
+        self._caplog = caplog
+
+    def is_held(self, lock):
+        return lock.token in [holder["token"] for holder in self._operator.holders(lock.name)]
+
+    async def waits(self, lock):
+        return await self._is_held_at(lock, f"the release of lock {lock.name!r} waits for")
+
+    async def waits_beyond_deadline(self, lock):
+        for _ in range(2):
+            self._clock.advance(350)
+            await until_async(lambda: lock._request.lease.deadline > holdfast.now() + 500 or not self.is_held(lock))
+        return await self.waits_for_own_work(lock)
+
+    async def waits_for_own_work(self, lock):
+        return await self._is_held_at(lock, f"the work of {lock.name!r} has not stopped")
+
+    async def passes_on(self, lock):
+        await until_async(lambda: not self.is_held(lock))
+
+    async def _is_held_at(self, lock, message):
+        await until_async(lambda: message in self._caplog.text or not self.is_held(lock))
+        return self.is_held(lock)
+
+
+@pytest.fixture
+def observer(operator, clock, caplog, monkeypatch):
+    monkeypatch.setattr("holdfast._request._WITHDRAWAL_GRACE", 0)
+    monkeypatch.setattr("holdfast._leftover._WARN_AFTER", 0)
+    monkeypatch.setattr("holdfast._clock.CLOCK_CHECK_INTERVAL", 0.02)
+    return Observer(operator, clock, caplog)
+
+
+@pytest.mark.parametrize(("run", "kind", "way", "stop", "delegates_work", "expected"), list(parameters()))
+def test_table(url, name, tmp_path, operator, clock, observer, run, kind, way, stop, delegates_work, expected):
+    def stop_block(scene):
+        if stop == "close":
+            scene.spawn(scene.client.close())
+        elif stop == "revocation":
+            operator.send("revoke", name)
+            clock.advance(300)
+        elif stop == "return":
+            scene.may_return.set()
+        else:
+            scene.block.cancel()
+
+    async def watch(scene):
+        if way == "by_block" and kind in ("anyio", "starlette"):
+            # Since 4.17, AnyIO itself keeps a canceled block open until its thread has ended, so nothing is logged.
+            await scene.lock.lost.wait()
+        elif not await observer.waits(scene.lock):
+            return "passes on"
+        scene.blocker.let_end()
+        await scene.step.started()
+        if not observer.is_held(scene.lock):
+            return "passes on"
+        if stop == "handover" and await observer.waits_beyond_deadline(scene.lock):
+            return "waits beyond the deadline"
+        return "waits"
+
+    async def main():
+        client = holdfast.AsyncClient(url, ttl=600, timeout=3600, delegates_work=delegates_work)
+        scene = Scene(client, name, tmp_path, kind=kind, is_partition=stop == "handover")
+        async with contextlib.aclosing(scene):
+            await getattr(scene, way)()
+            if not way.startswith("queued"):
+                await scene.step.started()
+            stop_block(scene)
+            assert await watch(scene) == expected
+            scene.step.let_end()
+            await observer.passes_on(scene.lock)
+
+    run(main())
+
+
+async def test_a_job_that_is_submitted_after_the_block_delays_nothing(async_client, clock, name, tmp_path, observer):
+    async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind="submit")) as scene:
+        await scene.by_block()
+        await scene.step.started()
+        scene.spawn(async_client.close())
+        assert await observer.waits(scene.lock)
+        later = scene.pool.submit(scene.blocker.run)
+        scene.step.let_end()
+        await observer.passes_on(scene.lock)
+        assert not later.done()
+
+
+async def test_a_job_that_never_runs_delays_nothing(async_client, clock, name, tmp_path, observer):
+    limiter = anyio.CapacityLimiter(1)
+
+    async def inside():
+        scene.pool.shutdown()
+        with pytest.raises(RuntimeError):
+            scene.pool.submit(print)
+        await run_sync(print, limiter=limiter)
+
+    async with limiter, contextlib.aclosing(Scene(async_client, name, tmp_path, kind="anyio")) as scene:
+        await scene.enter(inside)
+        scene.spawn(async_client.close())
+        assert not await observer.waits(scene.lock)
+
+
+async def test_a_rebalance_waits_for_a_job_until_a_revocation(url, name, tmp_path, operator, clock, observer):
+    step = Step(tmp_path / "step")
+    locks = []
+
+    async def work(lock):
+        locks.append(lock)
+        await asyncio.to_thread(step.run)
+
+    def hung_partitions():
+        return [each for worker in operator.get(f"/v1/partitions/{name}")["workers"] for each in worker["hung"]]
+
+    async with holdfast.AsyncClient(url, ttl=600, timeout=3600) as client:
+        first = asyncio.create_task(client.partitions(name, 2, work))
+        await until_async(lambda: len(locks) == 2)
+        second = asyncio.create_task(client.partitions(name, 2, lambda lock: lock.lost.wait()))
+        try:
+            [moving] = await until_async(lambda: [lock for lock in locks if lock.lost.is_set()])
+            assert await observer.waits(moving)
+            assert await observer.waits_beyond_deadline(moving)
+            # Breaking the lock is a revocation that does not wait for the node's clock.
+            operator.send("break", moving.name)
+            await until_async(lambda: moving._request.loss)
+            clock.advance(1)
+            assert await until_async(hung_partitions) == [str(moving.partition)]
+        finally:
+            step.let_end()
+    await asyncio.gather(first, second)
+
+
+async def test_a_handover_waits_for_the_job_of_an_earlier_call(async_client, clock, name, tmp_path, observer):
+    step = Step(tmp_path / "step")
+    locks = []
+
+    async def work(lock):
+        locks.append(lock)
+        if len(locks) == 1:
+            await asyncio.gather(asyncio.to_thread(step.run), asyncio.to_thread(int, "not a number"))
+        await lock.lost.wait()
+
+    worker = asyncio.create_task(async_client.partitions(name, 1, work, retry_delay=0.01))
+    await until_async(lambda: len(locks) == 2)
+    worker.cancel()
+    waits = await observer.waits_for_own_work(locks[1])
+    step.let_end()
+    await asyncio.wait([worker])
+    assert waits
+    assert not observer.is_held(locks[1])
