@@ -1,6 +1,7 @@
 """Locks in the blocking interface. The conformance suite adds the behavior that all clients share."""
 
 import contextlib
+import gc
 import itertools
 import os
 import re
@@ -123,12 +124,15 @@ def enter_with_interrupt(client, name, step):
             raise KeyboardInterrupt
 
     previous = sys.gettrace()
+    # The finalizers of earlier clients must not get the interrupt.
+    gc.disable()
     sys.settrace(trace)
     try:
         with contextlib.suppress(KeyboardInterrupt), client.lock(name, ttl=600, wait=0):
             has_entered = True
     finally:
         sys.settrace(previous)
+        gc.enable()
     return has_entered
 
 
