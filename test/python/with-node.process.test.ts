@@ -60,6 +60,7 @@ t.test('each guard rejects a token below one that the other has seen', async (t)
   const resource = "it's 100% é \\ $1 :name"
   const [connection, observer] = [await postgres.connect(), await postgres.connect()]
   const fromNode = (token: number) => guardedTransaction(connection, { resource, token }, async () => 'written')
+  await connection.query(postgresGuardSql())
   await fromNode(5)
   const program = startPython(t, readFileSync(join(packageDirectory, 'tests/programs/guard_tokens.py'), 'utf8'), {
     env: { DATABASE_URL: postgres.url, RESOURCE: resource, TOKENS: '4 7' },
