@@ -107,10 +107,6 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
   const warnings = checkPaths(given)
   const { id, own, members, join } = readMembers(text, given)
   const http = parseAddress('http', text('http', '127.0.0.1:7100'))
-  const electionTimeoutMinMs = parseCount('election-timeout-min-ms', text('election-timeout-min-ms', '500'), 50, 60_000)
-  const heartbeatMs = parseCount('heartbeat-ms', text('heartbeat-ms', '75'), 10, 10_000)
-  if (heartbeatMs * 3 > electionTimeoutMinMs)
-    throw new ConfigError('--heartbeat-ms must be at most a third of --election-timeout-min-ms')
   const configError = (message: string): Error => new ConfigError(message)
   const httpTls = readPortTls('http', given, configError)
   const peerTls = readPortTls('peer', given, configError)
@@ -139,14 +135,7 @@ export function readConfig(args: readonly string[], environment: Readonly<Record
     requiresKeyTtl: parseSwitch('redis-require-ttl', text('redis-require-ttl', 'false')),
     allowedOrigins: parseOrigins(given('allow-origins') ?? ''),
     dataDirectory: text('data', `.holdfast/${id}`),
-    heartbeatMs,
-    electionTimeoutMinMs,
-    electionTimeoutMaxMs: parseCount(
-      'election-timeout-max-ms',
-      text('election-timeout-max-ms', String(2 * electionTimeoutMinMs)),
-      electionTimeoutMinMs + 1,
-      120_000,
-    ),
+    ...readRaftTiming(text),
     diskLowBytes: parseCount('disk-low-bytes', text('disk-low-bytes', String(256 * 1024 ** 2)), 0, 1024 ** 5),
     memoryBytes:
       given('memory-bytes') === null
@@ -176,6 +165,25 @@ function checkPaths(given: (flag: string) => string | null): readonly string[] {
     const warning = pathWarning(path)
     return warning === null ? [] : [`--${flag}: ${warning}`]
   })
+}
+
+function readRaftTiming(
+  text: (flag: string, defaultValue: string) => string,
+): Pick<Config, 'heartbeatMs' | 'electionTimeoutMinMs' | 'electionTimeoutMaxMs'> {
+  const electionTimeoutMinMs = parseCount('election-timeout-min-ms', text('election-timeout-min-ms', '500'), 50, 60_000)
+  const heartbeatMs = parseCount('heartbeat-ms', text('heartbeat-ms', '75'), 10, 10_000)
+  if (heartbeatMs * 3 > electionTimeoutMinMs)
+    throw new ConfigError('--heartbeat-ms must be at most a third of --election-timeout-min-ms')
+  return {
+    heartbeatMs,
+    electionTimeoutMinMs,
+    electionTimeoutMaxMs: parseCount(
+      'election-timeout-max-ms',
+      text('election-timeout-max-ms', String(2 * electionTimeoutMinMs)),
+      electionTimeoutMinMs + 1,
+      120_000,
+    ),
+  }
 }
 
 function readCompaction(text: (flag: string, defaultValue: string) => string): CompactionSizes {
