@@ -26,6 +26,7 @@
 //   8        0.7.0    appends to the log are synced to a journal; members report missing issuer keys in a field
 //                     the rules of the lock table do not change
 //   9        0.8.0    jobs: a schedule has its cron expression and time zone, and those that it had before
+//                     members report their preferred leaders
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
