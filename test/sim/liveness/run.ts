@@ -10,7 +10,7 @@ import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { SlowCluster } from './cluster.ts'
 import type { Fault } from './cluster.ts'
-import { awaitTransfer, checkTransfers, drawPreferences, isStableSince } from './preferences.ts'
+import { awaitTransfer, checkTransfers, drawPreferences, isStableSince, transfersOf } from './preferences.ts'
 import { drawScenario } from './scenario.ts'
 import type { Scenario } from './scenario.ts'
 import { drawSetting, isRemote } from './setting.ts'
@@ -25,6 +25,11 @@ const slowBounds: Bounds = { callMs: 10_000, noticeMs: 10_000, ttlStretch: 2 }
 
 type Log = (line: string) => void
 
+interface Summary extends Pick<Scenario, 'majority'> {
+  /** The number of transfers to preferred leaders. */
+  readonly transfers: number
+}
+
 /** Runs `count` seeds and prints their failures. Returns whether all passed. */
 export async function runLivenessSeeds(
   from: number,
@@ -35,8 +40,8 @@ export async function runLivenessSeeds(
   const failed: number[] = []
   for (let seed = from; seed < from + count; seed++) {
     try {
-      const { majority } = await runLivenessSeed(seed, servers, log)
-      if (!quiet) console.log(`seed ${seed}: the majority is ${majority}`)
+      const { majority, transfers } = await runLivenessSeed(seed, servers, log)
+      if (!quiet) console.log(`seed ${seed}: the majority is ${majority}, transfers to preferred leaders: ${transfers}`)
     } catch (error) {
       failed.push(seed)
       console.log(error instanceof Error ? error.message : error)
@@ -48,7 +53,7 @@ export async function runLivenessSeeds(
 }
 
 /** Rejects if a guarantee is violated. */
-export async function runLivenessSeed(seed: number, servers: SharedServers, log?: Log): Promise<Scenario> {
+export async function runLivenessSeed(seed: number, servers: SharedServers, log?: Log): Promise<Summary> {
   const random = createRandom(`liveness ${seed}`)
   const [nodes, backgroundShare] = [random.pick([3, 3, 3, 5]), random.pick([0.01, 0.15])]
   const preferences = drawPreferences(createRandom(`preferences ${seed}`), nodes)
@@ -64,6 +69,8 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
     const first = leaderOf(cluster)
     const setting = drawSetting(random, [first, ...cluster.ids.filter((id) => id !== first)])
     describe({ backgroundShare, ...setting, ...preferences })
+    // A holder makes the leader write, so the other runs do without one and can be nearly idle.
+    const lock = preferences.lists.flat().length > 0 ? await cluster.finish(cluster.client().acquire('held')) : null
     await cluster.finish(prepare(cluster, setting, preferences.calmMs))
     const scenario = drawScenario(random, {
       ids: cluster.ids,
@@ -73,7 +80,8 @@ export async function runLivenessSeed(seed: number, servers: SharedServers, log?
     describe(scenario)
     await cluster.finish(play(cluster, setting, scenario, random))
     checkTransfers(cluster, preferences)
-    return scenario
+    assert(lock?.signal.aborted !== true, 'a holder lost its lock')
+    return { majority: scenario.majority, transfers: transfersOf(cluster).length }
   } catch (cause) {
     const failure = `seed ${seed} at ${cluster.time.now() / 1000} s: ${String(cause)}`
     throw new Error([failure, ...description, `npm run sim -- --liveness --seed ${seed}`].join('\n  '), { cause })
@@ -103,7 +111,6 @@ async function prepare(cluster: SlowCluster, setting: Setting, calmMs: number): 
     !isHealthy(leader) || isStableSince(cluster, term, isHealthy),
     'L4: a healthy leader lost its leadership to the earlier fault',
   )
-  assert(!lock.signal.aborted, 'a holder lost its lock')
   await lock.release()
 }
 
