@@ -66,7 +66,7 @@ export async function runOverloadSeed(seed: number, log?: Log): Promise<Counts> 
     nodes: random.chance(0.1) ? 5 : 3,
     unitMs: random.pick([0.02, 0.04]),
     ...random.pick([lan, lan, { ...lan, roundTripMs: 100 }, { ...lan, writeMs: 50 }]),
-    bystander: random.pick(['anonymous', 'own identity', 'at connection quota'] as const),
+    bystander: createRandom(`bystander ${seed}`).pick(['anonymous', 'own identity', 'at connection quota'] as const),
     // An extension that reads its TTL needs two commits, and other renewals need one.
     keyTtlMs: 2 * ttlMs,
     bursts: (ids) => Array.from({ length: random.pick([1, 1, 2, 3]) }, () => drawBurst(random, ids)),
