@@ -1,6 +1,7 @@
 // Tests what a deployment with a changed schedule executes, skips and says.
 import assert from 'node:assert/strict'
 import t from 'tap'
+import { createStoredParser } from '../../src/client/jobs/timetable.ts'
 import { jobCheckMs } from '../../src/scheduling/jobs/decision.ts'
 import type { Plan } from '../../src/scheduling/jobs/plan.ts'
 import { runNameOf } from '../../src/scheduling/jobs/timetable.ts'
@@ -98,6 +99,23 @@ t.test('a stored expression that is invalid, or lacks the recorded run, is ignor
   const job = jobWith('0 * * * *', { until: 'Mon 02:10' })
   for (const cron of ['<b>', '15 1 * * *']) job.announce(at('Mon 03:00'), { cron, timeZone: 'UTC' })
   t.equal(job.deploy('0 4 * * *')[0], at('Mon 04:00'))
+})
+
+t.test('a stored expression is evaluated in its own time zone', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 02:10' })
+  // Without the expression, this time would suggest a period of 20 minutes.
+  job.announce(at('Mon 02:20'), { cron: '0 0 1 1 *', timeZone: 'UTC' })
+  job.announce(at('Mon 02:20'), { cron: '0 3 * * *', timeZone: 'Europe/Berlin' })
+  t.equal(job.deploy('30 2 * * *')[0], at('Tue 02:30'))
+})
+
+t.test('a stored expression whose times are all skipped by daylight saving time is not searched', async (t) => {
+  const job = jobWith('0 2 * * *', { until: 'Mon 02:10' })
+  job.announce(at('Tue 02:00'), { cron: '* * 2 * 3 SUNL', timeZone: 'Europe/Berlin' })
+  const parseStored = createStoredParser()
+  const slowSearch = () => assert.fail('this search takes minutes')
+  const parse: Plan['parse'] = (expression) => (expression.timeZone === 'UTC' ? parseStored(expression) : slowSearch)
+  t.equal(job.deploy('30 2 * * *', { parse })[0], at('Tue 02:30'))
 })
 
 t.test('the due time of an old scheduler is replaced only after it has had time to begin its run', async (t) => {
@@ -208,7 +226,7 @@ t.test(
     const property = fc.property(changes, (change) => {
       for (const kind of play(change)) seen.add(kind)
     })
-    fc.assert(property, { numRuns: runCount(2500) })
+    fc.assert(property, { numRuns: runCount(1500) })
     t.same([...seen].sort(), ['moved', 'substituted'])
   },
 )

@@ -52,14 +52,17 @@ export function expressionOf(when: When): ScheduleExpression | null {
   return announceable({ cron, timeZone })
 }
 
-/** Returns a parser for the expressions that are stored with one job. It remembers two, as the cluster does. */
+/** A job has two stored expressions, and each is evaluated in its own zone and in UTC. */
+const storedTimetablesMax = 4
+
+/** Returns a parser for the expressions that are stored with one job. */
 export function createStoredParser(): (expression: ScheduleExpression) => Timetable | null {
   let recent: readonly { readonly expression: ScheduleExpression; readonly timetable: Timetable | null }[] = []
   return (expression) => {
     const known = recent.find((each) => isSameExpression(each.expression, expression))
     if (known !== undefined) return known.timetable
     const timetable = parseStored(expression)
-    recent = [{ expression, timetable }, ...recent.slice(0, 1)]
+    recent = [{ expression, timetable }, ...recent].slice(0, storedTimetablesMax)
     return timetable
   }
 }

@@ -6,6 +6,7 @@
 import { isScheduledName } from '../../base/run-names.ts'
 import { isSameExpression } from '../../base/schedule-expression.ts'
 import type { ScheduleExpression } from '../../base/schedule-expression.ts'
+import { localTimeIn } from './cron.ts'
 import { announcedAt } from './history.ts'
 import type { History } from './history.ts'
 import { latestTime } from './periods.ts'
@@ -84,7 +85,7 @@ function areSideBySide(
   const timetable = otherTimetableWith(plan, history, other)
   if (timetable === null) return true
   const otherPrevious = latestTime(timetable, other - 1)
-  const isShared = timetable(previous - 1) === previous
+  const isShared = hasTime(timetable, previous)
   return !isShared && otherPrevious !== null && times.includes(otherPrevious)
 }
 
@@ -92,9 +93,18 @@ function areSideBySide(
 function otherTimetableWith(plan: Plan, history: History, time: number): Timetable | null {
   for (const expression of otherExpressions(plan, history)) {
     const timetable = plan.parse(expression)
-    if (timetable?.(time - 1) === time) return timetable
+    if (timetable === null) continue
+    // Any client can store an expression. If daylight saving time skips all its times, the search for one takes minutes.
+    // UTC skips none, so that search comes first.
+    const inUtc = plan.parse({ cron: expression.cron, timeZone: 'UTC' })
+    const isPossible = inUtc !== null && hasTime(inUtc, localTimeIn(expression.timeZone, time))
+    if (isPossible && hasTime(timetable, time)) return timetable
   }
   return null
+}
+
+function hasTime(timetable: Timetable, time: number): boolean {
+  return timetable(time - 1) === time
 }
 
 /** The shorter of the gaps on both sides of a time, so that the Friday run of a weekday job has the period of a day. */

@@ -141,18 +141,28 @@ const zoneFormats = new Map<string, Intl.DateTimeFormat>()
 function zoneOf(timeZone: unknown, { invalid, mustBe, warn }: CronChecks): Intl.DateTimeFormat {
   const rule = "the name of a time zone, such as 'Europe/Berlin'"
   if (typeof timeZone !== 'string') throw mustBe('timeZone', rule, timeZone)
-  const key = timeZone.toLowerCase()
   let zone: Intl.DateTimeFormat
   try {
-    zone = zoneFormats.get(key) ?? new Intl.DateTimeFormat('en', { timeZone: key, timeZoneName: 'longOffset' })
+    zone = formatOf(timeZone)
   } catch {
     throw mustBe('timeZone', rule, timeZone)
   }
-  zoneFormats.set(key, zone)
   const why = `the abbreviation ${timeZone} is ambiguous, and Node.js reads it as ${zone.resolvedOptions().timeZone}: use ${rule}`
   if (misleadingZones.test(timeZone)) throw invalid('timeZone', why)
   if (ambiguousZones.test(timeZone)) warn(why)
   return zone
+}
+
+function formatOf(timeZone: string): Intl.DateTimeFormat {
+  const key = timeZone.toLowerCase()
+  const zone = zoneFormats.get(key) ?? new Intl.DateTimeFormat('en', { timeZone: key, timeZoneName: 'longOffset' })
+  zoneFormats.set(key, zone)
+  return zone
+}
+
+/** Returns what the clocks of a valid time zone show at `time`, as a time in UTC. */
+export function localTimeIn(timeZone: string, time: number): number {
+  return time + offsetAt(formatOf(timeZone), time)
 }
 
 function offsetAt(zone: Intl.DateTimeFormat, time: number): number {
