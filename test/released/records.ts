@@ -104,6 +104,15 @@ const kinds: Readonly<Record<string, (records: Records) => Promise<void>>> = {
       headers: { authorization: `Bearer ${String(body['key'])}` },
     })
   },
+
+  async '0.8.0'(records) {
+    const job = records.path('rescheduled').replace('/locks/', '/jobs/')
+    for (const cron of ['@daily', '@weekly']) {
+      const body = { dueAt: '2100-01-01T00:00:00Z', expression: { cron, timeZone: 'Europe/Berlin' } }
+      await records.send(`${job}/schedule`, 204, { body })
+    }
+    await records.query(job, 200)
+  },
 }
 
 /** Stores one record of each kind that the build supports, with lock names that begin with `prefix`. */
