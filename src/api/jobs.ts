@@ -106,8 +106,14 @@ export const Run = Type.Object(
 
 const ScheduleExpression = Type.Object(
   {
-    cron: formatted('label', { maxLength: limits.cronMax, description: 'the cron expression' }),
-    timeZone: formatted('label', { maxLength: limits.labelMax, description: 'its time zone' }),
+    cron: formatted('label', {
+      maxLength: limits.cronMax,
+      description: `the cron expression; at most ${limits.cronMax} characters`,
+    }),
+    timeZone: formatted('label', {
+      maxLength: limits.labelMax,
+      description: `its time zone; at most ${limits.labelMax} characters`,
+    }),
   },
   {
     ...closed,

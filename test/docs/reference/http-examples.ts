@@ -112,7 +112,10 @@ async function recordJobs(api: Recorder): Promise<void> {
   )
   await api.send('POST /v1/locks/backup/release', { body: { token: failed, outcome: 'failed', cause: 'disk full' } })
   await api.record('POST /v1/jobs/backup/retry', { body: { run: '2030-01-02' } })
-  await api.record('POST /v1/jobs/backup/schedule', { body: { dueAt: '2030-01-03T02:30:00Z' }, status: 204 })
+  await api.record('POST /v1/jobs/backup/schedule', {
+    body: { dueAt: '2030-01-03T02:30:00Z', expression: { cron: '30 2 * * *', timeZone: 'UTC' } },
+    status: 204,
+  })
   await api.record('POST /v1/jobs/backup/run-now')
   await api.record('GET /v1/jobs')
   await api.record('GET /v1/jobs/backup')
