@@ -108,7 +108,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'retries on pooled connections',
     'hung node behind a balancer, while holding',
     [transport, 'if not is_hedge and (idle', 'if (idle'],
-    [transport, 'attempt.pool.avoid(attempt.connection,', 'dict('],
+    [transport, 'attempt.pool.avoid(attempt.connection, reserved=self._is_urgent or', '(False and'],
   ),
   mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
     protocol,
