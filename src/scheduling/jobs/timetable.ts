@@ -17,6 +17,7 @@ const intervalsMax = 16
 export function whyUnusable(next: Timetable, { from, isCron }: { from: number; isCron: boolean }): string | null {
   let time = next(from)
   if (time === null) return 'never fires: no future date matches it'
+  let wholeMinuteGaps = 0
   for (let count = 0; count < timesChecked; count++) {
     const later = next(time)
     if (later === null) break
@@ -24,6 +25,10 @@ export function whyUnusable(next: Timetable, { from, isCron }: { from: number; i
       const hint = isCron ? ' (in a cron expression with six fields, the first field is seconds)' : ''
       return `fires constantly: runs must be at least ${gapMinMs} ms apart${hint}`
     }
+    // A gap of whole minutes shows that a cron expression has only one value for the second. One such gap could come from
+    // daylight saving time. Stopping after two saves most of the 30 ms that a node would spend on a new scheduler.
+    if ((later - time) % 60_000 === 0) wholeMinuteGaps++
+    if (isCron && wholeMinuteGaps === 2) break
     time = later
   }
   return null

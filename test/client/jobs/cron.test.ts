@@ -3,7 +3,7 @@ import t from 'tap'
 import assert from 'node:assert/strict'
 import { Cron } from 'croner'
 import type { When } from '../../../src/client/index.ts'
-import { cronTimetableOf } from '../../../src/client/jobs/timetable.ts'
+import { cronTimetableOf, timetableOf } from '../../../src/client/jobs/timetable.ts'
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
 import { fc } from '../../support/fast-check.ts'
 
@@ -113,6 +113,13 @@ t.test('days that never match are recognized in one cycle of calendars, and the 
     return new Date(time ?? NaN).getUTCFullYear()
   })
   t.same(years, [2128, 2112, 2124, 2096, 2120, 2092, 2116])
+})
+
+t.test('runs that are a second apart are rejected even if the first gaps are long', async (t) => {
+  for (const cron of ['0,1 30 2 * * *', '0,59 0,10,20,21 * * * *']) {
+    const start = () => timetableOf({ cron, timeZone: 'Europe/Berlin' }, Date.parse('2027-03-27T12:00Z'))
+    t.throws(start, /fires constantly/, cron)
+  }
 })
 
 t.test('a time in a daylight saving gap that ends at midnight runs at the end of the gap', async (t) => {
