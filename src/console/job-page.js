@@ -69,7 +69,7 @@ function scheduleCard({ dueAt, overdue, requested, expression, previousExpressio
 /** @param {NonNullable<Job['schedule']>['expression']} expression */
 export function expressionText(expression) {
   if (!expression) return null
-  return html`<code><bdi>${expression.cron}</bdi></code> <bdi>${expression.timeZone}</bdi>`
+  return html`<code><bdi>${expression.cron}</bdi></code> (<bdi>${expression.timeZone}</bdi>)`
 }
 
 export function overdueBadge() {

@@ -51,7 +51,7 @@ t.test(
     }
     await visit(page, { place: 'job?name=fresh', heading: 'fresh' })
     await page.getByText('Earlier schedule').waitFor()
-    const shown = ['<b>daily</b> <i>UTC</i>', '30 2 * * * <i>UTC</i>', 'No runs']
+    const shown = ['<b>daily</b> (<i>UTC</i>)', '30 2 * * * (<i>UTC</i>)', 'No runs']
     t.same([await page.getByRole('definition').allInnerTexts(), await findings(page)], [shown, []])
     await visit(page, { place: 'jobs', heading: 'Jobs' })
     t.same(await column(page, 'Jobs', 7), ['', shown[0]])
