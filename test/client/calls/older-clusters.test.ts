@@ -22,6 +22,7 @@ t.test('the client and the server agree on the cluster version of every feature'
     pause: since.pauses,
     retireGroup: since.lostGroups,
     owners: since.owners,
+    expression: since.scheduleExpressions,
   } satisfies Partial<Record<FeatureName, number>>)
 })
 

@@ -122,10 +122,11 @@ t.test('a schedule takes a time with an offset, and only a scheduled job gets an
 })
 
 t.test('an expression is stored as text, up to its size limit', async (t) => {
-  const announce = (expression: object) =>
+  const announce = (expression: object | null) =>
     post(app, '/v1/jobs/text/schedule', { dueAt: '2030-01-01T00:00:00Z', expression })
   const largest = { cron: '🕑'.repeat(1024), timeZone: '🌍'.repeat(256) }
   const markup = { cron: '<b>\n\u001b[2J', timeZone: '' }
+  t.equal((await announce(null)).status, 204)
   await announce(largest)
   await announce(markup)
   for (const [field, text] of Object.entries(largest))
