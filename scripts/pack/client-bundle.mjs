@@ -75,7 +75,7 @@ async function bundleOtel(directory) {
 
 /** Copies the bundled CLI, but lets it use the client of `bundleLibraries` instead of a second copy. */
 function copyCli(directory) {
-  const filter = (path) => !/\/(client\.js|renewal-worker\.js|LICENSES\.txt|[^/]*\.cache)$/.test(path)
+  const filter = (path) => !/\/(client\.js|LICENSES\.txt|[^/]*\.cache)$/.test(path)
   cpSync(cliDirectory, join(directory, 'bundled/cli'), { recursive: true, filter })
   write(join(directory, 'bundled/cli/client.js'), `module.exports = require('../../cjs/libraries.js').internal\n`)
   cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))

@@ -42,13 +42,12 @@ export async function bundlePrograms() {
 
 /** Returns the input files. */
 export async function bundleCli() {
-  // The code finds the watchdog and the renewal worker by these names, beside its own file.
+  // The code finds the watchdog by this name, beside its own file.
   const entryPoints = {
     ...cachedBundles,
     main: 'src/cli/main.ts',
     'code-cache': 'src/cli/code-cache.ts',
     watchdog: 'src/cli/supervise/watchdog.ts',
-    'renewal-worker': 'src/client/renewal/renewal-worker.ts',
   }
   // A cached bundle cannot use `import()`, so its loader passes it a replacement.
   const rewrite = (text) => text.replaceAll(/\bimport\((?=\s*")/g, 'importModule(')

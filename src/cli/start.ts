@@ -1,17 +1,21 @@
 // Parses the command line, runs one command, and exits with the matching code (common/exit-codes.ts). A failure is
 // reported as one line on stderr.
+import { setTimeout as sleep } from 'node:timers/promises'
 import { CommanderError } from 'commander'
 import { printableJson } from '../base/printable-json.ts'
 import { exitCodes } from './common/exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './common/failures.ts'
 import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
-import { keepStderrBlocking, Output, writeErr } from './output/output.ts'
+import { flushStderr, keepStderrBlocking, Output, writeFinalErr } from './output/output.ts'
 import { exitWithNpx, nodeStopSignals } from './supervise/parent-exit.ts'
 import { encodingWarnings } from './supervise/raw-arguments.ts'
-import { raiseCaughtSignal } from './supervise/signals.ts'
+import { hasCaughtSignal, raiseCaughtSignal } from './supervise/signals.ts'
 import { isServe, serve } from './commands/serve.ts'
 import { printable } from './output/table.ts'
 import { createProgram } from './program.ts'
+
+/** How long a process that was asked to stop waits for the reader of its last messages. */
+const flushMaxMs = 2000
 
 export async function start(): Promise<void> {
   exitOnSignalsAsPid1()
@@ -29,8 +33,10 @@ async function runCommand(): Promise<never> {
     const program = await createProgram(process.argv[2])
     await program.parseAsync()
   } catch (error) {
+    await flushStderr()
     exitWithFailure(error)
   }
+  await (hasCaughtSignal() ? Promise.race([flushStderr(), sleep(flushMaxMs)]) : flushStderr())
   process.once('exit', raiseCaughtSignal)
   // Exit explicitly, so that idle connections do not keep the process alive.
   process.exit()
@@ -44,7 +50,7 @@ function exitWithFailure(error: unknown): never {
     exitAsBug(bug)
   }
   const text = wantsJson() ? printableJson(failureAsJson(failure)) : `holdfast: ${failure.message}`
-  writeErr(`${text.replaceAll('\n', ' ')}\n`)
+  writeFinalErr(`${text.replaceAll('\n', ' ')}\n`)
   process.exit(exitCodes[failure.ending].code)
 }
 
@@ -72,7 +78,7 @@ function usageFailure({ exitCode, message }: CommanderError): Failure {
 /** Reports an unexpected error with its stack trace, and exits. */
 function exitAsBug(error: unknown): never {
   const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
-  writeErr(
+  writeFinalErr(
     `${text}\nholdfast: internal error. This is a bug in Holdfast; please report it with the stack trace above\n`,
   )
   process.exit(exitCodes.bug.code)

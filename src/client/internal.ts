@@ -22,7 +22,7 @@ export type {
 } from './calls/responses.ts'
 export { acceptingApiType, isCount, isRecord, isString, listOf, orAbsent, orNull, shapeOf } from './calls/shapes.ts'
 export type { Checked } from './calls/shapes.ts'
-export { processEnvironment } from './environment.ts'
+export { processEnvironment, singleThreadEnvironment } from './environment.ts'
 export { RunningSchedule } from './jobs/schedule.ts'
 export { LockClient } from './lock-client.ts'
 export type { Environment } from './locks/context.ts'

@@ -185,7 +185,8 @@ t.test('a client that is soon closed adds no work for the garbage collector', as
 t.test('forgotten clients are reclaimed without a forced garbage collection', async (t) => {
   const { counts } = countResources(t)
   // A client survives a collection during which its timer fires, so the timer must not fire all the time.
-  const use = (): Promise<void> => new LockClient(options, processEnvironment(options, 1500)).withLock('f', () => {})
+  const use = (): Promise<void> =>
+    new LockClient(options, processEnvironment(options, { ballastAfterMs: 1500 })).withLock('f', () => {})
   for (let count = 0; count < 20; count++) await use()
   await until('a client is reclaimed', async () => counts.openThreads < counts.threads)
   t.equal(counts.threads, 20)

@@ -8,6 +8,7 @@ import {
   processEnvironment,
   resolveOptions,
   showsLackOf,
+  singleThreadEnvironment,
 } from '../../client/internal.ts'
 import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
 import { parseHeaderLines, resolveHeaders } from '../../client/shared/extra-headers.ts'
@@ -74,9 +75,14 @@ export class Cluster implements AsyncDisposable {
     }))
   }
 
-  /** Opens the command's one client, which renews its locks. */
+  /**
+   * Opens the one client of a supervisor. It renews its locks in this thread, which also extends the deadlines of the
+   * watchdogs. If the thread hangs, they kill the commands, and a renewal thread would keep the idle locks forever.
+   */
   openClient(options: Pick<ClientOptions, 'ttlMs' | 'owner' | 'onTrouble'>): LockClient {
-    return (this.#client ??= new LockClient(this.#clientOptions(options)))
+    this.output.queueStderr()
+    this.#client ??= new LockClient(this.#clientOptions(options), singleThreadEnvironment(this.#connectionOptions()))
+    return this.#client
   }
 
   /**

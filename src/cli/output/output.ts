@@ -2,11 +2,18 @@
 // the pipe (`holdfast ls | head`), the command exits silently.
 //
 // Writes are synchronous. Node.js streams would lose buffered output at `process.exit`, and they make the pipe
-// non-blocking, which causes EAGAIN errors in other programs that share it.
-import { writeSync } from 'node:fs'
+// non-blocking, which causes EAGAIN errors in other programs that share it. A supervisor must never wait for a log
+// reader, so it leaves its blocking writes to stderr to the thread pool.
+import { write, writeSync } from 'node:fs'
 import { constants } from 'node:os'
 import { Writable } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
 import { printableJson } from '../../base/printable-json.ts'
+import { MessageQueue } from './message-queue.ts'
+
+/** Null while writes to stderr are synchronous. */
+let stderrQueue: MessageQueue | null = null
 
 export class StdoutError extends Error {
   override readonly name = 'StdoutError'
@@ -27,7 +34,19 @@ export class Output {
 
   /** Prints a diagnostic line on stderr, as JSON with `--json`. */
   remark(line: string): void {
-    writeErr(this.isJson ? `${printableJson({ remark: line })}\n` : `holdfast: ${line}\n`)
+    writeErr(this.#remarkText(line))
+  }
+
+  /** Keeps later writes to stderr from blocking this thread. The process must call `flushStderr` before it exits. */
+  queueStderr(): void {
+    stderrQueue ??= new MessageQueue({
+      write: writeErrInBackground,
+      describeDropped: (count) => this.#remarkText(`messages dropped because stderr was not being read: ${count}`),
+    })
+  }
+
+  #remarkText(line: string): string {
+    return this.isJson ? `${printableJson({ remark: line })}\n` : `holdfast: ${line}\n`
   }
 }
 
@@ -44,6 +63,7 @@ export function writeOut(text: string): void {
 
 /** Writes to stderr and ignores errors, so that a crashed log reader does not stop a command running under a lock. */
 export function writeErr(text: string): void {
+  if (stderrQueue !== null) return stderrQueue.add(text)
   try {
     writeAll(2, text)
   } catch {
@@ -51,7 +71,19 @@ export function writeErr(text: string): void {
   }
 }
 
-/** Node.js opens `process.stderr` by itself whenever a socket closes, so that stream must be synchronous too. */
+/** Resolves when the queued messages have been written. */
+export async function flushStderr(): Promise<void> {
+  await stderrQueue?.flushed()
+}
+
+/** Writes the last message of the process synchronously, after any that are still queued. */
+export function writeFinalErr(text: string): void {
+  const queued = stderrQueue?.take() ?? ''
+  stderrQueue = null
+  writeErr(queued + text)
+}
+
+/** Node.js opens `process.stderr` by itself whenever a socket closes, so that stream must use `writeErr` too. */
 export function keepStderrBlocking(): void {
   const value = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
@@ -77,6 +109,19 @@ function writeAll(file: number, text: string): void {
   }
 }
 
-function isSystemError(error: unknown, code: string): boolean {
+async function writeErrInBackground(text: string): Promise<void> {
+  let rest = Buffer.from(text)
+  while (rest.length > 0) {
+    try {
+      const { bytesWritten } = await promisify(write)(2, rest)
+      rest = rest.subarray(bytesWritten)
+    } catch (error) {
+      if (!isSystemError(error, 'EAGAIN')) return
+      await sleep(retryMs)
+    }
+  }
+}
+
+export function isSystemError(error: unknown, code: string): boolean {
   return error instanceof Error && 'code' in error && error.code === code
 }

@@ -1,6 +1,7 @@
 // Runs one command again and again as the work of a schedule or a partition group, possibly several times at once.
 // `schedule` and `work` use it. The client acquires and releases the locks, and each process is supervised as under `run`.
 import { once } from 'node:events'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { categoryOf, describeFailure, systemClock, systemTimers } from '../../client/internal.ts'
 import type { ClientLock } from '../../client/internal.ts'
 import { Failure } from '../common/failures.ts'
@@ -37,6 +38,7 @@ export class CommandRunner {
   readonly #running = new Set<SupervisedCommand>()
   readonly #shutdown: Shutdown
   readonly #keyRotation: KeyRotation | null
+  #lastStart = Promise.resolve()
   /** The error that ends this process. */
   #fatal: unknown = null
 
@@ -63,6 +65,7 @@ export class CommandRunner {
   async execute({ lock, subject, variables = {} }: Execution): Promise<'done' | 'expiring'> {
     const { prepared, output } = this.#options
     const warn = (message: string): void => output.remark(`${printable(subject)}: ${message}`)
+    await this.#awaitTurn()
     const guard = await startWatchdog(warn)
     let supervised: SupervisedCommand
     try {
@@ -114,6 +117,12 @@ export class CommandRunner {
     await service.stop()
     if (this.#fatal !== null) throw this.#fatal
     return signals.code ?? 0
+  }
+
+  /** A spawn blocks the event loop, so hundreds in one turn would hold up renewals. */
+  #awaitTurn(): Promise<void> {
+    this.#lastStart = this.#lastStart.then(() => nextTurn())
+    return this.#lastStart
   }
 
   /**

@@ -70,6 +70,10 @@ export class SignalHandler implements Disposable {
   }
 }
 
+export function hasCaughtSignal(): boolean {
+  return caught.size > 0
+}
+
 /**
  * Ends this process by the caught signal that its exit code stands for, if there is one. A shell reports 128 + n either
  * way, but bash continues a script after Ctrl-C unless its child died of SIGINT. SIGQUIT would dump core.

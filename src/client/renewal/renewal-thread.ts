@@ -57,6 +57,15 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
     }
     return connectToThisThread(options, events)
   }
+  return leaseManagerOf(connect)
+}
+
+/** Starts no thread. The renewals still have connections of their own, so that waiting calls cannot delay them. */
+export function thisThreadLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
+  return leaseManagerOf((events) => connectToThisThread({ credentials, ...renewal }, events))
+}
+
+function leaseManagerOf(connect: (events: LinkEvents) => RenewerLink): LeaseManager {
   return new RenewingLeaseManager({
     ...systemTimers,
     setBackgroundTimer,
@@ -93,6 +102,7 @@ function threadPrograms(): (URL | string)[] {
 function connectToThisThread(options: ThreadOptions, events: LinkEvents): RenewerLink {
   const exchanges = new Transports(systemTransportDeps(options.credentials))
   const link = renewInThisThread(options, renewingProcess(exchanges), events)
+  exchanges.onHint = (hint) => link.post({ kind: 'hint', hint })
   return {
     ...link,
     close: async () => {

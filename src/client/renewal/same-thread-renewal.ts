@@ -1,4 +1,4 @@
-// Runs the lease manager and the renewer in one thread, connected by two queues. Simulations use this, and so does a
+// Runs the lease manager and the renewer in one thread, connected by two queues. Simulations use this, and so do the CLI and a
 // process that cannot start a worker thread, although a blocked event loop then loses its leases.
 import { queueMicrotask } from '../../base/real-timers.ts'
 import type { FromRenewer, ToRenewer } from './messages.ts'
