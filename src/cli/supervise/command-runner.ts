@@ -1,10 +1,12 @@
 // Runs one command again and again as the work of a schedule or a partition group, possibly several times at once.
 // `schedule` and `work` use it. The client acquires and releases the locks, and each process is supervised as under `run`.
 import { once } from 'node:events'
+import { realpathSync, statSync } from 'node:fs'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { categoryOf, describeFailure, systemClock, systemTimers } from '../../client/internal.ts'
 import type { ClientLock } from '../../client/internal.ts'
 import { Failure } from '../common/failures.ts'
+import { isSystemError } from '../output/output.ts'
 import type { Output } from '../output/output.ts'
 import { printable } from '../output/table.ts'
 import { isKeyRejection, KeyRotation } from './key-rotation.ts'
@@ -15,6 +17,7 @@ import { startSupervised } from './supervised-command.ts'
 import type { SupervisedCommand } from './supervised-command.ts'
 import { startWatchdog, waitForRenewal } from './under-lock.ts'
 import type { PreparedCommand } from './under-lock.ts'
+import { BrokenInstallationError } from './watchdog-link.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
 
 export interface RunnerOptions {
@@ -62,7 +65,20 @@ export class CommandRunner {
    * Runs the command until all its processes are gone. Resolves with `done` if it exited with 0 by itself, and with
    * `expiring` if it was stopped before the deadline of a lock that is not lost yet. Otherwise it rejects.
    */
-  async execute({ lock, subject, variables = {} }: Execution): Promise<'done' | 'expiring'> {
+  async execute(execution: Execution): Promise<'done' | 'expiring'> {
+    try {
+      return await this.#supervise(execution)
+    } catch (error) {
+      const reason = execution.lock.signal.aborted ? null : whyRestartIsNeeded(error)
+      if (reason === null) throw error
+      this.#fail(new Failure('cannot_run', `${printable(reason)}. Start holdfast again`, { cause: error }))
+      // The fault is this host's, so the run passes on as at a shutdown, without using an attempt.
+      this.#shutdown.interrupt()
+      throw execution.lock.signal.reason ?? error
+    }
+  }
+
+  async #supervise({ lock, subject, variables = {} }: Execution): Promise<'done' | 'expiring'> {
     const { prepared, output } = this.#options
     const warn = (message: string): void => output.remark(`${printable(subject)}: ${message}`)
     await this.#awaitTurn()
@@ -165,5 +181,23 @@ export class CommandRunner {
       this.#shutdown.onSignal(signal)
     } else if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
     else for (const command of this.#running) command.deliver(signal)
+  }
+}
+
+/** Explains a failed execution whose cause lasts as long as this process. Returns null for any other failure. */
+function whyRestartIsNeeded(error: unknown): string | null {
+  if (error instanceof BrokenInstallationError) return `cannot start the watchdog process any more: ${error.message}`
+  if (!isWorkingDirectoryRemoved()) return null
+  return `the command failed (${describeFailure(error)}), and the working directory has been removed`
+}
+
+/** `process.cwd` cannot tell, because it caches its result. */
+function isWorkingDirectoryRemoved(): boolean {
+  try {
+    statSync('.')
+    realpathSync.native('.')
+    return false
+  } catch (error) {
+    return isSystemError(error, 'ENOENT') || isSystemError(error, 'ESTALE')
   }
 }

@@ -5,6 +5,7 @@ import { finished } from 'node:stream/promises'
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import { backoffMs } from '../../client/shared/backoff.ts'
 import { monitorLiveness } from '../../client/shared/liveness.ts'
+import { isSystemError } from '../output/output.ts'
 import type { Deadline } from './deadline.ts'
 import type { Leader } from './process-tree.ts'
 import { killReport, signalReport, writeMessage } from './watchdog-messages.ts'
@@ -14,6 +15,9 @@ import { takeWatchdog } from './watchdog-process.ts'
 const restartBackoff = { firstMs: 200, maxMs: 5000 }
 /** Bounds the wait for the last output of a watchdog that hangs. */
 const exitMaxMs = 2000
+
+/** The watchdog cannot start because its program or Node.js is missing or damaged, and not for lack of resources. */
+export class BrokenInstallationError extends Error {}
 
 export class WatchdogLink {
   readonly #sent = new Map<WatchdogMessage['kind'], WatchdogMessage>()
@@ -35,8 +39,14 @@ export class WatchdogLink {
     const link = new WatchdogLink(mark, warn)
     const started = link.#process
     await new Promise<void>((resolve, reject) => {
-      started.once('error', reject)
-      started.once('exit', (code) => reject(new Error(`the watchdog exited with code ${code} before it was ready`)))
+      started.once('error', (error) => {
+        const isBroken = isSystemError(error, 'ENOENT') || isSystemError(error, 'EACCES')
+        reject(isBroken ? new BrokenInstallationError(error.message) : error)
+      })
+      started.once('exit', (code, signal) => {
+        if (signal !== null) reject(new Error(`the watchdog was ended by ${signal} before it was ready`))
+        else reject(new BrokenInstallationError(`the watchdog exited with code ${code} before it was ready`))
+      })
       started.stdout?.once('data', () => resolve())
     }).catch((error: unknown) => {
       link.done()
