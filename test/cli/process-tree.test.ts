@@ -5,6 +5,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { ProcFs } from '../../src/cli/supervise/procfs.ts'
 import { markAsLimit, ProcessTree, sendSignal } from '../../src/cli/supervise/process-tree.ts'
+import { readMessage, writeMessage } from '../../src/cli/supervise/watchdog-messages.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const mark = 'a'.repeat(32)
@@ -517,4 +518,29 @@ t.test("a zombie in the command's group delays its end only with hidepid, and on
       tree.kill()
       t.ok(tree.isGone)
     })
+})
+
+t.test('the watchdog adopts a daemon that only run has seen, but no process that has reused a pid', async (t) => {
+  const { processes, start } = system(t)
+  const ofRun = new ProcessTree(mark, processes)
+  const ofWatchdog = new ProcessTree(mark, processes)
+  start({ pid: leader, session: leader })
+  for (const tree of [ofRun, ofWatchdog]) tree.started(ownSession)
+  for (const pid of [110, 120]) start({ pid, session: pid, parent: leader })
+  const message = readMessage(writeMessage({ kind: 'tracked', processes: ofRun.track() }).trimEnd())
+  start({ pid: 110, session: 110 })
+  start({ pid: 120, session: 120, startedAt: 9 })
+  if (message?.kind === 'tracked') ofWatchdog.adopt(message.processes)
+  t.same(pidsOf(ofWatchdog), [leader, 110])
+})
+
+t.test('trees that share a snapshot list /proc once, and inspect a foreign process once', async (t) => {
+  const { processes, start } = system(t)
+  start({ pid: 200, session: 200 })
+  const listings = t.capture(ProcFs.prototype, 'ids', ProcFs.prototype.ids)
+  const reads = t.capture(ProcFs.prototype, 'read', ProcFs.prototype.read)
+  const environments = t.capture(ProcFs.prototype, 'environmentOf', ProcFs.prototype.environmentOf)
+  const snapshot = processes.snapshot()
+  for (const digit of 'abc') new ProcessTree(digit.repeat(32), processes).track(snapshot)
+  t.same([listings().length, reads().length, environments().length], [1, 1, 1])
 })

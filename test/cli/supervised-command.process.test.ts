@@ -9,7 +9,7 @@ import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
 import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
 import { compiled } from '../support/compiled.ts'
-import { isAlive, pidIn } from '../support/processes/command-line.ts'
+import { deathOf, isAlive, pidIn } from '../support/processes/command-line.ts'
 import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -76,6 +76,22 @@ t.test("a command that succeeded before the watchdog's deadline has not lost a l
   passDeadline()
   while (written() === before);
   t.same(await ended, { kind: 'ended', code: 0 })
+})
+
+t.test('the watchdog learns from run of a daemon that only its former parent tied to the command', async (t) => {
+  const directory = temporaryDirectory(t)
+  const script = `sh -c 'echo $$ >pid; env -i setsid sleep 1000 & echo $! >daemon; wait' & exec sleep 1000`
+  const { ended, pid: parent, watchdog, passDeadline } = await supervise(t, script, { directory })
+  const reports = t.capture(watchdog, 'sendTracked', watchdog.sendTracked)
+  const daemon = await pidIn(join(directory, 'daemon'))
+  await until('run has reported the daemon', async () =>
+    JSON.stringify(reports.args()).includes(`"session":${daemon},`),
+  )
+  process.kill(parent, 'SIGKILL')
+  await deathOf([parent])
+  passDeadline()
+  blockUntilDead(daemon)
+  t.same(await ended, { kind: 'lost' })
 })
 
 /** Prints each signal that it handles. Like a runtime, it may catch further signals. */

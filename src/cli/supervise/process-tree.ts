@@ -54,6 +54,9 @@ export interface Leader {
  */
 export type Member = Placement & Pick<Process, 'name' | 'caughtSignals' | 'isHidden'>
 
+/** What one tree tells another about a process that it has tracked. */
+export type TrackedProcess = Placement & Pick<Process, 'isHidden'>
+
 export function isMark(text: string): boolean {
   return markPattern.test(text)
 }
@@ -131,10 +134,24 @@ export class ProcessTree {
 
   /**
    * Records new descendants while their parents are alive. It is much cheaper than `scan`, because it skips the pids
-   * that were foreign last time, but for that reason it can miss a process.
+   * that were foreign last time, but for that reason it can miss a process. Returns all recorded processes.
    */
-  track(): void {
-    if (this.#processes !== null) this.#classifyAll(this.#processes, this.#foreign)
+  track(processes = this.#processes): readonly TrackedProcess[] {
+    if (processes !== null) this.#classifyAll(processes, this.#foreign)
+    return [...this.#known.values()]
+  }
+
+  /** Records the processes that another tree of the same command has tracked, without listing /proc. */
+  adopt(tracked: readonly TrackedProcess[]): void {
+    this.#forgetEndedSessions()
+    const candidates = [...this.#known.values(), ...tracked]
+    this.#known = new Map()
+    // Without regular listings, the reuse of a foreign pid would go unnoticed.
+    this.#foreign.clear()
+    for (const candidate of candidates) {
+      const found = this.#known.has(candidate.pid) ? null : this.#reread(candidate)
+      if (found !== null) this.#add(found)
+    }
   }
 
   /**
@@ -334,7 +351,7 @@ export class ProcessTree {
     for (const session of this.#sessions) if (!alive.has(session)) this.#sessions.delete(session)
   }
 
-  #reread(member: Member): Process | null {
+  #reread(member: TrackedProcess): Process | null {
     const now = this.#processes?.read(member.pid) ?? null
     if (now === null) return this.#inspectHidden(member)
     return isSameProcess(now, member) ? now : null

@@ -76,6 +76,11 @@ export class ProcFs {
     return (this.#hasHidepid ??= /^\S+ \/proc proc \S*\bhidepid=/m.test(this.#text('self/mounts')))
   }
 
+  /** Returns a view that lists and reads the processes only once, for several readers at the same moment. */
+  snapshot(): ProcFs {
+    return new Snapshot(this.#directory)
+  }
+
   /** Whether a pid, or a negated group id, is in use. It asks the kernel directly, which hides nothing. */
   exists(target: number): boolean {
     try {
@@ -171,6 +176,26 @@ export class ProcFs {
   /** Returns the content of a file, or an empty string if it cannot be read. */
   #text(file: string): string {
     return orNull(() => readFileSync(`${this.#directory}/${file}`, 'latin1')) ?? ''
+  }
+}
+
+class Snapshot extends ProcFs {
+  #ids: readonly number[] | undefined
+  readonly #processes = new Map<number, Process | null>()
+  readonly #environments = new Map<number, string | null>()
+
+  override ids(): readonly number[] {
+    return (this.#ids ??= super.ids())
+  }
+
+  override read(pid: number): Process | null {
+    if (!this.#processes.has(pid)) this.#processes.set(pid, super.read(pid))
+    return this.#processes.get(pid) ?? null
+  }
+
+  override environmentOf(found: Process): string | null {
+    if (!this.#environments.has(found.pid)) this.#environments.set(found.pid, super.environmentOf(found))
+    return this.#environments.get(found.pid) ?? null
   }
 }
 

@@ -17,16 +17,10 @@ import { enclosingEnvironment } from '../common/enclosing-runs.ts'
 import { GroupSignals } from './group-signals.ts'
 import { launch } from './launch.ts'
 import type { LaunchOptions } from './launch.ts'
-import {
-  environmentWithoutKey,
-  markVariable,
-  ProcessTree,
-  scanEveryMs,
-  sendSignal,
-  trackEveryMs,
-} from './process-tree.ts'
+import { environmentWithoutKey, markVariable, ProcessTree, scanEveryMs, sendSignal } from './process-tree.ts'
 import type { Leader, Member } from './process-tree.ts'
 import { signalCode } from './signals.ts'
+import { startTracking } from './tracking.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
 
 export interface CommandOptions extends LaunchOptions {
@@ -141,9 +135,7 @@ export class SupervisedCommand {
   /** Resolves when all of the command's processes have exited, or the lock has ended and some cannot be killed. */
   async end(): Promise<CommandResult> {
     using _groupSignals = this.#groupSignals
-    const tracking = setInterval(() => this.#tree.track(), trackEveryMs)
-    await this.#exit
-    clearInterval(tracking)
+    await this.#trackUntilExit()
     // Decide the result before the leftover processes have ended, because the lock may be lost meanwhile.
     const isLost = this.isLosingLock
     const { exitCode, signalCode: signal } = this.#child
@@ -182,6 +174,11 @@ export class SupervisedCommand {
       process.kill(process.pid, 'SIGSTOP')
     } else if (signal === 'SIGCONT') this.#tree.signal(this.#tree.scan(), signal)
     else this.#forward(signal, false)
+  }
+
+  async #trackUntilExit(): Promise<void> {
+    using _tracking = startTracking((snapshot) => this.#options.watchdog.sendTracked(this.#tree.track(snapshot)))
+    await this.#exit
   }
 
   get #hasExited(): boolean {

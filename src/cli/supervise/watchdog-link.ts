@@ -7,7 +7,7 @@ import { backoffMs } from '../../client/shared/backoff.ts'
 import { monitorLiveness } from '../../client/shared/liveness.ts'
 import { isSystemError } from '../output/output.ts'
 import type { Deadline } from './deadline.ts'
-import type { Leader } from './process-tree.ts'
+import type { Leader, TrackedProcess } from './process-tree.ts'
 import { killReport, signalReport, writeMessage } from './watchdog-messages.ts'
 import type { WatchdogMessage } from './watchdog-messages.ts'
 import { takeWatchdog } from './watchdog-process.ts'
@@ -78,7 +78,16 @@ export class WatchdogLink {
     this.#send({ kind: 'leader', leader })
   }
 
+  /** Sends nothing if the processes are the same as last time. */
+  sendTracked(processes: readonly TrackedProcess[]): void {
+    const message = { kind: 'tracked', processes } as const
+    const last = this.#sent.get('tracked')
+    if (last === undefined || writeMessage(last) !== writeMessage(message)) this.#send(message)
+  }
+
   sendReaped(): void {
+    // The list is no longer updated, so its pids may have been reused by the time of a replay.
+    this.#sent.delete('tracked')
     this.#send({ kind: 'reaped' })
   }
 

@@ -1,13 +1,15 @@
 // The line-based protocol from `run` to its watchdog. If the pipe closes without a `done` message, `run` was killed.
 import type { Instant } from '../../client/internal.ts'
 import { isMark } from './process-tree.ts'
-import type { Leader } from './process-tree.ts'
+import type { Leader, TrackedProcess } from './process-tree.ts'
 
 export type WatchdogMessage =
   /** The mark that every process of the command will have in its environment. */
   | { readonly kind: 'mark'; readonly mark: string }
   /** The command has been spawned. */
   | { readonly kind: 'leader'; readonly leader: Leader }
+  /** The processes of the command have changed. */
+  | { readonly kind: 'tracked'; readonly processes: readonly TrackedProcess[] }
   /** `run` has reaped the command's main process, so its pid may soon be reused. */
   | { readonly kind: 'reaped' }
   /** At the instant `at`, the lock was guaranteed for another `remainingMs`. Replaces earlier deadlines. */
@@ -28,6 +30,8 @@ export function writeMessage(message: WatchdogMessage): string {
       return `mark ${message.mark}\n`
     case 'leader':
       return `leader ${message.leader.pid} ${message.leader.startedAt} ${message.leader.sharedSession ?? '-'}\n`
+    case 'tracked':
+      return `tracked ${message.processes.map(writeProcess).join(';')}\n`
     case 'deadline':
       return `deadline ${message.at.monotonicMs} ${message.at.sinceBootMs ?? '-'} ${message.remainingMs}\n`
     case 'reaped':
@@ -46,7 +50,18 @@ export function readMessage(line: string): WatchdogMessage | null {
     const sharedSession = third === '-' ? null : Number(third)
     return { kind, leader: { pid: Number(first), startedAt: Number(second), sharedSession } }
   }
+  if (kind === 'tracked') return { kind, processes: first.split(';').flatMap((text) => readProcess(text) ?? []) }
   if (kind !== 'deadline' || third === '') return null
   const at = { monotonicMs: Number(first), sinceBootMs: second === '-' ? null : Number(second) }
   return { kind, at, remainingMs: Number(third) }
+}
+
+function writeProcess({ pid, parent, group, session, startedAt, isHidden }: TrackedProcess): string {
+  return [pid, parent, group, session, startedAt, Number(isHidden)].join(',')
+}
+
+function readProcess(text: string): TrackedProcess | null {
+  if (!/^(?:\d+,){5}[01]$/.test(text)) return null
+  const [pid = 0, parent = 0, group = 0, session = 0, startedAt = 0, hidden] = text.split(',').map(Number)
+  return pid > 1 ? { pid, parent, group, session, startedAt, isHidden: hidden === 1 } : null
 }

@@ -2,6 +2,9 @@
 // sending `done`, and at the deadline if `run` is suspended or too slow to do so itself. It has its own session, so
 // signals from the terminal or to the process group of `run` do not reach it. If both processes are killed, the command
 // keeps running, and only the lock's expiry and the fencing token protect the resource.
+//
+// `run` reports the command's processes. The watchdog tracks them itself only while `run` is silent, and after the
+// command's exit.
 import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
@@ -16,16 +19,20 @@ import type { WatchdogMessage } from './watchdog-messages.ts'
 const killingMaxMs = 60_000
 /** The interval between scans for a command that may still be starting. */
 const startingScanMs = 100
+/** `run` sends a ping twice in this time, unless it is suspended or hangs. */
+const silenceMs = 1000
 
 let tree: ProcessTree | null = null
 /** The time at which to kill the command. Null before the command starts and after it has been killed. */
 let deadline: Deadline | null = null
 /** `run` sends the first deadline, then spawns the command, then sends its pid. */
-let command: 'not started' | 'starting' | 'started' = 'not started'
+let command: 'not started' | 'starting' | 'started' | 'reaped' = 'not started'
 let isRunGone = false
 let isKilling = false
 let timer: NodeJS.Timeout | null = null
+let tracking: NodeJS.Timeout | null = null
 let unread = ''
+const silence = setTimeout(trackAlone, silenceMs).unref()
 
 process.title = watchdogTitle
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)
@@ -45,7 +52,20 @@ function read(text: string | Buffer): void {
     const message = readMessage(line)
     if (message !== null) handle(message)
   }
+  if (command !== 'reaped') leaveTrackingToRun()
   checkDeadline()
+}
+
+function trackAlone(): void {
+  if (tracking !== null || command === 'not started') return
+  tree?.track()
+  tracking = setInterval(() => tree?.track(), trackEveryMs)
+}
+
+function leaveTrackingToRun(): void {
+  if (tracking !== null) clearInterval(tracking)
+  tracking = null
+  silence.refresh()
 }
 
 function handle(message: WatchdogMessage): void {
@@ -56,10 +76,14 @@ function handle(message: WatchdogMessage): void {
     case 'leader':
       command = 'started'
       tree?.started(message.leader)
-      setInterval(() => tree?.track(), trackEveryMs)
+      return
+    case 'tracked':
+      tree?.adopt(message.processes)
       return
     case 'reaped':
+      command = 'reaped'
       tree?.leaderReaped()
+      trackAlone()
       return
     case 'deadline':
       if (command === 'not started') command = 'starting'
