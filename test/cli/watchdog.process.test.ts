@@ -3,6 +3,8 @@ import type { ChildProcess } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import t from 'tap'
 import type { Test } from 'tap'
 import { assert } from '../../src/base/assert.ts'
@@ -13,9 +15,14 @@ import type { WatchdogMessage } from '../../src/cli/supervise/watchdog-messages.
 import { spawnWatchdogEarly, takeWatchdog } from '../../src/cli/supervise/watchdog-process.ts'
 import { compiled } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 
-async function startWatchdog(t: Test, words: readonly WatchdogMessage[]): Promise<ChildProcess> {
-  const watchdog = spawnForTest(process.execPath, [compiled('src/cli/supervise/watchdog.js')])
+async function startWatchdog(
+  t: Test,
+  words: readonly WatchdogMessage[],
+  flags: readonly string[] = [],
+): Promise<ChildProcess> {
+  const watchdog = spawnForTest(process.execPath, [...flags, compiled('src/cli/supervise/watchdog.js')])
   t.teardown(() => watchdog.kill('SIGKILL'))
   await once(watchdog.stdout, 'data')
   for (const word of words) watchdog.stdin.write(writeMessage(word))
@@ -69,5 +76,25 @@ t.test('a command that was being started when run was killed dies, however long 
   await once(started, 'exit')
   t.equal(starting.exitCode, null, 'it does not believe that there is no command, as the other does')
   const command = spawnForTest('sleep', ['1000'], { env: { ...process.env, [markVariable]: mark } })
+  t.same(await once(command, 'exit'), [null, 'SIGKILL'])
+})
+
+t.test('while run is silent, the watchdog notices that the machine was suspended past the deadline', async (t) => {
+  const preload = join(temporaryDirectory(t), 'suspend.cjs')
+  // The machine sleeps for a day after the watchdog has read its messages. Timers do not count that time.
+  writeFileSync(
+    preload,
+    `const os = require('node:os')
+    const { uptime } = os
+    process.on('SIGUSR2', () => {
+      os.uptime = () => uptime() + 86400
+      require('node:module').syncBuiltinESMExports()
+    })`,
+  )
+  const mark = randomBytes(16).toString('hex')
+  const command = spawnForTest('sleep', ['60'], { env: { ...process.env, [markVariable]: mark } })
+  const deadline = { kind: 'deadline', at: systemClock.now(), remainingMs: 3_600_000 } as const
+  const watchdog = await startWatchdog(t, [{ kind: 'mark', mark }, deadline, { kind: 'ping' }], ['--require', preload])
+  watchdog.stdout?.once('data', () => watchdog.kill('SIGUSR2'))
   t.same(await once(command, 'exit'), [null, 'SIGKILL'])
 })

@@ -3,8 +3,8 @@
 // signals from the terminal or to the process group of `run` do not reach it. If both processes are killed, the command
 // keeps running, and only the lock's expiry and the fencing token protect the resource.
 //
-// `run` reports the command's processes. The watchdog tracks them itself only while `run` is silent, and after the
-// command's exit.
+// `run` polls /proc for the command's processes, and the clock for a suspension of the machine. The watchdog polls only
+// while `run` is silent and after the command's exit, because a host may have a hundred idle watchdogs.
 import { elapsedMs, systemClock } from '../../client/shared/clock.ts'
 import { dueAction, remainingOf } from './deadline.ts'
 import type { Deadline } from './deadline.ts'
@@ -30,9 +30,10 @@ let command: 'not started' | 'starting' | 'started' | 'reaped' = 'not started'
 let isRunGone = false
 let isKilling = false
 let timer: NodeJS.Timeout | null = null
+/** Null while the polling is left to `run`. */
 let tracking: NodeJS.Timeout | null = null
 let unread = ''
-const silence = setTimeout(trackAlone, silenceMs).unref()
+const silence = setTimeout(startPolling, silenceMs).unref()
 
 process.title = watchdogTitle
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const)
@@ -52,17 +53,18 @@ function read(text: string | Buffer): void {
     const message = readMessage(line)
     if (message !== null) handle(message)
   }
-  if (command !== 'reaped') leaveTrackingToRun()
+  if (command !== 'reaped') stopPolling()
   checkDeadline()
 }
 
-function trackAlone(): void {
+function startPolling(): void {
   if (tracking !== null || command === 'not started') return
-  tree?.track()
   tracking = setInterval(() => tree?.track(), trackEveryMs)
+  setImmediate(checkDeadline)
+  tree?.track()
 }
 
-function leaveTrackingToRun(): void {
+function stopPolling(): void {
   if (tracking !== null) clearInterval(tracking)
   tracking = null
   silence.refresh()
@@ -83,7 +85,7 @@ function handle(message: WatchdogMessage): void {
     case 'reaped':
       command = 'reaped'
       tree?.leaderReaped()
-      trackAlone()
+      startPolling()
       return
     case 'deadline':
       if (command === 'not started') command = 'starting'
@@ -108,10 +110,11 @@ function endOfPipe(): void {
 function checkDeadline(): void {
   if (timer !== null) clearTimeout(timer)
   if (deadline === null) return
-  const due = dueAction({ remainingMs: remainingOf(deadline, systemClock.now()), graceMs: 0, isTerminated: false })
+  const remainingMs = remainingOf(deadline, systemClock.now())
+  const due = dueAction({ remainingMs, graceMs: 0, isTerminated: false })
   if (due.kind === 'check_again') {
     // Timers fire before I/O is polled. Use `setImmediate`, so that a later deadline waiting in the pipe is read first.
-    timer = setTimeout(() => setImmediate(checkDeadline), due.afterMs)
+    timer = setTimeout(() => setImmediate(checkDeadline), tracking === null ? remainingMs : due.afterMs)
     return
   }
   // The deadline has passed. When `run` resumes, it will find the command dead and exit.
