@@ -99,6 +99,17 @@ t.test('a shutdown that uses the only attempt names the run and the signal', asy
   t.match(await only.ended, { signal: 'SIGINT', err: /holdfast: run \S+, attempt 1: stopped by SIGINT\n$/ })
 })
 
+t.test('a scheduler prints its zone, its next three times and its warnings when it starts', async (t) => {
+  const env = { ...here, TZ: 'Asia/Tokyo' }
+  const implicit = start(t, ['schedule', 'implicit', '0 9 * * MON', '--', 'true'], env)
+  await implicit.waitForError('next runs')
+  t.match(implicit.err, /TZ=Asia\/Tokyo is ignored.*time zone UTC:( Mon \w+ \d+ \d+ 09:00:00[,\n]){3}/s)
+  const explicit = start(t, ['schedule', 'explicit', '@daily', '--time-zone', 'EST', '--json', '--', 'true'], env)
+  await explicit.waitForError('next runs in the time zone EST')
+  t.match(explicit.err, /^{"remark":"warning: the abbreviation EST is ambiguous/)
+  t.notMatch(explicit.err, /is ignored/)
+})
+
 t.test('bad input fails at once, with a message that names it', async (t) => {
   const cases = [
     [['schedule', 'x', '0', '2', '*', '*', '*', '--', 'true'], 112, /cron expression in quotes/],

@@ -12,6 +12,7 @@ import {
   ttlMaxMs,
 } from '../../client/internal.ts'
 import type { ClientLock, Trouble } from '../../client/internal.ts'
+import { isInterval } from '../../scheduling/jobs/interval.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
@@ -28,6 +29,8 @@ import {
 } from '../common/flags.ts'
 import { holdLimitOptions, holdLimitsOf } from '../common/lock-flags.ts'
 import type { HoldLimitFlags } from '../common/lock-flags.ts'
+import type { Output } from '../output/output.ts'
+import { describeNextRuns, ignoredZoneWarnings } from '../output/schedule-start.ts'
 import { printable } from '../output/table.ts'
 import { CommandRunner } from '../supervise/command-runner.ts'
 import { isUnderNohup } from '../supervise/inheritance.ts'
@@ -46,7 +49,7 @@ interface ServiceFlags extends HoldLimitFlags {
 }
 
 interface ScheduleFlags extends ServiceFlags {
-  readonly timeZone: string
+  readonly timeZone?: string
   readonly catchUp?: number
   readonly jitter?: number
   readonly startDeadline?: number
@@ -60,6 +63,8 @@ interface WorkFlags extends ServiceFlags {
   readonly healthyAfter?: number
 }
 
+const nextRunsShown = 3
+
 export function addSchedule(program: Command): void {
   const command = withExamples(
     program.command('schedule'),
@@ -72,8 +77,12 @@ export function addSchedule(program: Command): void {
     )
     .usage('[options] <name> <cron> -- <command> [args...]')
     .argument('<name>', 'job name')
-    .argument('<cron>', 'cron expression, in quotes')
-    .option('--time-zone <zone>', 'IANA time zone of the cron expression', plainText, 'UTC')
+    .argument('<cron>', "cron expression in quotes, or an interval such as '@every 90m'")
+    .option(
+      '--time-zone <zone>',
+      'IANA time zone of the cron expression; TZ and CRON_TZ are ignored (default: UTC)',
+      plainText,
+    )
     .option(
       '--drain <duration>',
       'at shutdown, let a running command finish for up to this time; a second signal ends the wait (default: 0)',
@@ -190,6 +199,7 @@ async function schedule(
     // The run is done even if a signal or the loss of the lock has followed the command's exit.
     if (await releaseAsDone(lock, output)) output.remark(`${subject}: done`)
   }
+  const { timeZone = 'UTC' } = flags
   let subject: string | null = null
   const running = withFlagNames(() =>
     client.schedule(
@@ -198,7 +208,7 @@ async function schedule(
       ({ lock, run }) => execute(lock, (subject = `run ${run.name}, attempt ${run.attempt}`)),
       {
         ...options,
-        timeZone: flags.timeZone,
+        timeZone,
         catchUpMs: flags.catchUp,
         jitterMs: flags.jitter,
         startDeadlineMs: flags.startDeadline,
@@ -208,7 +218,12 @@ async function schedule(
       },
     ),
   )
-  output.remark(`scheduled ${printable(name)}; the next run is due at ${running.next?.toISOString() ?? 'no time'}`)
+  if (flags.timeZone === undefined && !isInterval(cron.trim()))
+    for (const warning of ignoredZoneWarnings(process.env)) output.remark(warning)
+  // The times depend on the job's history, and a signal must not have to wait for that read.
+  void RunningSchedule.upcoming(running, nextRunsShown).then((times) => {
+    if (!runner.isStopping) for (const line of describeNextRuns(name, times, timeZone)) output.remark(line)
+  })
   return runner.serve(running, RunningSchedule.whenEnded(running))
 }
 
@@ -256,10 +271,21 @@ async function openService(cluster: Cluster, name: string, words: readonly strin
   const onTrouble = ({ kind, message }: Trouble): void => {
     if (kind !== 'paused') output.remark(printable(message))
   }
+  printWarningsAsRemarks(output)
   const client = cluster.openClient({ ttlMs, owner: flags.owner, onTrouble })
   const probeKey = process.env['HOLDFAST_KEY_FILE']?.trim() ? () => client.inspect(name) : null
   const runner = new CommandRunner({ prepared, drainMs: flags.drain ?? 0, probeKey, signals, output })
   return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }
+}
+
+/** The client emits its advice on a schedule as process warnings, which Node.js would not print as JSON. */
+function printWarningsAsRemarks(output: Output): void {
+  const printers = process.listeners('warning')
+  process.removeAllListeners('warning')
+  process.on('warning', (warning) => {
+    if (warning.name === 'HoldfastWarning') output.remark(`warning: ${printable(warning.message)}`)
+    else for (const print of printers) print(warning)
+  })
 }
 
 const flagNames: Readonly<Record<string, string>> = {

@@ -56,6 +56,10 @@ export class CommandRunner {
     signals.deliverTo((signal) => this.#handle(signal))
   }
 
+  get isStopping(): boolean {
+    return this.#options.signals.ended.aborted
+  }
+
   /** Aborts when the commands must stop. The client stops them through their locks, so each gets its grace period. */
   get interrupted(): AbortSignal {
     return this.#shutdown.interrupted
