@@ -110,6 +110,19 @@ t.test('a scheduler prints its zone, its next three times and its warnings when 
   t.notMatch(explicit.err, /is ignored/)
 })
 
+t.test('a repeated --names adds to the list, and a single name that looks like a list causes a warning', async (t) => {
+  const command = ['--', 'sh', '-c', 'echo "$HOLDFAST_PARTITION"; exec sleep 600']
+  const twice = start(t, ['work', 'twice', '--names', '0-5,b', '--names', 'b,c', ...command], here)
+  await twice.waitForOutput(/(.+\n){3}/)
+  t.same(twice.out.trim().split('\n').toSorted(), ['0-5', 'b', 'c'])
+  t.notMatch(twice.err, /warning/)
+  for (const name of ['0-11', 'eu us']) {
+    const worker = start(t, ['work', name, '--names', name, ...command], here)
+    await worker.waitForError('joining')
+    t.match(worker.err, new RegExp(`"${name}" is a single partition`))
+  }
+})
+
 t.test('bad input fails at once, with a message that names it', async (t) => {
   const cases = [
     [['schedule', 'x', '0', '2', '*', '*', '*', '--', 'true'], 112, /cron expression in quotes/],

@@ -130,11 +130,7 @@ export function addWork(program: Command): void {
         .argParser(count({ min: 1, max: partitionsMax }))
         .conflicts('names'),
     )
-    .option('--names <list>', 'comma-separated partition names', (text) =>
-      plainText(text)
-        .split(',')
-        .map((name) => name.trim()),
-    )
+    .option('--names <list>', 'comma-separated partition names; repeatable', addNames)
     .option('--max-partitions <count>', 'maximum number of partitions for this worker', count({ min: 1 }))
     .option(
       '--retry-delay <duration>',
@@ -148,6 +144,13 @@ export function addWork(program: Command): void {
     )
   addServiceFlags(command, '0').addHelpText('after', workDetails + commonDetails)
   withCluster(command, work)
+}
+
+function addNames(text: string, earlier: readonly string[] = []): readonly string[] {
+  const names = plainText(text)
+    .split(',')
+    .map((name) => name.trim())
+  return [...earlier, ...names.filter((name) => !earlier.includes(name))]
 }
 
 function addServiceFlags(command: Command, linger: string): Command {
@@ -247,11 +250,20 @@ async function work(cluster: Cluster, group: string, words: readonly string[], f
       onError: (error, partition) => runner.report(error, partition === null ? null : `partition ${partition}`),
     }),
   )
+  warnOfUnsplitNames(flags.names ?? [], cluster.output)
   cluster.output.remark(`joining the group ${printable(group)}`)
   const code = await runner.serve(worker, RunningWorker.whenEnded(worker))
   if (!options.signal.aborted)
     throw new Failure('refused', `left the group ${printable(group)} because of the error above`)
   return code
+}
+
+/** `0-11` and `eu us` are valid names, but as the only name they were probably meant as a list. */
+function warnOfUnsplitNames([name, ...others]: readonly string[], output: Output): void {
+  if (name === undefined || others.length > 0 || !/^\d+(?:-|\.\.)\d+$|[\s;]/.test(name)) return
+  output.remark(
+    `warning: "${printable(name)}" is a single partition. Separate names with commas, or use -n for numbered partitions`,
+  )
 }
 
 /** Whether there are too many or too few arguments before the `--`. */
