@@ -13,7 +13,7 @@ import {
 } from '../../client/internal.ts'
 import type { ClientLock, Trouble } from '../../client/internal.ts'
 import { isInterval } from '../../scheduling/jobs/interval.ts'
-import { withCluster } from '../common/connection.ts'
+import { warnOfJoinedHeaders, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import {
@@ -283,8 +283,9 @@ async function openService(cluster: Cluster, name: string, words: readonly strin
   const onTrouble = ({ kind, message }: Trouble): void => {
     if (kind !== 'paused') output.remark(printable(message))
   }
-  printWarningsAsRemarks(output)
   const client = cluster.openClient({ ttlMs, owner: flags.owner, onTrouble })
+  printWarningsAsRemarks(output)
+  warnOfJoinedHeaders(cluster)
   const probeKey = process.env['HOLDFAST_KEY_FILE']?.trim() ? () => client.inspect(name) : null
   const runner = new CommandRunner({ prepared, drainMs: flags.drain ?? 0, probeKey, signals, output })
   return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }

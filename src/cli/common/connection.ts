@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import {
   describeLackOf,
+  isHoldfastError,
   LockClient,
   Operations,
   processEnvironment,
@@ -13,7 +14,7 @@ import {
 import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
 import { parseHeaderLines, resolveHeaders } from '../../client/shared/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
-import { Failure } from './failures.ts'
+import { Failure, failureOf } from './failures.ts'
 import { withConnection } from './flags.ts'
 import type { ConnectionFlags } from './flags.ts'
 import { Output } from '../output/output.ts'
@@ -33,8 +34,25 @@ export function clusterAction<Args extends unknown[]>(
 ): (this: Command, ...args: Args) => Promise<void> {
   return async function (...args) {
     await using cluster = new Cluster(this.opts<ConnectionFlags>())
-    process.exitCode = (await action(cluster, ...args)) ?? 0
+    try {
+      process.exitCode = (await action(cluster, ...args)) ?? 0
+    } catch (error) {
+      const isUnreachable =
+        (error instanceof Failure || isHoldfastError(error)) && failureOf(error).ending === 'unreachable'
+      if (isUnreachable) warnOfJoinedHeaders(cluster)
+      throw error
+    }
   }
+}
+
+/** Two headers on one line are a valid single header, and a gateway that rejects it looks like a wrong endpoint. */
+export function warnOfJoinedHeaders({ flags, output }: Cluster): void {
+  const lines = [...(process.env['HOLDFAST_HEADERS'] ?? '').split('\n'), ...(flags.header ?? [])]
+  if (!lines.some((line) => /(?:[,;]|\\n) *[A-Za-z][\w-]*:/.test(line))) return
+  output.remark(
+    'warning: an extra header seems to contain a second one, but only a line break separates headers. ' +
+      'Write one in each line of a file, and set HOLDFAST_HEADERS_FILE',
+  )
 }
 
 /** How long to wait for the cluster to confirm the final releases. It is short because it delays the process exit. */
@@ -132,7 +150,7 @@ export class Cluster implements AsyncDisposable {
     const { endpoints, header } = this.flags
     if (header === undefined) return { endpoints }
     // The flag adds to the variable, which has the secret headers.
-    const secret = resolveHeaders(undefined, process.env['HOLDFAST_HEADERS'])
+    const secret = resolveHeaders(undefined, process.env)
     return { endpoints, headers: { ...secret, ...parseHeaderLines('--header', header) } }
   }
 }

@@ -38,7 +38,7 @@ export function withConnection(command: Command): Command {
     )
     .option(
       '--header <line>',
-      "extra HTTP header for a gateway, as 'Name: value'; repeatable. Put secrets in HOLDFAST_HEADERS instead",
+      "extra HTTP header for a gateway, as 'Name: value'; repeatable. Put secrets in HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE instead",
       (line: string, earlier: readonly string[] | undefined) => [...(earlier ?? []), line],
     )
     .option('--json', 'print results and errors as JSON', false)

@@ -393,6 +393,6 @@ export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean 
  * Returns the environment for child processes, without the access key: they need no permission to acquire other locks.
  */
 export function environmentWithoutKey(): NodeJS.ProcessEnv {
-  const { HOLDFAST_KEY: _key, HOLDFAST_KEY_FILE: _file, HOLDFAST_HEADERS: _headers, ...rest } = process.env
-  return rest
+  const secrets = ['HOLDFAST_KEY', 'HOLDFAST_KEY_FILE', 'HOLDFAST_HEADERS', 'HOLDFAST_HEADERS_FILE']
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !secrets.includes(name)))
 }

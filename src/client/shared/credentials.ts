@@ -43,7 +43,7 @@ export function resolveCredentials(options: CredentialOptions, variables = proce
       : [given('key', options.key), given('keyFile', options.keyFile)]
   if (key !== null && keyFile !== null) throw invalid(key.name, `cannot be given together with ${keyFile.name}`)
   const caFile = given('caFile', options.caFile) ?? variable('HOLDFAST_CA_FILE')
-  const headers = resolveHeaders(options.headers, variables['HOLDFAST_HEADERS'])
+  const headers = resolveHeaders(options.headers, variables)
   if ('authorization' in headers && (key ?? keyFile) !== null)
     throw invalid('headers', 'the client sets Authorization itself, because it has a key')
   return {

@@ -1,9 +1,12 @@
 // Validates the extra headers that a client sends for a gateway. Their values are secrets, so no error contains one. An
 // invalid name is not quoted either, because it may be a misplaced value.
+import { readFileSync } from 'node:fs'
 import { invalid } from './errors.ts'
 
 /** The names are in lower case. */
 export type ExtraHeaders = Readonly<Record<string, string>>
+
+type Variables = Readonly<Record<string, string | undefined>>
 
 const token = /^[\w!#$%&'*+.^`|~-]+$/
 const ownNames = /^(?:host|content-(?:length|type)|connection|upgrade|(?:transfer|accept)-encoding|holdfast-.*)$/
@@ -18,16 +21,38 @@ export function parseHeaderLines(setting: string, lines: readonly string[]): Ext
   return checkPairs(setting, pairs)
 }
 
-/** Returns the headers of the option, or else those of HOLDFAST_HEADERS. Throws `invalid_option`. */
-export function resolveHeaders(option: unknown, variable = ''): ExtraHeaders {
-  if (option === undefined) {
-    const lines = variable.split('\n').map((line) => line.trim())
-    return parseHeaderLines('HOLDFAST_HEADERS', lines.filter(Boolean))
-  }
+/** Returns the headers of the option, or else those of the environment variables. Throws `invalid_option`. */
+export function resolveHeaders(option: unknown, variables: Variables): ExtraHeaders {
+  if (option === undefined) return headersOfVariables(variables)
   // A Map or a Headers object has no entries of its own, and would silently send nothing.
   if (typeof option !== 'object' || option === null || Symbol.iterator in option)
     throw invalid('headers', 'must be a plain object with a string for each name')
   return checkPairs('headers', Object.entries(option))
+}
+
+function headersOfVariables(variables: Variables): ExtraHeaders {
+  const inline = linesOf(variables['HOLDFAST_HEADERS'] ?? '')
+  const file = variables['HOLDFAST_HEADERS_FILE']?.trim() ?? ''
+  if (file === '') return parseHeaderLines('HOLDFAST_HEADERS', inline)
+  if (inline.length > 0) throw invalid('HOLDFAST_HEADERS', 'cannot be given together with HOLDFAST_HEADERS_FILE')
+  const lines = linesOf(readHeadersFile(file))
+  if (lines.length === 0) throw invalid('HOLDFAST_HEADERS_FILE', 'the file contains no header')
+  return parseHeaderLines('HOLDFAST_HEADERS_FILE', lines)
+}
+
+/** The error omits the file's name, which may be a misplaced header. */
+function readHeadersFile(file: string): string {
+  try {
+    return readFileSync(file, 'utf8')
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error'
+    throw invalid('HOLDFAST_HEADERS_FILE', `the file cannot be read (${code})`)
+  }
+}
+
+function linesOf(text: string): readonly string[] {
+  const lines = text.split('\n').map((line) => line.trim())
+  return lines.filter(Boolean)
 }
 
 function checkPairs(setting: string, pairs: readonly (readonly [string, unknown])[]): ExtraHeaders {

@@ -1,11 +1,17 @@
 // Tests the extra headers of the client and the CLI, through a gateway in front of a real node.
 import t from 'tap'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
 import { holdfast } from '../../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { startHeaderGateway } from '../../support/proxies/header-gateway.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 
 t.setTimeout(120_000)
 
@@ -36,6 +42,43 @@ t.test('the CLI sends the headers of its flag or its variable, and keeps them fr
   const rejected = await holdfast(t, ['status', '--header', 'Bearer secret'], env)
   t.match(rejected, { code: 112, err: /--header: must give each header as 'Name: value'/ })
   t.notMatch(rejected.err, /secret/)
+})
+
+t.test('the headers can come from a file, which the CLI also keeps from its command', async (t) => {
+  const gateway = await startHeaderGateway(t, url)
+  const file = join(temporaryDirectory(t), 'headers')
+  writeFileSync(file, '\ufeffX-Other: 1\r\n\nX-Gateway-Key: file\n')
+  const env = { HOLDFAST_ENDPOINTS: gateway.url, HOLDFAST_HEADERS: '', HOLDFAST_HEADERS_FILE: file }
+  const ran = await holdfast(t, ['run', 'file', '--', 'sh', '-c', 'echo "${HOLDFAST_HEADERS_FILE-unset}"'], env)
+  t.has(ran, { code: 0, out: 'unset\n' })
+  t.ok(gateway.seen.has('acquire file'))
+})
+
+t.test('an unusable headers file is rejected without being quoted, unless the option overrides it', async (t) => {
+  const malformed = join(temporaryDirectory(t), 'headers')
+  writeFileSync(malformed, 'secret')
+  for (const [variables, message] of [
+    [{ HOLDFAST_HEADERS_FILE: 'X: secret' }, 'cannot be read'],
+    [{ HOLDFAST_HEADERS_FILE: '/dev/null' }, 'contains no header'],
+    [{ HOLDFAST_HEADERS_FILE: malformed }, 'must give each header'],
+    [{ HOLDFAST_HEADERS_FILE: malformed, HOLDFAST_HEADERS: 'X: secret' }, 'cannot be given together'],
+  ] as const) {
+    t.throws(() => resolveCredentials({ endpoints: [url] }, variables), new RegExp(`^(?!.*secret).*${message}`))
+    t.same(resolveCredentials({ endpoints: [url], headers: { X: '1' } }, variables).headers, { x: '1' })
+  }
+})
+
+t.test('the CLI points out two headers on one line, but only if the gateway rejects the request', async (t) => {
+  const gateway = createServer((_request, response) => response.writeHead(403).end('Forbidden'))
+  await once(gateway.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => gateway.close().closeAllConnections())
+  const HOLDFAST_ENDPOINTS = `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`
+  for (const HOLDFAST_HEADERS of ['X-Id: 1, X-Key: secret', 'X-Id: 1\\nX-Key: secret']) {
+    const { err } = await holdfast(t, ['ls', '--timeout', '200ms'], { HOLDFAST_ENDPOINTS, HOLDFAST_HEADERS })
+    t.match(err, /^(?!.*secret).*set HOLDFAST_HEADERS_FILE/s)
+  }
+  const accepted = await holdfast(t, ['ls', '--header', 'X-Id: 1, X-Key: 2'], { HOLDFAST_ENDPOINTS: url })
+  t.notMatch(accepted.err, /warning/)
 })
 
 t.test('invalid headers are rejected, and no error contains a value', async (t) => {
