@@ -12,6 +12,7 @@ const clientVariables = [
     'headers',
     '[Extra headers](../operations/proxies.md#extra-headers) for a gateway, one `Name: value` in each line.',
   ],
+  ['HOLDFAST_HEADERS_FILE', 'headers', 'A file with those lines, read once. Set either this or `HOLDFAST_HEADERS`.'],
 ] as const
 
 export function configurationPage(): string {
