@@ -6,13 +6,13 @@ import { partitionsMax } from '../../base/partition-groups.ts'
 import {
   descriptionOf,
   isHoldfastError,
+  isInterval,
   runAttemptsMax,
   RunningSchedule,
   RunningWorker,
   ttlMaxMs,
 } from '../../client/internal.ts'
 import type { ClientLock, Trouble } from '../../client/internal.ts'
-import { isInterval } from '../../scheduling/jobs/interval.ts'
 import { warnOfJoinedHeaders, withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
