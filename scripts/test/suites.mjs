@@ -154,6 +154,16 @@ export const suites = [
     coverage: false,
   },
   {
+    name: 'drill',
+    about: "deployments of the manual's recipes in all clients, and under FastAPI and Gunicorn",
+    directory: 'drill/',
+    budget: 0.1,
+    needs: [linux, oldestPython, go, debian('gcc'), optional(debianLibraries(['libc6-dev']))],
+    releaseNeeds: [newestPython, postgresql],
+    hoursMax: 1,
+    coverage: false,
+  },
+  {
     name: 'conformance',
     about: 'the Node.js and Python clients under the same faults, and deliberate defects that this must find',
     directory: 'conformance/external/',

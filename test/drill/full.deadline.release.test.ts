@@ -1,0 +1,143 @@
+// The deployment drill: replicas that follow the manual's recipes, with the default TTL, are replaced in every way.
+// Each run is executed once and to its end, and whatever is skipped or repeated is reported, alike in all clients.
+import t from 'tap'
+import { jobCheckMs } from '../../src/scheduling/jobs/decision.ts'
+import { prepareDrill } from './drill.ts'
+import { executedOnce } from './ledger.ts'
+import { dailyAt, everyMinuteUntil, inSeconds, minutesAgo, passingOf, secondsAfter } from './times.ts'
+
+t.setTimeout(900_000)
+const timeout = 300_000
+const drill = await prepareDrill(t)
+// The scenarios mostly wait.
+t.jobs = 2
+
+const beyondTtlSeconds = 33
+const daySeconds = 86_400
+
+t.test('between runs, one by one and then all at once across a due time', { timeout }, (t) => {
+  const first = inSeconds(0)
+  const second = secondsAfter(first, 60)
+  const release = { cron: everyMinuteUntil(second) }
+  return drill(t, {
+    async play(service) {
+      await service.start(release)
+      await service.awaitDone(first)
+      await service.replaceOneByOne(release)
+      await service.stop(...service.running)
+      await passingOf(second)
+      await service.start(release)
+      await service.awaitDone(second)
+    },
+    runs: executedOnce(first, second),
+  })
+})
+
+t.test('one by one during a run that outlasts the TTL', { timeout }, (t) => {
+  const run = minutesAgo(1)
+  const release = { cron: dailyAt(run) }
+  return drill(t, {
+    async play(service) {
+      service.ledger.holdRuns()
+      await service.start(release)
+      const { holder } = await service.awaitStandby(run)
+      service.signal(holder)
+      await Promise.all([service.replaceOneByOne(release), passingOf(inSeconds(beyondTtlSeconds))])
+      service.ledger.letRunsFinish()
+      await service.stop(holder)
+      await service.awaitDone(run)
+    },
+    runs: executedOnce(run),
+  })
+})
+
+t.test('all at once during a run that outlasts the TTL', { timeout }, (t) => {
+  const run = minutesAgo(1)
+  const release = { cron: dailyAt(run) }
+  return drill(t, {
+    async play(service) {
+      service.ledger.holdRuns()
+      await service.start(release)
+      const { holder, standby } = await service.awaitStandby(run)
+      service.signal(holder)
+      await service.stop(standby)
+      await passingOf(inSeconds(beyondTtlSeconds))
+      service.ledger.letRunsFinish()
+      await service.stop(holder)
+      await service.start(release, 1)
+      await service.awaitDone(run)
+    },
+    runs: executedOnce(run),
+  })
+})
+
+t.test('a late key stops no run, and the deployment that follows lets it finish', { timeout }, (t) => {
+  const run = minutesAgo(1)
+  const release = { cron: dailyAt(run) }
+  return drill(t, {
+    async play(service) {
+      service.ledger.holdRuns()
+      await service.start(release)
+      const { holder } = await service.awaitStandby(run)
+      const key = await service.rotateKey()
+      // Every scheduler reads its job in this time, and no lease ends.
+      await passingOf(inSeconds(jobCheckMs / 1000 + 2))
+      service.deliverKey(key)
+      service.signal(holder)
+      await service.replaceOneByOne(release)
+      service.ledger.letRunsFinish()
+      await service.stop(holder)
+      await service.awaitDone(run)
+    },
+    runs: executedOnce(run),
+    reports: ['rejected key'],
+  })
+})
+
+t.test('a frequent job that becomes daily executes its first daily run', { timeout }, (t) => {
+  const frequentRun = minutesAgo(10)
+  const dailyRun = inSeconds(15)
+  return drill(t, {
+    async play(service) {
+      await service.start({ cron: everyMinuteUntil(frequentRun) }, 1)
+      await service.awaitDone(frequentRun)
+      await service.replaceOneByOne({ cron: dailyAt(dailyRun) })
+      await service.awaitDone(dailyRun)
+      await service.awaitDueTime(secondsAfter(dailyRun, daySeconds))
+    },
+    runs: executedOnce(frequentRun, dailyRun),
+  })
+})
+
+t.test('a new time and partition count, and their rollback, repeat and overlap nothing', { timeout }, (t) => {
+  const run = minutesAgo(31)
+  const movedRun = minutesAgo(1)
+  return drill(t, {
+    async play(service) {
+      await service.start({ cron: dailyAt(run) })
+      await service.awaitDone(run)
+      await service.replaceOneByOne({ cron: dailyAt(movedRun), partitions: 3 })
+      await service.awaitDueTime(secondsAfter(movedRun, daySeconds))
+      await service.replaceAllAtOnce({ cron: dailyAt(run) })
+      await service.awaitDueTime(secondsAfter(run, daySeconds))
+    },
+    runs: executedOnce(run),
+    reports: ['substituted run', 'different partitions'],
+  })
+})
+
+t.test('a run that outlasts the drain time is interrupted and repeated, and both are reported', { timeout }, (t) => {
+  const run = minutesAgo(1)
+  return drill(t, {
+    async play(service) {
+      service.ledger.holdRuns()
+      await service.start({ cron: dailyAt(run), drainSeconds: 1 })
+      const { holder } = await service.awaitStandby(run)
+      await service.stop(holder)
+      service.ledger.letRunsFinish()
+      await service.awaitDone(run)
+    },
+    runs: [`started ${run}`, `interrupted ${run}`, ...executedOnce(run)],
+    reports: ['drain limit', 'repeated run'],
+  })
+})

@@ -1,0 +1,27 @@
+"""The work of the asyncio and FastAPI recipes. ../ledger.ts describes what it records."""
+
+import asyncio
+import os
+
+import holdfast
+from work import record
+
+
+async def report(lock: holdfast.AsyncLock) -> None:
+    record("started", lock.run)
+    try:
+        while os.path.exists("hold"):
+            await asyncio.sleep(0.1)
+    except asyncio.CancelledError:
+        record("interrupted", lock.run)
+    else:
+        record("finished", lock.run)
+
+
+async def consume(lock: holdfast.AsyncLock) -> None:
+    record("took", lock.partition)
+    try:
+        await asyncio.Event().wait()
+    finally:
+        await asyncio.sleep(0.2)
+        record("left", lock.partition)
