@@ -90,11 +90,12 @@ export const mutants: readonly GoMutant[] = [
     'e.trusted, e.suspect = nil, append(e.suspect, e.trusted...)',
     '',
   ]),
-  mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
-    'acquire.go',
-    'longPoll = 3',
-    'longPoll = 50',
-  ]),
+  mutant(
+    'trusts a silent long poll',
+    'hung node behind a balancer, while waiting',
+    ['acquire.go', 'longPoll = 3', 'longPoll = 50'],
+    ['acquire.go', 'pollMax := firstPoll', 'pollMax := longPoll'],
+  ),
   mutant('waits long for a silent attempt', 'several silent attempts in a row', [
     'transport.go',
     'poll+a.claim.patience',
