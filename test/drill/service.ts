@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto'
 import { renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { environmentFor, holdfast, RunningProcess } from '../support/processes/command-line.ts'
+import { deathOf, environmentFor, holdfast, RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -112,9 +112,11 @@ export class Service {
   /** Signals the replicas, and waits for their orderly exits. */
   async stop(...replicas: readonly Replica[]): Promise<void> {
     for (const replica of replicas) this.signal(replica)
-    const exits = Promise.all(replicas.flatMap(({ processes }) => processes.map(({ ended }) => ended)))
-    for (const { code, signal } of await until('the replicas have exited', () => Promise.race([exits, null])))
+    for (const { pid, ended } of replicas.flatMap(({ processes }) => processes)) {
+      await deathOf([pid])
+      const { code, signal } = await ended
       assert.equal(code ?? signal, this.#client.exit, `a replica ended with ${code ?? signal}`)
+    }
   }
 
   async replaceOneByOne(release: Release): Promise<void> {
