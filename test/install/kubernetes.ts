@@ -34,7 +34,7 @@ export async function startControlPlane(network: ContainerNetwork): Promise<Kube
     kubectl config set-context test --cluster=test --user=test; kubectl config use-context test`)
   network.serve([
     ...['kube-controller-manager', '--kubeconfig=.kube/config', '--secure-port=0', '--leader-elect=false'],
-    '--controllers=statefulset,disruption,serviceaccount,endpointslice,job,namespace,garbagecollector,pvc-protection',
+    '--controllers=statefulset,deployment,replicaset,disruption,serviceaccount,endpointslice,job,namespace,garbagecollector,pvc-protection',
     // After its first attempt, the controller returns to a deleted namespace only with this period, by default 5m.
     '--namespace-sync-period=10s',
   ])
