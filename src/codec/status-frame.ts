@@ -53,6 +53,8 @@ export interface DetailedStatus extends MemberStatus {
   readonly missingSources: readonly string[] | null
   /** The sender's `--preferred-leaders`. Null unless both members support the cluster version `preferredLeadersSince`. */
   readonly preferredLeaders: readonly PreferredLeader[] | null
+  /** The members to which the sender's round trip is very long or unknown. Null whenever `preferredLeaders` is. */
+  readonly slowLinks: readonly NodeId[] | null
 }
 
 export interface PreferredLeader {
@@ -105,6 +107,7 @@ const missingSources = addedLater(orNull(listOf(text(100))), null)
 
 const preferredLeader = layoutOf<PreferredLeader>({ member: node, waitMs: count })
 const preferredLeaders = addedLater(orNull(rowsOf(preferredLeader, preferredLeadersMax)), null)
+const slowLinks = addedLater(orNull(nodes), null)
 
 const reportFields = {
   id: count,
@@ -132,6 +135,7 @@ export const statusFrames: Kinds<StatusFrame> = {
       sharedSettings,
       missingSources,
       preferredLeaders,
+      slowLinks,
     },
   ],
 }

@@ -251,6 +251,7 @@ export const frames: Variants<LinkFrame> = {
     sharedSettings: flag ? [{ setting: 'access_mode', value: 'open' }] : [],
     missingSources: place >= 2 ? ['issuer_keys:k8s'] : null,
     preferredLeaders: place === 3 ? [{ member, waitMs: 10_000 }] : null,
+    slowLinks: place === 3 ? [member] : null,
   })),
   statusReport: [
     {

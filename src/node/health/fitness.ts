@@ -1,7 +1,7 @@
 // Answers which node is fit, and for what: what this node may do, and which voter should lead after it.
 import type { ConfigSource } from '../../base/config-source.ts'
 import type { NodeId, ProcessEpoch } from '../../base/ids.ts'
-import type { Statuses } from '../../codec/status-frame.ts'
+import type { DetailedStatus, Statuses } from '../../codec/status-frame.ts'
 import type { LockState } from '../../lockfsm/state/state.ts'
 import { slowWriteMs } from '../../raft/election.ts'
 import { windowFirst } from '../../raft/log.ts'
@@ -150,11 +150,15 @@ export class Fitness {
     if (status === undefined) return 'it does not respond'
     if (status.isStopPending) return 'it is about to stop'
     if (!status.isReady) return 'it is not ready'
-    const followers = statuses.get(this.#deps.self)?.linked.filter((member) => member !== voter) ?? []
+    const own = statuses.get(this.#deps.self)
+    const followers = own?.linked.filter((member) => member !== voter) ?? []
     const stranded = followers.filter(
       (member) => !status.linked.includes(member) || statuses.get(member)?.linked.includes(voter) === false,
     )
-    return stranded.length > 0 ? `it is not connected to ${stranded.join(', ')}` : this.#whyTooSlow(voter)
+    if (stranded.length > 0) return `it is not connected to ${stranded.join(', ')}`
+    // The voter's delays cover only its nearest quorum, but a follower outside that quorum could stall.
+    const slowed = followers.filter((member) => hasSlowLink(status, member) && !hasSlowLink(own, member))
+    return slowed.length > 0 ? `it has a slow link to ${slowed.join(', ')}` : this.#whyTooSlow(voter)
   }
 
   #whyTooSlow(voter: NodeId): string | null {
@@ -203,4 +207,8 @@ export class Fitness {
         return merit === undefined ? costMs(a) - costMs(b) : a[merit] ? -1 : 1
       })
   }
+}
+
+function hasSlowLink(from: DetailedStatus | undefined, to: NodeId): boolean {
+  return from?.slowLinks?.includes(to) === true
 }

@@ -134,6 +134,12 @@ export class Health {
     return Math.min(Math.max(0, ...measured), unreadyFromMs.link)
   }
 
+  /** The other members to which the round trip is unknown, or long enough to make a follower unready. */
+  get slowLinks(): readonly NodeId[] {
+    const { self, core } = this.#deps
+    return core.raft.members.filter((member) => member !== self && this.of(member).roundTripMs >= unreadyFromMs.link)
+  }
+
   receive(from: NodeId, report: HealthReport): void {
     this.#reporters.add(from)
     this.#received.set(from, { report, at: this.#deps.host.now() })

@@ -35,6 +35,7 @@ export interface MemberStatusesDeps {
   certificates(): readonly CertificateExpiry[]
   configSources(): readonly ConfigSource[]
   preferredLeaders(): readonly PreferredLeader[]
+  slowLinks(): readonly NodeId[]
   allowanceMs(): number
   readonly causeOf: (member: NodeId) => SlownessCause | null
   readonly fitness: Pick<Fitness, 'canServeClients' | 'canVote'>
@@ -93,12 +94,13 @@ export class MemberStatuses {
       const status = this.#ownStatus()
       const missingSources = this.#supports(from, missingSourcesSince) ? status.missingSources : null
       const preferredLeaders = this.#supports(from, preferredLeadersSince) ? status.preferredLeaders : null
-      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources, preferredLeaders })
+      const slowLinks = preferredLeaders === null ? null : status.slowLinks
+      return this.#deps.send(from, { kind, id: frame.id, ...status, missingSources, preferredLeaders, slowLinks })
     }
     const round = this.#round
     if (round === null || frame.id !== this.#roundId || !round.pending.delete(from)) return
     const assumed = { servesClients: frame.isReady, canVote: frame.isReady, isStopPending: false, sharedSettings: [] }
-    round.statuses.set(from, { missingSources: null, preferredLeaders: null, ...assumed, ...frame })
+    round.statuses.set(from, { missingSources: null, preferredLeaders: null, slowLinks: null, ...assumed, ...frame })
     if (round.pending.size === 0) this.#finish()
   }
 
@@ -136,6 +138,7 @@ export class MemberStatuses {
       sharedSettings: sharedSettingsOf(this.#deps.configSources()),
       missingSources: missingSourcesOf(this.#deps.configSources()),
       preferredLeaders: this.#deps.preferredLeaders(),
+      slowLinks: this.#deps.slowLinks(),
       lags: lagsOf(raft),
       redisAddresses: this.#deps.redisAddresses,
       isReady: servesClients && canVote,

@@ -115,6 +115,8 @@ t.test('a preferred leader must be ready, and connected to every member that the
     [{ n2: { linked: [n1] } }, 'it is not connected to n3'],
     [{ n3: { linked: [n1] } }, 'it is not connected to n3'],
     [{ n1: { linked: [n2] }, n2: { linked: [n1] }, n3: null }, null],
+    [{ n2: { slowLinks: [n3] } }, 'it has a slow link to n3'],
+    [{ n1: { slowLinks: [n3] }, n2: { slowLinks: [n3] } }, null],
   ] as const)
     t.equal(leaderOf({}, {}).whyNoTransferTo(n2, statusesWith(changes)), expected)
 })

@@ -25,6 +25,7 @@ function setUp({ versionOfN3 = 5, sources = [] as ConfigSource[] } = {}) {
       causeOf: () => null,
       configSources: () => sources,
       preferredLeaders: () => [{ member: n2, waitMs: 10_000 }],
+      slowLinks: () => [n2],
       fitness: { canVote: true, canServeClients: true },
       isConnected: () => true,
     },
@@ -95,6 +96,7 @@ t.test('a member reports its links, and is ready only if it can both vote and se
         causeOf: () => null,
         configSources: () => [],
         preferredLeaders: () => [],
+        slowLinks: () => [],
       },
       fitness: { canVote, canServeClients },
       isConnected: (member) => member === n2,
@@ -126,13 +128,14 @@ t.test('missing sources are reported only to a member that can decode them', asy
   }
 })
 
-t.test('preferred leaders are reported only to a member that can decode them', async (t) => {
-  for (const [versionOfN3, expected] of [
-    [8, null],
-    [9, [{ member: n2, waitMs: 10_000 }]],
+t.test('preferred leaders and slow links are reported only to a member that can decode them', async (t) => {
+  for (const [versionOfN3, preferredLeaders, slowLinks] of [
+    [8, null, null],
+    [9, [{ member: n2, waitMs: 10_000 }], [n2]],
   ] as const) {
     const { statuses, frames } = setUp({ versionOfN3 })
     statuses.receive(n3, { kind: 'statusRequest', id: 1 })
-    t.strictSame(Object(frames[0]).preferredLeaders, expected)
+    t.strictSame(Object(frames[0]).preferredLeaders, preferredLeaders)
+    t.strictSame(Object(frames[0]).slowLinks, slowLinks)
   }
 })

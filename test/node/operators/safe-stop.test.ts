@@ -45,6 +45,7 @@ function cluster(size: number, draws: readonly number[] = [0.1, 0.7, 0.4]) {
         causeOf: () => null,
         configSources: () => [],
         preferredLeaders: () => [],
+        slowLinks: () => [],
         fitness,
       },
       peerVersions: { releaseOf: () => ({ release: '', maxVersion: newestClusterVersion }) },

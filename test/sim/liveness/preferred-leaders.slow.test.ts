@@ -135,6 +135,7 @@ for (const [flaw, fault] of [
   ['cannot dial the other follower', { kind: 'firewall', direction: 'out', peers: [n2] }],
   ['cannot be dialed by the other follower', { kind: 'firewall', direction: 'in', peers: [n2] }],
   ['does not hear the leader', { kind: 'cut', direction: 'in', peers: [n3] }],
+  ['has a slow link to the other follower', { kind: 'latency', roundTripMs: 1800, peers: [n2] }],
   ['is far from both other nodes', { kind: 'latency', roundTripMs: 140 }],
   ['gets too little CPU time', pauses],
 ] as const)
@@ -146,6 +147,13 @@ for (const [flaw, fault] of [
     heal()
     await untilLeads(n1)
   })
+
+t.test('a preferred node takes over beside a follower that has a slow link to every node', async (t) => {
+  const { cluster, targets, untilLeads } = await start(t)
+  cluster.inject(n2, { kind: 'latency', roundTripMs: 1200 })
+  await untilLeads(n1)
+  t.same(targets(), [n1])
+})
 
 t.test('L4 a slow preferred node does not take over, although the quorum needs it and it is ready', async (t) => {
   const { cluster, time, targets } = await start(t)
