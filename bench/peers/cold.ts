@@ -1,5 +1,5 @@
 // `npm run bench -- cold` measures what an idle period costs. V8 discards optimized code in an idle process, so the first
-// calls after it are slower. Each round has its own cluster, and all clusters share one idle period.
+// calls after it are slower. A sample warms up its cluster, so each round has two. All clusters share one idle period.
 import { seconds } from '../acquire-release.ts'
 import { thisBuild } from '../builds.ts'
 import type { Collector } from '../report.ts'
@@ -10,11 +10,11 @@ import { measureClosedLoop, rewarm } from './loads.ts'
 import type { System } from './system.ts'
 
 const idleSeconds = 120
-const warmUpSeconds = 5
+const warmUpSeconds = 4
 const callers = { mode: byPlainHttp, at: 'leader', isContended: false } as const
 
 export async function measureCold({ rounds, loadSeconds }: Settings, collector: Collector): Promise<void> {
-  await using running = await Running.start(Array.from({ length: rounds }, () => holdfastOf(thisBuild)))
+  await using running = await Running.start(Array.from({ length: 2 * rounds }, () => holdfastOf(thisBuild)))
   const sample = async (system: System, moment: string): Promise<void> =>
     collector.add(moment, await measureClosedLoop(system, { ...callers, clients: 1, seconds: loadSeconds }))
   for (const system of running.systems.values()) {
@@ -22,9 +22,9 @@ export async function measureCold({ rounds, loadSeconds }: Settings, collector: 
     await sample(system, 'Under steady load')
   }
   await seconds(idleSeconds)
-  for (const system of running.systems.values()) {
-    await sample(system, `After ${idleSeconds} idle seconds`)
-    await rewarm(system, callers)
-    await sample(system, 'After the warm-up of a sample')
+  for (const [position, system] of [...running.systems.values()].entries()) {
+    const isRewarmed = position % 2 === 1
+    if (isRewarmed) await rewarm(system, callers)
+    await sample(system, `After ${idleSeconds} idle seconds${isRewarmed ? ' and the warm-up' : ''}`)
   }
 }

@@ -23,6 +23,8 @@ const loads = [
 ]
 /** The first warm-up of each system under each load, as a multiple of one sample. */
 const warmUpSamples = 6
+/** A contended load runs longer, so that each caller gets several turns. */
+const contendedSamples = 3
 
 export async function measureLanguages(settings: Settings, collector: Collector): Promise<void> {
   const { rounds, loadSeconds, isWanted } = settings
@@ -45,7 +47,7 @@ export async function measureLanguages(settings: Settings, collector: Collector)
         const compared = trials.filter(({ library }) => library.language === language)
         const results = await inTurn(compared, round, (trial) =>
           collector.sample(`${load.name}, ${nameOf(trial.library)}`, loadSeconds, () =>
-            measure(trial, { ...load, seconds: loadSeconds }),
+            measure(trial, { ...load, seconds: load.isContended ? contendedSamples * loadSeconds : loadSeconds }),
           ),
         )
         collector.addRound(results, { figure: 'pairs', baseline: 'ZooKeeper' })
