@@ -66,6 +66,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'counts the wait in the queue as validity',
     'grant after a long wait',
     [protocol, '_POLL = 3.0', '_POLL = 50.0'],
+    [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
     [transport, 'body, attempt.sent_at,', 'body, now(),'],
   ),
   mutant('uses the wall clock', 'wall clock jumps', [clock, clockBody, `    return time.time()\n${clockBody}`]),
@@ -110,11 +111,12 @@ export const clientMutants: readonly ClientMutant[] = [
     [transport, 'if not is_hedge and (idle', 'if (idle'],
     [transport, 'attempt.pool.avoid(attempt.connection, reserved=self._is_urgent or', '(False and'],
   ),
-  mutant('trusts a silent long poll', 'hung node behind a balancer, while waiting', [
-    protocol,
-    '_POLL = 3.0',
-    '_POLL = 50.0',
-  ]),
+  mutant(
+    'trusts a silent long poll',
+    'hung node behind a balancer, while waiting',
+    [protocol, '_POLL = 3.0', '_POLL = 50.0'],
+    [protocol, '_FIRST_POLL = 0.25', '_FIRST_POLL = 50.0'],
+  ),
   mutant('lets waiters take the connection for renewals', 'new connections fail while old ones work', [
     transport,
     'take_idle(reserved=self._is_urgent)',
