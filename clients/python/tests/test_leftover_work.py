@@ -308,15 +308,20 @@ class Observer:
 
     async def waits_beyond_deadline(self, lock):
         for _ in range(2):
-            self._clock.advance(350)
-            await until_async(lambda: lock._request.lease.deadline > holdfast.now() + 500 or not self.is_held(lock))
+            await self._next_heartbeat(lock, after=350)
         return await self.waits_for_own_work(lock)
 
     async def waits_for_own_work(self, lock):
-        return await self._is_held_at(lock, f"the work of {lock.name!r} has not stopped")
+        await self._is_held_at(lock, f"the work of {lock.name!r} has not stopped")
+        await self._next_heartbeat(lock, after=200)
+        return self.is_held(lock)
 
     async def passes_on(self, lock):
         await until_async(lambda: not self.is_held(lock))
+
+    async def _next_heartbeat(self, lock, *, after):
+        self._clock.advance(after)
+        await until_async(lambda: lock._request.lease.deadline > holdfast.now() + 500 or not self.is_held(lock))
 
     async def _is_held_at(self, lock, message):
         await until_async(lambda: message in self._caplog.text or not self.is_held(lock))
