@@ -95,8 +95,12 @@ function gateClient(gate: Gate, client: PostgresQueries): PostgresQueries {
     if (typeof callback === 'function') return process.nextTick(callback, gate.rejection())
     return Promise.reject(gate.rejection())
   }
-  // A proxy may not replace a property of a frozen target.
-  return new Proxy(Object.isFrozen(client) ? { ...client } : client, {
+  // A proxy may not replace a read-only property of its target.
+  const isReadOnly = Object.getOwnPropertyDescriptor(client, 'query')?.writable === false
+  const target: PostgresQueries = isReadOnly
+    ? Object.setPrototypeOf({ ...client }, Object.getPrototypeOf(client))
+    : client
+  return new Proxy(target, {
     get: (_, key) => {
       if (key === 'query') return query
       const value: unknown = Reflect.get(client, key)
@@ -173,7 +177,22 @@ function gateTypeOrm(
   if (isPooled) return { client, close }
   const view = viewOfRunner(gate, runner)
   if (client === runner) return { client: view, close }
-  return { client: isRepository(client) ? view.manager.withRepository(client) : view.manager, close }
+  return { client: isRepository(client) ? repositoryOn(view, client) : view.manager, close }
+}
+
+/**
+ * Returns a copy of the caller's repository that uses `view`. TypeORM cannot copy a subclass whose constructor has other
+ * parameters. The work then receives the original, which is gated only until the transaction has ended.
+ */
+function repositoryOn(view: QueryRunner, repository: PostgresQueries): PostgresQueries {
+  try {
+    const copy = view.manager.withRepository(repository)
+    if (queryRunnerOf(copy) === view) return copy
+  } catch {
+    // The constructor has failed on TypeORM's arguments.
+  }
+  warnOfLateStatements('TypeORM cannot copy this repository', 'Or pass the entity manager instead of the repository')
+  return repository
 }
 
 /** Returns a view that keeps the gated methods when the caller's runner has got its own methods back. */
@@ -204,18 +223,19 @@ function intercept(object: object, name: string, interceptor: Interceptor): () =
   const replacement: Method = function (...args) {
     return interceptor((passed) => original.apply(this, passed), args)
   }
-  if (!Reflect.set(object, name, replacement)) warnOfReadOnlyConnection()
+  if (!Reflect.set(object, name, replacement))
+    warnOfLateStatements('the methods of this connection are read-only', 'With pg-promise 10, set noLocking')
   return () => void Reflect.set(object, name, original)
 }
 
-let hasWarned = false
+const reportedCauses = new Set<string>()
 
-function warnOfReadOnlyConnection(): void {
-  if (hasWarned) return
-  hasWarned = true
+function warnOfLateStatements(cause: string, remedy: string): void {
+  if (reportedCauses.has(cause)) return
+  reportedCauses.add(cause)
   process.emitWarning(
-    'guardedTransaction cannot reject statements that follow the end of the transaction, because the methods of this ' +
-      'connection are read-only: await every statement before the work returns or throws. With pg-promise 10, set noLocking',
+    `guardedTransaction cannot reject statements that follow the end of the transaction, because ${cause}: ` +
+      `await every statement before the work returns or throws. ${remedy}`,
     'HoldfastWarning',
   )
 }

@@ -3,7 +3,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import pg from 'pg'
 import pgPromise from 'pg-promise'
-import { DataSource, EntitySchema } from 'typeorm'
+import { DataSource, EntitySchema, Repository } from 'typeorm'
 import type { EntityManager, EntitySubscriberInterface, QueryRunner } from 'typeorm'
 import { guardedTransaction, installPostgresGuard } from '../../src/guard/index.ts'
 import type { PostgresQueries } from '../../src/guard/index.ts'
@@ -157,6 +157,20 @@ t.test("the work can use the private fields of the caller's wrapper, and wrap it
   t.same(await stored(), [1, 2, 3])
 })
 
+t.test('a wrapper that is frozen or has a read-only query method keeps its class', async (t) => {
+  class Wrapper {
+    query = (text: string, values?: unknown[]): Promise<unknown> => admin.query(text, values)
+  }
+  const readOnly = Object.defineProperty(new Wrapper(), 'query', { writable: false, configurable: false })
+  for (const given of [Object.freeze(new Wrapper()), readOnly]) {
+    await guardedTransaction(given, fence, async (wrapper) => {
+      t.ok(wrapper instanceof Wrapper)
+      await wrapper.query(insert(1))
+    })
+    t.same(await stored(), [1])
+  }
+})
+
 type Task = pgPromise.IBaseProtocol<Extension> & Extension
 const addOrders = (task: Task): Promise<void> => keepWriting((id) => task.addOrder(id))
 const promisedBranches: Readonly<Record<string, (task: Task) => Promise<unknown>>> = {
@@ -178,6 +192,26 @@ t.test('a read-only transaction, as in pg-promise 10, works with one warning', a
   for (const id of [1, 2]) await guardedTransaction(locked, fence, (task) => task.none(insert(id)))
   t.same(await stored(), [1, 2])
   t.match(warnings.args(), { length: 1, 0: [/cannot reject statements/, 'HoldfastWarning'] })
+})
+
+t.test("a repository with its own constructor works on the caller's query runner, with one warning", async (t) => {
+  class OrdersOfManager extends Repository<Order> {
+    constructor(manager: EntityManager) {
+      super(order, manager)
+    }
+  }
+  class OrdersOfRunner extends Repository<Order> {
+    constructor(runner: QueryRunner) {
+      super(runner.manager.getRepository(order).target, runner.manager)
+    }
+  }
+  const warnings = t.capture(process, 'emitWarning')
+  await using runner = source.createQueryRunner()
+  for (const given of [new OrdersOfManager(runner.manager), new OrdersOfRunner(runner)]) {
+    await guardedTransaction(given, fence, (orders: Repository<Order>) => orders.save({ id: 1 }))
+    t.same(await stored(), [1])
+  }
+  t.match(warnings.args(), { length: 1, 0: [/cannot copy this repository/, 'HoldfastWarning'] })
 })
 
 function subscribe(t: Test, subscriber: EntitySubscriberInterface): void {
