@@ -1,7 +1,9 @@
 // Tests what a node remembers about the schedules of its callers.
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { queryObjects } from 'node:v8'
 import { Cron } from 'croner'
+import { answer } from '../../src/service/workers/next-run.ts'
 import { RecentMap } from '../../src/service/workers/recent-map.ts'
 import { scheduleOf } from '../../src/service/workers/schedule-cache.ts'
 
@@ -16,6 +18,16 @@ t.test('the times and warnings of a schedule outlast a call, separately for each
     t.match(scheduleOf({ cron: '@daily', timeZone: 'EST' }).warnings, [/EST is ambiguous/])
     t.throws(() => scheduleOf({ cron: 'never', timeZone: 'UTC' }), /not a valid cron expression/)
   }
+})
+
+t.test("an expression with a warning is not parsed again for its scheduler's later calls", async (t) => {
+  const question = { job: 'report', cron: '0 9 1 * MON', now, history: { runs: [], isPartial: false } }
+  const first = answer(question)
+  assert('response' in first)
+  t.match(first.response.warnings, [/either day field/])
+  const searches = t.capture(Cron.prototype, 'nextRun', Object(Cron.prototype).nextRun)
+  t.hasProp(answer({ ...question, cursor: first.response.cursor }), 'response')
+  t.equal(searches().length, 0)
 })
 
 t.test('no parsed expression is kept', async (t) => {

@@ -59,7 +59,8 @@ export function answer(question: Question): Answer {
 function decideNext(question: Question): Answer {
   const { job, cron, timeZone = 'UTC', now, history, catchUpMs, jitterMs = 0, startDeadlineMs = Infinity } = question
   const subject = { job, cron, timeZone }
-  const { timetable, warnings } = scheduleOf(subject)
+  const schedule = scheduleOf(subject)
+  const { timetable } = schedule
   const known = question.cursor === undefined ? null : decodeCursor(question.cursor, subject)
   if (typeof known === 'string') throw new InvalidRequest('cursor', known)
   // The first call of a scheduler can succeed long after its start, as when all hosts boot together.
@@ -95,7 +96,10 @@ function decideNext(question: Question): Answer {
     askInMs: givenUp === undefined ? Math.max(0, Math.min(jobCheckMs, wakeAt - now)) : 0,
     cursor: encodeCursor({ ...progress, startedAt, requested: run }, subject),
     missed: givenUp === undefined ? missed : [...missed, showGivenUp(job, givenUp)],
-    warnings: [...(known === null ? warnings : []), ...decision.warnings.map((each) => describeWarning(job, each))],
+    warnings: [
+      ...(known === null ? schedule.warnings : []),
+      ...decision.warnings.map((each) => describeWarning(job, each)),
+    ],
   }
   return { response, announce }
 }

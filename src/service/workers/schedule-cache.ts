@@ -33,7 +33,10 @@ export function scheduleOf(given: Expression): Schedule {
   entries.set(key, entry)
   return {
     timetable: cached((after) => parse().timetable(after), entry),
-    warnings: entry.hasWarnings ? parse().warnings : [],
+    // Only the first call of a scheduler reads the warnings.
+    get warnings() {
+      return entry.hasWarnings ? parse().warnings : []
+    },
   }
 }
 
