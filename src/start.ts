@@ -211,7 +211,8 @@ async function serveHttp(service: Service, config: Config, tls: TlsPort | null):
   const server = await buildServer(service, { allowedOrigins: config.allowedOrigins, tls: tls ?? undefined })
   const listens = await resolveListenAddress(config.http)
   await server.listen(listens)
-  const [http, peers] = [config.httpUrl, formatAddress(config.peerListen)]
+  const http = config.httpUrl
+  const peers = formatAddress(config.peerListen)
   service.log.info({ http, listens: formatAddress(listens), peers, data: config.dataDirectory }, 'started')
   return server
 }

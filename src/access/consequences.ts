@@ -80,9 +80,12 @@ export function consequencesOf(documents: Documents, now: number): Consequences 
 }
 
 function identityChange(name: string, documents: Documents, now: number): IdentityChange {
-  const [before, after] = [identityIn(documents.before, name) ?? null, identityIn(documents.after, name) ?? null]
-  const [had, has] = [permissionsOf(before ?? {}), permissionsOf(after ?? {})]
-  const [oldSubjects, newSubjects] = [subjectsOf(documents.before, before), subjectsOf(documents.after, after)]
+  const before = identityIn(documents.before, name) ?? null
+  const after = identityIn(documents.after, name) ?? null
+  const had = permissionsOf(before ?? {})
+  const has = permissionsOf(after ?? {})
+  const oldSubjects = subjectsOf(documents.before, before)
+  const newSubjects = subjectsOf(documents.after, after)
   const limit = { before: before?.limit ?? defaultQuota, after: after?.limit ?? defaultQuota }
   return {
     name,
@@ -132,7 +135,8 @@ function keyChanges(
   const stateOf = (key: KeyEntry | undefined): KeyState =>
     key === undefined ? null : key.revoked === true ? 'revoked' : isValidAt(key, now) ? 'valid' : 'expired'
   return [...new Map([...keys.before, ...keys.after])].flatMap(([name, latest]) => {
-    const [before, after] = [keys.before.get(name), keys.after.get(name)]
+    const before = keys.before.get(name)
+    const after = keys.after.get(name)
     const isSame = stateOf(before) === stateOf(after) && expiryOf(before ?? latest) === expiryOf(latest)
     return isSame
       ? []

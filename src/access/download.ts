@@ -48,7 +48,8 @@ function excludes(entry: string, url: URL): boolean {
   }
   const family = isIP(host)
   if (family === 0 || isIP(network) !== family || Number(bits) > (family === 4 ? 32 : 128)) return false
-  const [range, type] = [new BlockList(), family === 4 ? 'ipv4' : 'ipv6'] as const
+  const range = new BlockList()
+  const type = family === 4 ? 'ipv4' : 'ipv6'
   range.addSubnet(network, Number(bits), type)
   return range.check(host, type)
 }

@@ -164,7 +164,8 @@ const listMax = 1_000_000
 const voterProof: Field<VoterProof | null> = {
   put: (voter, row) => void row.push(voter?.disk ?? null, voter?.since ?? 0),
   take: (reader) => {
-    const [from, since] = [reader.orNull(takeDiskId), index.take(reader)]
+    const from = reader.orNull(takeDiskId)
+    const since = index.take(reader)
     return from === null ? null : { disk: from, since }
   },
 }

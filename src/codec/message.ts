@@ -50,7 +50,8 @@ function entryRow(entry: Entry): readonly unknown[] {
 }
 
 function takeEntry(row: Reader, at: Entry['index']): Entry {
-  const [ofTerm, time] = [asTerm(row.count()), asClusterTime(row.count())]
+  const ofTerm = asTerm(row.count())
+  const time = asClusterTime(row.count())
   // Copy the payload: the entry outlives the frame and must not retain the whole read buffer.
   const payload = new Uint8Array(row.bytes())
   if (row.remaining === 0) return { index: at, term: ofTerm, time, payload }

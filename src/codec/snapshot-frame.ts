@@ -69,7 +69,8 @@ export const snapshotFrames: Kinds<SnapshotFrame> = {
 function inPairs(parts: readonly Uint8Array[]): readonly RecordBytes[] {
   const records: RecordBytes[] = []
   for (let at = 0; at < parts.length; at += 2) {
-    const [key, value] = [parts[at], parts[at + 1]]
+    const key = parts[at]
+    const value = parts[at + 1]
     if (key === undefined || value === undefined) throw new FormatError('a key without a value')
     records.push({ key, value })
   }

@@ -92,7 +92,8 @@ function useIsFrontTab() {
     const end = new AbortController()
     const { signal } = end
     // The tab with the highest timestamp wins. A random fraction breaks ties.
-    let [own, highest] = [0, 0]
+    let own = 0
+    let highest = 0
     const claim = () => {
       if (document.hidden) return
       own = highest = Math.max(Date.now(), highest + 1) + Math.random()

@@ -1,6 +1,9 @@
 // Formats durations, timestamps, sizes and numbers for display.
 
-const [second, minute, hour, day] = [1000, 60_000, 3_600_000, 86_400_000]
+const second = 1000
+const minute = 60_000
+const hour = 3_600_000
+const day = 86_400_000
 
 /**
  * Formats a duration, with a second unit where it is significant, as in "2 min 5 s". It never wraps.

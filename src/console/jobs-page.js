@@ -48,7 +48,8 @@ export function useJobs(query, { onlyFailed }) {
   const load = async (/** @type {import('./live.js').Read} */ read) => {
     /** @type {JobSummary[]} */
     const jobs = []
-    let [cursor, searched] = [query['cursor'] ?? null, 0]
+    let cursor = query['cursor'] ?? null
+    let searched = 0
     do {
       /** @type {Jobs} */
       const page = await read('v1/jobs', { ...query, cursor })

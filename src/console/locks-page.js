@@ -62,7 +62,8 @@ function Breadcrumbs({ prefix }) {
   return html`<nav class="breadcrumbs" aria-label="Parent folders">
     ${folderLink('', 'All locks')}
     ${segments.map((segment, index) => {
-      const [path, name] = [segments.slice(0, index + 1).join(''), html`<${Name} text=${segment} />`]
+      const path = segments.slice(0, index + 1).join('')
+      const name = html`<${Name} text=${segment} />`
       return path === prefix ? html`<b aria-current="location">${name}</b>` : folderLink(path, name)
     })}
   </nav>`

@@ -60,7 +60,8 @@ export function table({ label, rows, keyOf, count = 0, sort }, columns) {
 function heading({ title, kind, hint, sort }, current) {
   if (sort === undefined || current === undefined)
     return html`<th scope="col" class=${kind} title=${hint}>${title}</th>`
-  const [ascending, descending] = [sort.id, `-${sort.id}`]
+  const ascending = sort.id
+  const descending = `-${sort.id}`
   const order = current === ascending ? 'ascending' : current === descending ? 'descending' : null
   const isDescendingNext = order === null ? kind?.includes('number') : order === 'ascending'
   const onClick = () => location.replace(linkWith({ sort: isDescendingNext ? descending : ascending }))
@@ -80,7 +81,8 @@ function sorted(rows, columns, current) {
   if (by === undefined) return rows
   const direction = current.startsWith('-') ? -1 : 1
   return rows.toSorted((first, second) => {
-    const [a, b] = [by(first), by(second)]
+    const a = by(first)
+    const b = by(second)
     if (a === undefined || b === undefined) return Number(a === undefined) - Number(b === undefined)
     return direction * (typeof a === 'number' && typeof b === 'number' ? a - b : collator.compare(`${a}`, `${b}`))
   })

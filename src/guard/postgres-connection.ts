@@ -118,7 +118,8 @@ export interface PostgresError {
 
 /** Finds the PostgreSQL error with this SQLSTATE in `error` or its causes, since some libraries wrap errors. */
 export function errorWithState(state: string, error: unknown): PostgresError | null {
-  for (let [found, depth] = [Object(error), 0]; depth < 8; depth++) {
+  let found = Object(error)
+  for (let depth = 0; depth < 8; depth++) {
     if (found.code === state) return found
     // The native engine of Prisma 6 and earlier appends the server's detail to the message.
     if (found.meta?.code === state) return { message: String(found.meta.message), detail: found.meta.message }

@@ -33,7 +33,8 @@ export function addConsoleRoutes(app: FastifyInstance): void {
 }
 
 function readFiles(): ReadonlyMap<string, StaticFile> {
-  const [sources, bundled] = [packageFile('src/console/'), packageFile('build/bundled/console/')]
+  const sources = packageFile('src/console/')
+  const bundled = packageFile('build/bundled/console/')
   const read = (name: string): Buffer => readFileSync(new URL(name, name === 'preact.js' ? bundled : sources))
   const names = readdirSync(sources).filter(hasStaticType)
   return new Map(names.map((name) => [name, staticFile(name, read(name))]))

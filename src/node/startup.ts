@@ -79,7 +79,8 @@ export function loadFromDisk(
  */
 function finishInstall(deps: StartupDeps, done: (error: Error | null, loaded: LoadedReplica | null) => void): void {
   const { stored, state, disk, host } = deps
-  const [start, { checkpoint }] = [stored.installing, state.stored]
+  const start = stored.installing
+  const { checkpoint } = state.stored
   assert(start !== null && checkpoint !== null, 'an install that can be finished has a mark and a state')
   const keepsTail = containsEntry(stored, start)
   loadAs(deps, { checkpoint, log: asInstalled(stored, start, keepsTail) }, (error, loaded) => {

@@ -99,7 +99,8 @@ export function findLoggedIdentities(
       if (isStopped()) return
       if (error !== null) return done(error, null)
       for (const entry of entries) {
-        const [input, before] = [tableEntry(scratch, entry), scratch.identities]
+        const input = tableEntry(scratch, entry)
+        const before = scratch.identities
         apply(scratch, { time: input.time, commands: input.commands.map(withoutOtherEffects) })
         const record = scratch.identities
         if (record !== null && record !== before) logged = { record, index: entry.index }

@@ -298,7 +298,8 @@ export class Connection {
   }
 
   #flush(): void {
-    let [count, isLast] = [0, false]
+    let count = 0
+    let isLast = false
     for (const [position, { output, ending }] of this.#slots.entries()) {
       if (output === null || isLast) break
       isLast = ending === 'close'

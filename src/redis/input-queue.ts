@@ -37,7 +37,8 @@ export class InputQueue {
   /** Returns the next command, or null if it is incomplete. Throws an ErrorReply, after which the queue is unusable. */
   next(): ReceivedCommand | null {
     for (;;) {
-      const [words, arrivals] = [this.#reader.next(), this.#arrivals]
+      const words = this.#reader.next()
+      const arrivals = this.#arrivals
       if (words !== null && arrivals !== null) {
         const arrival = arrivals.first
         arrivals.first = arrivals.last

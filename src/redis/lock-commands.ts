@@ -153,7 +153,8 @@ export class LockCommands implements PortCommands {
       name.toLowerCase() === 'eval' ? scripts.load(sourceOrSha, user).script : scripts.get(sourceOrSha, user)
     // Clients compare this text.
     if (script === undefined) throw new ErrorReply('NOSCRIPT No matching script. Please use EVAL.')
-    const [names, args] = [rest.slice(0, count), rest.slice(count)]
+    const names = rest.slice(0, count)
+    const args = rest.slice(count)
     return {
       keys: names,
       deletesByName: false,
@@ -282,7 +283,8 @@ export class LockCommands implements PortCommands {
   }
 
   #exec(done: Done, context: CommandContext): void {
-    const [queue, watched] = [this.#queue, this.#watched]
+    const queue = this.#queue
+    const watched = this.#watched
     if (queue === null) throw new ErrorReply('ERR EXEC without MULTI')
     this.#reset()
     if (queue.hasFailed) throw new ErrorReply('EXECABORT Transaction discarded because of previous errors.')

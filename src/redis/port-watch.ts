@@ -78,7 +78,8 @@ export class PortWatch {
     const waiting = (this.#waiting = [then])
     clock.defer(() => {
       this.#waiting = null
-      const [period, mark] = [this.period, this.#takeMark()]
+      const period = this.period
+      const mark = this.#takeMark()
       const publish = (): void => {
         period.polled = mark
         this.#checkBacklog(mark)
@@ -109,7 +110,8 @@ export class PortWatch {
   }
 
   #checkPeriod(): void {
-    const [now, cutoffs] = [this.clock.now(), this.#node.replica?.cutoffs.count ?? 0]
+    const now = this.clock.now()
+    const cutoffs = this.#node.replica?.cutoffs.count ?? 0
     const hasStalled = now - this.#ranAt >= redisLimits.stallMs
     this.#ranAt = now
     if (hasStalled) this.#resumedAt = now

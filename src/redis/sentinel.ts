@@ -56,7 +56,8 @@ export class Sentinel {
   /** Without a leader there is no master, so that the client asks another sentinel. */
   #query(subcommand: string, name: string | undefined, identity: string | null): Reply {
     const master = this.#master()
-    const [sentinels, replicas] = [this.#otherSentinels(), master === null ? [] : this.#replicasOf(master)]
+    const sentinels = this.#otherSentinels()
+    const replicas = master === null ? [] : this.#replicasOf(master)
     const counts = { 'num-slaves': String(replicas.length), 'num-other-sentinels': String(sentinels.length) }
     const describe = (as: string, address: Address): Reply =>
       instance(as, address, { flags: 'master', 'role-reported': 'master', ...counts })
@@ -151,7 +152,8 @@ export class Sentinel {
   }
 
   #announce(): void {
-    const [old, master] = [this.#announced, this.#master()]
+    const old = this.#announced
+    const master = this.#master()
     if (master === null) return
     this.#announced = master
     if (old === null || formatAddress(old) === formatAddress(master)) return

@@ -185,7 +185,8 @@ export class RedisSession implements Handler {
     const greet = (): Reply => {
       this.protocol = version === '3' ? 3 : 2
       this.#name = name
-      const [{ id }, { mode }] = [this.#deps, this.#port]
+      const { id } = this.#deps
+      const { mode } = this.#port
       return map({
         server: 'redis',
         version: redisVersion,

@@ -53,14 +53,16 @@ interface RedisFlagsDeps {
 
 /** Null if the ports are off. */
 export function readRedisPorts(deps: RedisFlagsDeps): RedisPorts | null {
-  const [redis, sentinel] = [readPort('redis', deps), readPort('sentinel', deps)]
+  const redis = readPort('redis', deps)
+  const sentinel = readPort('sentinel', deps)
   if (redis === null && sentinel !== null) throw deps.error('--sentinel needs --redis, whose address it reports')
   return redis && { redis, sentinel }
 }
 
 /** The certificate names the host of `--http-url`, so clients should use that host for every port. */
 function readPort(flag: string, deps: RedisFlagsDeps): RedisPort | null {
-  const [listen, advertised] = [deps.address(flag), deps.address(`${flag}-advertise`)]
+  const listen = deps.address(flag)
+  const advertised = deps.address(`${flag}-advertise`)
   if (advertised !== null && isWildcard(advertised))
     throw deps.error(`--${flag}-advertise: clients cannot connect to the wildcard address ${advertised.host}`)
   if (listen === null) return null

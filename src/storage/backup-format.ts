@@ -130,7 +130,10 @@ export class BackupEncoder {
   }
 
   close(): Buffer {
-    const [records, entries, index, chain] = [this.#records, this.#entries, this.#index, this.#chain]
+    const records = this.#records
+    const entries = this.#entries
+    const index = this.#index
+    const chain = this.#chain
     const end = this.#block({ kind: 'end', records, entries, index, chain })
     return Buffer.concat([end, this.#hash.digest()])
   }
@@ -150,7 +153,8 @@ function rowOf(block: BackupBlock): readonly unknown[] {
     case 'header': {
       const { clusterId, members, limits, restored, checkpoint, version } = block
       const named = members.map(({ id, diskId }) => [id, diskId])
-      const [from, began] = [restoredRow(restored), checkpointRow(checkpoint)]
+      const from = restoredRow(restored)
+      const began = checkpointRow(checkpoint)
       const row = [tags.header, clusterId, named, Object.entries(limits), from, began]
       return version === firstClusterVersion ? row : [...row, version]
     }
@@ -190,7 +194,8 @@ function takeBlock(tag: number, reader: Reader): BackupBlock {
     case tags.entries:
       return { kind: 'entries', entries: reader.bytesList(listMax) }
     case tags.end: {
-      const [records, entries] = [reader.count(), reader.count()]
+      const records = reader.count()
+      const entries = reader.count()
       return { kind: 'end', records, entries, index: asIndex(reader.count()), chain: reader.text(64) }
     }
     default:
@@ -206,8 +211,10 @@ function restoredRow(restored: RestoreOrigin | null): readonly unknown[] {
 
 function takeRestored(reader: Reader): RestoreOrigin | null {
   if (reader.remaining === 0) return null
-  const [from, sha256] = [asClusterId(reader.text(64)), reader.text(64)]
-  const [firstToken, firstSequence] = [asToken(reader.count()), asSequence(reader.count())]
+  const from = asClusterId(reader.text(64))
+  const sha256 = reader.text(64)
+  const firstToken = asToken(reader.count())
+  const firstSequence = asSequence(reader.count())
   reader.end()
   return { from, sha256, firstToken, firstSequence }
 }
@@ -222,13 +229,13 @@ function checkpointRow(checkpoint: Checkpoint | null): readonly unknown[] {
 
 function takeCheckpoint(reader: Reader): Checkpoint | null {
   if (reader.remaining === 0) return null
-  const [index, term, time] = [asIndex(reader.count()), asTerm(reader.count()), asClusterTime(reader.count())]
-  const [chain, digest, records, oldestBucket] = [
-    reader.text(64),
-    asDigest(reader.count()),
-    reader.count(),
-    reader.count(),
-  ]
+  const index = asIndex(reader.count())
+  const term = asTerm(reader.count())
+  const time = asClusterTime(reader.count())
+  const chain = reader.text(64)
+  const digest = asDigest(reader.count())
+  const records = reader.count()
+  const oldestBucket = reader.count()
   const members = configuration.take(reader)
   reader.end()
   return { index, term, time, chain, digest, records, oldestBucket, configuration: members }

@@ -109,7 +109,8 @@ class BlockValidator {
   }
 
   finish(): void {
-    const [header, end] = [this.#header, this.#end]
+    const header = this.#header
+    const end = this.#end
     if (header === null || end === null) throw this.#error('it has no end block')
     const { records, digest } = header.checkpoint ?? { records: 0, digest: asDigest(0) }
     if (this.#records !== records || end.records !== records)

@@ -140,7 +140,8 @@ export class DirectoryWatcher {
   /** LevelDB itself deletes only a log file that has a successor, and a table that is no longer live. */
   #compare(before: Listing, now: Listing): string | null {
     if (!isSameFile(before.directory, now.directory)) return `${this.#directory} was replaced`
-    const [oldLog, log] = [before.newestLog, now.newestLog]
+    const oldLog = before.newestLog
+    const log = now.newestLog
     if (oldLog !== null && numberOf(log?.path) < numberOf(oldLog.path)) return `${oldLog.path} was deleted`
     if (oldLog?.stats && log?.stats && oldLog.path === log.path && !isSameFile(oldLog.stats, log.stats))
       return `${log.path} was replaced`

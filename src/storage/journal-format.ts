@@ -23,7 +23,11 @@ const recordBytesMax = 16 * blockBytes
 
 // A sector has its checksum, its offset in the file, the batch number and length of its record, and its position among
 // the record's sectors. Batch 0 marks an unused sector. A record is a list of values, each preceded by its length.
-const [offsetAt, batchAt, lengthAt, partAt, dataAt] = [4, 8, 16, 20, 24]
+const offsetAt = 4
+const batchAt = 8
+const lengthAt = 16
+const partAt = 20
+const dataAt = 24
 const dataBytes = sectorBytes - dataAt
 
 /** Whether a batch only appends entries. Terms, votes, truncations and the meta record never depend on the journal. */

@@ -175,7 +175,8 @@ export class LogFiles {
   /** Writes the journaled batches and `batch` as one synced batch, and then frees their space in the journal. */
   async #writeToDatabase(batch: Omit<EncodedBatch, 'isJournaled'>): Promise<void> {
     const { entries, records, lastIndex, lastIndexBefore } = batch
-    const [carried, position] = [this.#journaled.length, this.#journal?.ring.end ?? 0]
+    const carried = this.#journaled.length
+    const position = this.#journal?.ring.end ?? 0
     const chained = this.#database.batch()
     for (const value of this.#journaled.concat(entries)) chained.put(entryKey(indexOfValue(value)), value)
     for (let index = lastIndex + 1; index <= lastIndexBefore; index++) chained.del(entryKey(asIndex(index)))

@@ -100,7 +100,8 @@ export function packChunk(records: readonly Required<LoadedRecordBytes>[]): Arra
   const chunk = new ArrayBuffer(
     records.reduce((sum, { key, value }) => sum + headerBytes + key.length + value.length, 0),
   )
-  const [view, bytes] = [new DataView(chunk), new Uint8Array(chunk)]
+  const view = new DataView(chunk)
+  const bytes = new Uint8Array(chunk)
   let at = 0
   for (const { key, value, hash } of records) {
     view.setUint32(at, hash)

@@ -116,7 +116,8 @@ function toConfiguration({ incarnations, addresses = {}, learners = [] }: JsonOb
   if (!isObject(incarnations) || !isObject(addresses) || !Array.isArray(learners)) return undefined
   const members: Member[] = []
   for (const name of Object.keys(incarnations).sort()) {
-    const [id, diskId] = [toNodeId(name), toDiskId(incarnations[name])]
+    const id = toNodeId(name)
+    const diskId = toDiskId(incarnations[name])
     const address = Object.hasOwn(addresses, name) ? addresses[name] : null
     if (id === null || diskId === null || (address !== null && typeof address !== 'string')) return undefined
     members.push({ id, diskId, address, isLearner: learners.includes(id) })

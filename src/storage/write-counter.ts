@@ -24,7 +24,8 @@ export interface WriteCounter {
 
 export const noWrites: WriteCounter = { batches: 0, record: null }
 
-const [plainVersion, journalVersion] = [2, 3]
+const plainVersion = 2
+const journalVersion = 3
 const fileName = 'witness'
 
 export async function storeWriteCounter(directory: string, counter: WriteCounter): Promise<void> {

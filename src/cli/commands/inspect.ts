@@ -151,7 +151,8 @@ async function ls(cluster: Cluster, prefix: string, flags: LsFlags): Promise<voi
     )
     return { items, cursor }
   })
-  const [items, isCut] = [found.items.slice(0, limit), found.isCut || found.items.length > limit]
+  const items = found.items.slice(0, limit)
+  const isCut = found.isCut || found.items.length > limit
   const { output } = cluster
   output.result({ locks: items, isCut }, () => tableLines(lockHeader, byName(items).map(lockRow), { cellMax }))
   if (isCut) output.remark(`showing only the first ${flags.limit}; increase --limit to see more`)

@@ -58,7 +58,8 @@ async function listJobs(cluster: Cluster, prefix: string, flags: JobsFlags): Pro
   // Scripts take a listed job for a failure, so `--failed` keeps the paused ones apart.
   const listed = all.items.filter(({ pause }) => !failed || pause === undefined)
   const paused = failed ? all.items.filter(({ pause }) => pause !== undefined) : undefined
-  const [jobs, isCut] = [listed.slice(0, limit), all.isCut || listed.length > limit]
+  const jobs = listed.slice(0, limit)
+  const isCut = all.isCut || listed.length > limit
   const { output } = cluster
   output.result({ jobs, isCut, paused: paused?.map(({ job }) => job) }, () => jobLines(jobs))
   if (isCut) output.remark(`showing only the first ${limit}; increase --limit to see more`)

@@ -336,7 +336,8 @@ async function isPaused(client: LockClient, name: string, signal: AbortSignal): 
 async function waitReason(client: LockClient, name: string, signal: AbortSignal): Promise<string | null> {
   try {
     const lock = await client.inspect(name, { signal, timeoutMs: quietMs })
-    const [[holder], withheld] = [lock.holders, withheldText(lock)]
+    const [holder] = lock.holders
+    const withheld = withheldText(lock)
     if (holder === undefined) return withheld === null ? null : `waiting: ${printable(name)} is ${withheld}`
     if (isEnclosingRun(name, holder.token)) return `${printable(name)}: ${waitsForItself}`
     const state = holderState(holder)

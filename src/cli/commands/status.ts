@@ -46,7 +46,8 @@ export function addStatus(program: Command): void {
       readMemberConfigs(environment, nodes, timeoutMs),
       queryPauses(environment, nodes, timeoutMs),
     ])
-    const [configErrors, differences] = [configErrorRemarks(configs), differenceRemarks(configs)]
+    const configErrors = configErrorRemarks(configs)
+    const differences = differenceRemarks(configs)
     const leader = leaderOf(nodes)
     output.result({ leader, nodes, pauses }, () => statusLines(nodes))
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)

@@ -74,7 +74,8 @@ async function issueCertificate(
 
 function readCa(flags: TlsFlags): issue.CertificateWithKey {
   const files = filesOf(flags, 'ca')
-  const [certificate, key] = [readText(files.certificate), readText(files.key)]
+  const certificate = readText(files.certificate)
+  const key = readText(files.key)
   if (certificate === null || key === null)
     throw new Failure(
       'usage',

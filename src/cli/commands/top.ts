@@ -79,7 +79,8 @@ async function takeSnapshot(cluster: Cluster, signal: AbortSignal): Promise<Snap
   const learned = cluster.operations.endpoints.filter((url) => !endpoints.includes(url))
   const nodes =
     learned.length > 0 && configured.every(({ kind }) => kind === 'silent') ? await query(learned) : configured
-  const [at, monotonicMs] = [new Date(), performance.now()]
+  const at = new Date()
+  const monotonicMs = performance.now()
   const pauses = await queryPauses(separate.environment, nodes, responseMaxMs)
   return { at, monotonicMs, nodes, locks: items, isCut, deadlocks: found?.deadlocks, pauses }
 }

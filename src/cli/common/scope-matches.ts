@@ -97,11 +97,15 @@ function foldersOf(name: string): readonly string[] {
 
 /** A name is close if it differs, apart from case, in at most three characters, and in at most a third of them. */
 function closestTo(name: string, candidates: Iterable<string>): string | null {
-  let [closest, distanceMax]: [string | null, number] = [null, Math.min(3, Math.floor(name.length / 3))]
+  let closest: string | null = null
+  let distanceMax = Math.min(3, Math.floor(name.length / 3))
   for (const candidate of candidates) {
     if (Math.abs(candidate.length - name.length) > distanceMax) continue
     const distance = editDistance(name.toLowerCase(), candidate.toLowerCase())
-    if (distance <= distanceMax) [closest, distanceMax] = [candidate, distance - 1]
+    if (distance <= distanceMax) {
+      closest = candidate
+      distanceMax = distance - 1
+    }
   }
   return closest
 }

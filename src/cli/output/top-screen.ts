@@ -95,7 +95,8 @@ function headline(now: Snapshot, before: Snapshot | null): string {
 
 /** Returns the commit rate in log entries per second. One entry may contain many commands. */
 function entriesPerSecond(now: Snapshot, before: Snapshot): number | null {
-  const [last, first] = [commitIndex(now), commitIndex(before)]
+  const last = commitIndex(now)
+  const first = commitIndex(before)
   const spanMs = now.monotonicMs - before.monotonicMs
   return last === null || first === null || spanMs <= 0 ? null : Math.round(((last - first) * 1000) / spanMs)
 }
@@ -108,7 +109,8 @@ function commitIndex({ nodes }: Snapshot): number | null {
 const queueHeader = ['LOCK', 'WAITERS', 'HOLDER', 'TOKEN', 'HELD', 'STATE']
 
 function queueCells(summary: LockSummary): readonly Cell[] {
-  const [lock, queueLength] = [summary.lock, waiterCount(summary)]
+  const lock = summary.lock
+  const queueLength = waiterCount(summary)
   const [holder] = summary.holders
   const free = summary.severalCount === undefined ? null : 'free, requested by a multi-lock'
   if (holder === undefined) return [lock, queueLength, null, null, null, withheldText(summary) ?? free]

@@ -171,7 +171,8 @@ export class Transport {
   #open(endpoint: string): MuxConnection {
     const key = this.#key
     const upgrade = this.#requestUpgrade()
-    let [isOpening, isProbing] = [true, false]
+    let isOpening = true
+    let isProbing = false
     let drainTimer: Timer | null = null
     let graceTimer: Timer | null = null
     const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())

@@ -248,7 +248,8 @@ export class RunningSchedule implements Schedule {
   async #precompute(history: Observation['history']): Promise<boolean> {
     let computed = 0
     for (const gap of gapsOf(this.#plan, this.#progress, { now: this.#now(), history })) {
-      for (let [after, count] = [gap.after, 0]; after < gap.until && count <= runsNamedMax; count++) {
+      let after = gap.after
+      for (let count = 0; after < gap.until && count <= runsNamedMax; count++) {
         if (!this.#precomputed.has(after) && ++computed % timesPerTurn === 0) await this.#nextTurn()
         const time = this.#plan.timetable(after)
         if (time === null) break

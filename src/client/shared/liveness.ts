@@ -25,7 +25,8 @@ export interface MonitoredHelper {
  * counts as one missed ping however long it lasts.
  */
 export function monitorLiveness(helper: MonitoredHelper): Timer {
-  let [progress, silentMs] = [0, 0]
+  let progress = 0
+  let silentMs = 0
   const timer = setInterval(() => {
     const before = progress
     progress = helper.progress()

@@ -91,7 +91,8 @@ function hasBody({ headers }: IncomingMessage): boolean {
 function headWithoutOffer({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
   const lines = [`${method} ${url} HTTP/${httpVersion}`]
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
-    const [name = '', value = ''] = [rawHeaders[at], rawHeaders[at + 1]]
+    const name = rawHeaders[at] ?? ''
+    const value = rawHeaders[at + 1] ?? ''
     const isOffer = /^(?:upgrade|http2-settings)$/i.test(name)
     if (!isOffer) lines.push(`${name}: ${/^connection$/i.test(name) ? withoutOffer(value) : value}`)
   }

@@ -73,7 +73,9 @@ export function firstReleases({ tokens, locks, requestIds, sessions }: Releases,
 
 export function* eachRelease({ tokens, locks, requestIds, sessions }: Releases): Generator<Release> {
   for (const [index, token] of tokens.entries()) {
-    const [lock, requestId, session] = [locks[index], requestIds[index], sessions[index]]
+    const lock = locks[index]
+    const requestId = requestIds[index]
+    const session = sessions[index]
     assert(
       lock !== undefined && requestId !== undefined && session !== undefined,
       'the lists of a block are equally long',

@@ -88,7 +88,8 @@ export function recountBusyLocks(state: LockState, lock: Lock): void {
   const { multiLockWaits } = state
   const list = multiLockWaits.count === 0 ? undefined : multiLockWaits.byLock.get(lock)
   if (list === undefined) return
-  const [before, now] = [list.freeBelow, freeBelow(state, lock)]
+  const before = list.freeBelow
+  const now = freeBelow(state, lock)
   if (before === now) return
   list.freeBelow = now
   for (const wait of list.waits) {

@@ -77,7 +77,8 @@ function graphOf(state: LockState, isReadable: (lock: LockName) => boolean): { g
   const waiters = new Set(waits.map(keyOf))
   const elections = new Map<Lock, boolean>()
   const graph = new Map<string, Map<string, Edge>>()
-  let [steps, isPartial] = [0, state.waiting > stepsMax]
+  let steps = 0
+  let isPartial = state.waiting > stepsMax
   for (const wait of waits) {
     if (++steps > stepsMax) return { graph, isPartial: true }
     const from = keyOf(wait)
@@ -141,7 +142,8 @@ function edgesOf(wait: Request, { lock, grants, waiters }: StalledLock): readonl
   const isSemaphore = mode === 'permits' && lock.group?.options.mode === 'permits'
   // Each process that uses a busy semaphore holds permits and waits for more, in unrelated tasks.
   if (isSemaphore && grants.some((grant) => isSameOwner(grant, wait))) return []
-  const [ahead, grant] = [lock.queue.at(0), grants.find((each) => isSameOwner(each, wait)) ?? grants[0]]
+  const ahead = lock.queue.at(0)
+  const grant = grants.find((each) => isSameOwner(each, wait)) ?? grants[0]
   // A request that could join the holders waits only because the first waiter cannot.
   if (isCompatible(lock, wait.options) && ahead !== undefined && grant !== undefined && keyOf(ahead) !== null)
     return [{ wait, grant, ahead }]

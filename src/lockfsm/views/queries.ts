@@ -232,7 +232,8 @@ export function listSessions(
   { after, limit, ownedBy = null }: { after: Sequence | null; limit: number; ownedBy?: string | null },
 ): { sessions: readonly SessionSummary[]; next: Sequence | null } {
   const sessions: SessionSummary[] = []
-  let [last, scanned] = [after, 0]
+  let last = after
+  let scanned = 0
   for (const session of sortedFrom(state.sessionsBySequence, ({ sequence }) => after !== null && sequence <= after)) {
     if (++scanned > sessionsScannedMax) return { sessions, next: asSequence(session.sequence - 1) }
     if ((ownedBy !== null && session.identity !== ownedBy) || hasSessionEnded(session, state.time)) continue

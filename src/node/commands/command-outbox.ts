@@ -143,7 +143,8 @@ export class CommandOutbox implements Submitter {
   rejected(batch: number, code: NotExecutedCode, numbers: readonly number[]): boolean {
     const rejected = new Set(numbers)
     const failed = new Set<OutboxCommand>()
-    let [resendFrom, shouldWait] = [Infinity, false]
+    let resendFrom = Infinity
+    let shouldWait = false
     for (const [position, command] of this.#sent.entries()) {
       if (!rejected.has(command.number ?? 0) || !command.batches.includes(batch)) continue
       command.batches = command.batches.filter((other) => other !== batch)

@@ -67,7 +67,8 @@ export class RenewalBatcher implements Submitter {
 
   #packAll(pending: readonly PendingRenewal[], by: Actor | undefined): void {
     for (let start = 0; start < pending.length;) {
-      let [end, size] = [start, 0]
+      let end = start
+      let size = 0
       while (end < pending.length && (end === start || size < renewalsMax)) size += pending[end++]?.renewals.length ?? 0
       this.#pack(pending.slice(start, end), by)
       start = end

@@ -100,7 +100,8 @@ export class Fitness {
     const { self, table, space, peerVersions } = this.#deps
     // A member that is down can block the first version for good, and the nodes then serve what they can.
     const awaitsVersion = peerVersions.isFirstUpgradePending(table.version) && peerVersions.due(table.version) !== null
-    const [slowness, leader] = [this.#deps.health().slowness, this.#deps.leader() ?? self]
+    const slowness = this.#deps.health().slowness
+    const leader = this.#deps.leader() ?? self
     const reason = [
       ...this.#deps.configSources().map((source) => source.obstacle()),
       slowness === null || slowness.level === 'slow' ? null : slowness.reason,

@@ -117,7 +117,8 @@ export class Health {
     const last = this.#received.get(member)
     if (last === undefined) return unknownHealth
     const { echo, delays, lagMs } = last.report
-    const [roundTripMs, ms] = [echo === null ? Infinity : last.at - echo, last.report.delayMs ?? Infinity]
+    const roundTripMs = echo === null ? Infinity : last.at - echo
+    const ms = last.report.delayMs ?? Infinity
     if (delays !== null) return { ...last.report, roundTripMs, delayMs: ms, delays }
     // Release 0.5.0 reports only its longest delay, and has subtracted its lag from writes and round trips. From a round
     // trip to its quorum it has also subtracted the lag of the other end, which can be any member that is about as fast.
@@ -266,7 +267,8 @@ export class Health {
   /** Tells the Raft core which voter should lead next, and whether to offer it leadership now. */
   #chooseSuccessor(now: number): void {
     const { core, host, fitness } = this.#deps
-    const [{ role }, { excess }] = [core.raft, this.#window]
+    const { role } = core.raft
+    const { excess } = this.#window
     if (role.kind !== 'leader') return
     const faster = excess?.isCurrent === true ? fitness.fasterSuccessor(excess) : null
     if (excess !== null && faster !== null) {

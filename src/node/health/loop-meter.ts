@@ -43,7 +43,8 @@ export class LoopMeter {
 
   /** Ends a sampling interval. Returns the longer delays of the last two, so that each sample sees periodic pauses. */
   sample(): LoopDelays {
-    const [previous, { pausedMs, blockedSquares, elapsedMs }] = [this.#previous, this.#current]
+    const previous = this.#previous
+    const { pausedMs, blockedSquares, elapsedMs } = this.#current
     // Input meets a block in proportion to its length, and a request and its response may each wait for one.
     const lagMs = (2 * blockedSquares) / Math.max(elapsedMs, resolutionMs)
     this.#previous = { pausedMs, lagMs }

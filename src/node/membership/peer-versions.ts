@@ -89,7 +89,8 @@ export class PeerVersions {
    */
   upgradeBlocker(current: ClusterVersion, without: readonly NodeId[]): UpgradeBlocker | null {
     for (const member of this.#deps.members()) {
-      const [releaseInfo, isConnected] = [this.releaseOf(member), this.#isConnected(member)]
+      const releaseInfo = this.releaseOf(member)
+      const isConnected = this.#isConnected(member)
       const isReady = without.includes(member) ? !isConnected : isConnected && (releaseInfo?.maxVersion ?? 1) > current
       if (!isReady) return { member, releaseInfo, isConnected }
     }

@@ -23,7 +23,8 @@ export interface KeyCommand extends Command {
 
 /** The value of a lock that was not acquired through this protocol. It cannot equal a value that a client chose. */
 const nativeValue = `held through the Holdfast API ${randomUUID()}`
-const [stringType, noType] = [new Status('string'), new Status('none')]
+const stringType = new Status('string')
+const noType = new Status('none')
 const any = Infinity
 
 const del: KeyCommand = {
@@ -97,7 +98,8 @@ function remaining(keys: Keys, name: string, unitMs: number): number {
 }
 
 function parseGetRange([name = '', first = '', last = '']: readonly string[]): Action {
-  const [start, end] = [integer(first), integer(last)]
+  const start = integer(first)
+  const end = integer(last)
   return (keys) => {
     const value = valueOf(keys, name) ?? ''
     const position = (index: number): number => (index < 0 ? Math.max(0, value.length + index) : index)
@@ -107,8 +109,10 @@ function parseGetRange([name = '', first = '', last = '']: readonly string[]): A
 
 /** `SET key value [NX | XX | IFEQ value] [GET] [EX seconds | PX milliseconds | KEEPTTL]` */
 function parseSet([name = '', value = '', ...options]: readonly string[], isInScript: boolean): Action {
-  let [condition, expiry] = ['', '']
-  let [expected, duration] = ['', '']
+  let condition = ''
+  let expiry = ''
+  let expected = ''
+  let duration = ''
   let returnsOld = false
   const operand = (): string => {
     const word = options.shift()

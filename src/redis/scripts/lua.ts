@@ -116,7 +116,8 @@ export function loadLua(): Lua {
 
 /** The memory holds the variables, then the stack, then the heap. Each protected call takes a block from the heap. */
 function saveRuntime(api: Exports, memory: Buffer): () => void {
-  const [heapEnd, top] = [api.malloc(1), api.stackSave()]
+  const heapEnd = api.malloc(1)
+  const top = api.stackSave()
   const variables = Buffer.from(memory.subarray(0, api.emscripten_stack_get_end()))
   const nextBlockHeader = Buffer.from(memory.subarray(heapEnd, heapEnd + 64))
   return () => {

@@ -62,7 +62,8 @@ export class Sandbox {
   #checkedAt = 0
 
   constructor() {
-    const [lua, api] = [this.#lua, this.#api]
+    const lua = this.#lua
+    const api = this.#api
     lua.memory.write('@user_script\0', this.#chunkName, 'latin1')
     const allocator = lua.addFunction('int', (_: Pointer, old: Pointer, oldBytes: number, bytes: number) =>
       this.#allocate(old, oldBytes, bytes >>> 0),
@@ -181,7 +182,8 @@ export class Sandbox {
   }
 
   #commandWords(): Words {
-    const [api, state] = [this.#api, this.#state]
+    const api = this.#api
+    const state = this.#state
     const words: string[] = []
     const count = api.lua_gettop(state)
     for (let index = 1, bytes = 0; index <= count; index++) {
@@ -201,7 +203,8 @@ export class Sandbox {
 
   /** Converts a reply to a Lua value by the rules of Redis, and pushes it. */
   #push(reply: Reply): void {
-    const [api, state] = [this.#api, this.#state]
+    const api = this.#api
+    const state = this.#state
     if (typeof reply === 'string') {
       this.#lua.memory.write(reply, this.#scratch, 'latin1')
       api.lua_pushlstring(state, this.#scratch, reply.length)
@@ -226,7 +229,8 @@ export class Sandbox {
 
   /** Pops a Lua value, and converts it to a reply by the rules of Redis. */
   #popReply(budget: Budget, depth: number): Reply {
-    const [api, state] = [this.#api, this.#state]
+    const api = this.#api
+    const state = this.#state
     const type = api.lua_type(state, -1)
     let reply: Reply = null
     if (type === luaTypes.string) reply = this.#stringAt(-1)
@@ -241,7 +245,8 @@ export class Sandbox {
   }
 
   #tableReply(budget: Budget, depth: number): Reply {
-    const [api, state] = [this.#api, this.#state]
+    const api = this.#api
+    const state = this.#state
     if (depth >= redisLimits.scriptDepth) throw exceeded(`${redisLimits.scriptDepth} nested tables in its reply`)
     api.lua_checkstack(state, 2)
     for (const name of ['err', 'ok']) {

@@ -58,7 +58,8 @@ export function cached(next: Timetable, known: KnownTimes = { intervals: [] }): 
  * years.
  */
 export function lastDue(next: Timetable, { first, now }: { readonly first: number; readonly now: number }): number {
-  let [due, until] = [first, now]
+  let due = first
+  let until = now
   while (due < until) {
     const middle = Math.floor((due + until) / 2)
     const later = next(middle)

@@ -125,10 +125,8 @@ function listsOf(
   // Other members take over only what is published, so partitions that have moved must not use up the list.
   const held = new Set(candidates.filter(holds))
   const names = fitting(group.isNumbered ? [] : group.names)
-  const [failing, hung] = [
-    fitting(new Set([...held, ...candidates])),
-    fitting(health.hung, listBytesMax - reservedBytes),
-  ]
+  const failing = fitting(new Set([...held, ...candidates]))
+  const hung = fitting(health.hung, listBytesMax - reservedBytes)
   const causes = failing.map((name) => health.failing.get(name) ?? '')
   const changed = causes.map((cause, index) => (cause === causes[index - 1] ? '' : cause))
   const leftBytes = listsBytesMax - reservedBytes - Buffer.byteLength(JSON.stringify([names, failing, hung]))

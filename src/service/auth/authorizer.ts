@@ -353,7 +353,8 @@ export class AuthContext {
     if (this.#authorizer.isEnforced) return false
     const createsKey = command.kind === 'changeLocks' && command.keys.some(({ change }) => change?.kind === 'create')
     if (!createsKey && result.kind !== 'granted' && result.kind !== 'sessionOpened') return false
-    const [{ identity }, { replica }] = [this.authentication, this.#authorizer.node]
+    const { identity } = this.authentication
+    const { replica } = this.#authorizer.node
     return identity !== undefined && replica !== null && usedBy(replica.table, identity.name) > identity.limit
   }
 

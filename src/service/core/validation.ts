@@ -79,7 +79,8 @@ function removeNulls(body: unknown, { properties = {}, required = [] }: ObjectSc
 /** Names the field that differs from the unknown one only in spelling or unit, or else all fields. */
 function suggestField(unknown: string, { properties = {} }: ObjectSchema): string {
   const stemOf = (name: string): string => name.toLowerCase().replaceAll(/[_-]|(ms|millis|sec|second)?s?$/g, '')
-  const [names, stem] = [Object.keys(properties), stemOf(unknown)]
+  const names = Object.keys(properties)
+  const stem = stemOf(unknown)
   const meant = names.find((name) => stemOf(name) === stem)
   if (meant !== undefined) return `; use ${meant}${meant.endsWith('Ms') ? ', in milliseconds' : ''}`
   return names.length === 0 || shorten(unknown) !== unknown ? '' : `; this call accepts ${names.join(', ')}`

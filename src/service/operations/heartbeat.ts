@@ -190,7 +190,8 @@ function responseOf(
 ): Response {
   const { session, leaving = false } = call.body
   const { plan, fetched, errors, warnings } = progress
-  const [running, stopped] = [new Set(call.body.running), new Set(call.body.stopped)]
+  const running = new Set(call.body.running)
+  const stopped = new Set(call.body.stopped)
   const claims = claimsOf(replicaOf(call).table, asSessionId(session), renewedAt)
   const partitions: Response['partitions'] = []
   for (const [partition, claim] of partitionClaims(claims, partitionPrefixOf(call.params.group))) {

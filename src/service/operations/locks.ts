@@ -301,7 +301,9 @@ function runOf(body: AcquireCall['body'], backend: Backend): RunOptions | null {
 
 function releaseCommand(name: string, body: Static<typeof api.ReleaseBody>): Release | ReleaseFailed {
   const { outcome = 'done', cause = null } = body
-  const [lock, token, session] = [asLockName(name), asToken(body.token), sessionOrNull(body.session)]
+  const lock = asLockName(name)
+  const token = asToken(body.token)
+  const session = sessionOrNull(body.session)
   if (outcome !== 'done')
     return { kind: 'releaseFailed', lock, token, session, cause, isInterrupted: outcome === 'interrupted' }
   if (cause !== null) throw new InvalidRequest('cause', 'is allowed only with the outcome `failed` or `interrupted`')
