@@ -21,7 +21,7 @@ const handlers = files.flatMap((file) =>
 )
 
 t.test('every recipe and example that handles SIGTERM also handles SIGINT', async (t) => {
-  for (const file of ['docs/guides/error-handling.md', 'docs/guides/python.md', 'examples/queue-workers/worker.js'])
+  for (const file of ['docs/guides/error-handling.md', 'docs/guides/deploying.md', 'examples/queue-workers/worker.js'])
     t.ok(
       handlers.some((line) => line.startsWith(file)),
       `the handler of ${file} was found`,
