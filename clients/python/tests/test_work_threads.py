@@ -2,6 +2,7 @@
 
 import queue
 import threading
+from contextvars import ContextVar
 
 import pytest
 
@@ -22,6 +23,19 @@ def test_repeated_work_keeps_one_thread_which_ends_with_the_worker(repeat):
         until(lambda: len(threads) >= 3)
     assert len(set(threads)) == 1
     until(lambda: not threads[0].is_alive())
+
+
+def test_a_call_does_not_see_the_context_variables_of_the_previous_one(repeat):
+    tenant = ContextVar("tenant", default=None)
+    inherited = []
+
+    def work(lock):
+        inherited.append(tenant.get())
+        tenant.set("acme")
+
+    with repeat(work):
+        until(lambda: len(inherited) >= 2)
+    assert inherited[:2] == [None, None]
 
 
 def test_a_broken_thread_local_resource_fails_only_one_call(repeat):

@@ -7,6 +7,7 @@ idle, and would then fail every later call. So a call that has failed is the las
 
 from __future__ import annotations
 
+import contextvars
 import queue
 import sys
 import threading
@@ -57,7 +58,8 @@ class WorkThreads:
 
     def _serve(self, request: WorkRequest | None) -> None:
         while request is not None:
-            inbox = self._call(request)
+            # A context variable, such as a tenant or the precision of decimals, must not carry over to the next call.
+            inbox = contextvars.copy_context().run(self._call, request)
             if inbox is None:
                 return
             request = self._next_request(request.name, inbox)
