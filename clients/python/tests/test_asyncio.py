@@ -12,6 +12,7 @@ from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 import pytest
 
 import holdfast
+from support.processes import PROGRAMS, run_python
 from support.waiting import until, until_async
 
 pytestmark = pytest.mark.usefixtures("clock")
@@ -238,3 +239,8 @@ async def test_an_idle_pool_delays_no_release(async_client, operator, name):
             await asyncio.Future()
     assert operator.is_free(name)
     await closing
+
+
+def test_a_client_can_be_created_after_the_main_thread_has_ended(url):
+    result = run_python(PROGRAMS / "after_main_thread.py", url)
+    assert (result.stdout, result.stderr) == ("created\n", "")

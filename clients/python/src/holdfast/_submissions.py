@@ -136,8 +136,10 @@ def is_unfinished(work: Work) -> bool:
 def record_submissions() -> None:
     """Installs the wrappers, once in each process."""
     _wrap(threading.Thread, "start", _recording_start)
-    _wrap(concurrent.futures.ThreadPoolExecutor, "submit", _recording_submit)
-    _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
+    # Once the main thread has ended, the executors accept no jobs, and their first import raises.
+    with contextlib.suppress(RuntimeError):
+        _wrap(concurrent.futures.ThreadPoolExecutor, "submit", _recording_submit)
+        _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
     try:
         _wrap_anyio()
     except Exception as error:
