@@ -6,6 +6,7 @@ import threading
 import pytest
 
 from holdfast import _thread_cache
+from support.processes import PROGRAMS, run_python
 from support.waiting import TIMEOUT, until
 
 
@@ -52,3 +53,8 @@ def test_a_thread_that_is_claimed_as_its_wait_ends_still_makes_the_call(cache):
             raise queue.Empty
 
     assert cache._next_function(LateInbox()) is print
+
+
+def test_a_call_under_gevent_does_not_wait_for_the_greenlet_of_another_native_thread():
+    result = run_python(PROGRAMS / "gevent_thread_pool.py")
+    assert result.stdout.split() == ["True", "True"], result.stderr

@@ -1,11 +1,12 @@
 """Reuses the threads that make a client's calls.
 
-`Thread.start` blocks its caller, even an event loop, until the new thread has got the GIL. With 64 asyncio tasks that
-take short locks, avoiding that gives about 1.5 times the throughput.
+`Thread.start` blocks its caller, even an event loop, until the new thread has got the GIL. That limits the
+throughput of a client that takes many short locks.
 """
 
 from __future__ import annotations
 
+import inspect
 import queue
 import threading
 from collections.abc import Callable
@@ -55,6 +56,9 @@ class ThreadCache:
             function = self._next_function(inbox)
 
     def _next_function(self, inbox: Inbox) -> Callable[[], None] | None:
+        # A greenlet runs only while its native thread yields to it, so a caller in another one could wait forever.
+        if _are_threads_greenlets():
+            return None
         thread = threading.current_thread()
         self._idle[thread] = inbox
         try:
@@ -62,3 +66,8 @@ class ThreadCache:
         except queue.Empty:
             was_claimed = self._idle.pop(thread, None) is None
             return inbox.get() if was_claimed else None
+
+
+def _are_threads_greenlets() -> bool:
+    """Whether a library such as gevent has patched `threading`."""
+    return not inspect.isbuiltin(threading.get_ident)
