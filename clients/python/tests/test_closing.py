@@ -1,6 +1,7 @@
 """Closing a blocking client."""
 
 import queue
+import socket
 
 import pytest
 
@@ -48,3 +49,30 @@ def test_work_that_ignores_the_closing_keeps_its_lock_until_it_expires(url, oper
     assert loss.value.ended_by is None
     wait_for_background_requests(name)
     assert len(operator.holders(name)) == 1
+
+
+@pytest.mark.parametrize(
+    ("is_run", "ttl", "waits"),
+    [(False, 600, False), (False, 86_400, True), (True, 600, True)],
+    ids=["expired lock", "valid lock", "expired run"],
+)
+def test_closing_waits_for_a_failed_release_beyond_the_deadline_only_for_a_run(url, clock, name, is_run, ttl, waits):
+    began_at = clock.read()
+
+    def fail_slowly(*_):
+        if clock.read() == began_at:
+            clock.advance(1000)
+        raise ConnectionResetError
+
+    def release_in_outage(lock):
+        with pytest.MonkeyPatch.context() as outage:
+            outage.setattr(socket.socket, "sendall", fail_slowly)
+            with pytest.raises(holdfast.Unavailable):
+                lock.release()
+            assert lock._request.is_cleaned_up() is not waits
+
+    with holdfast.Client(url, ttl=ttl) as client:
+        if is_run:
+            client.once(name, "only", release_in_outage)
+        else:
+            release_in_outage(client.acquire(name))

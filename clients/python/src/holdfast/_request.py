@@ -243,6 +243,9 @@ class Request(Activity):
         if self.protocol_state is ProtocolState.RELEASING_LOST:
             # The release is worth a short wait, but the work under a lost lock is not.
             return not self.has_caller_left() or bool(self.leftover.work)
+        if self.protocol_state is ProtocolState.RETRYING_RELEASE:
+            # Beyond the deadline, only the outcome of a run is worth delaying an exit.
+            return not self.is_run and now() >= self.lease.deadline
         return self.protocol_state in (ProtocolState.NEW, ProtocolState.RETRYING_LOST, ProtocolState.ENDED)
 
     def abandon(self) -> None:

@@ -38,7 +38,7 @@ class ProtocolState(Enum):
     RELEASING = auto()
     """The thread sends the release, and the caller waits for the result."""
     RETRYING_RELEASE = auto()
-    """The caller has been told that no node responds. Only closing the client waits for the retries."""
+    """The caller has been told that no node responds. Only closing the client may wait for the retries."""
     RELEASING_LOST = auto()
     """A lost grant may still exist. The thread waits for its work, and then briefly tries to release it."""
     RETRYING_LOST = auto()
