@@ -22,7 +22,7 @@ from ._errors import ClientClosed, logger
 from ._http import Connection
 from ._settings import Credentials, Endpoint
 
-# With 64 threads over TLS, keeping 64 connections instead of 8 gives a third more throughput.
+# Concurrent callers beyond this number must keep opening connections, each with its own TLS handshake.
 _IDLE_CONNECTIONS_MAX = 64
 # Connections count toward quotas, so only a few outlast the idle timeout.
 _LASTING_CONNECTIONS = 8

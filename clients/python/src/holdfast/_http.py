@@ -79,7 +79,7 @@ class Connection:
 def parse_simple_response(received: bytes) -> HttpResponse | None:
     """Parses exactly one complete response in the form that nodes send. Returns None for anything else.
 
-    `http.client` handles all other input. Bypassing it gives 64 threads a third more throughput.
+    `http.client` handles all other input, but its general header parser costs more CPU time.
     """
     head = _SIMPLE_HEAD.match(received)
     if head is None:
