@@ -41,6 +41,27 @@ for (const version of [8, 9]) {
     t.same(job.takeWarnings(), [{ kind: 'moved', run: runAt('Tue 02:00'), dueAt: at('Tue 02:30') }])
   })
 
+  t.test(`with a catch-up time of 0, a moved run is reported instead of executed, in version ${version}`, async (t) => {
+    for (const start of ['Tue 12:00', 'Tue 13:00:10']) {
+      const job = jobWith('0 13 * * *', { until: 'Tue 12:00', version })
+      job.now = at(start)
+      job.deploy('0 2 * * *', { catchUpMs: 0 })
+      t.same([job.executed, job.takeWarnings()], [[], [{ kind: 'dropped', dueAt: at('Tue 13:00') }]], start)
+    }
+  })
+
+  t.test(`the catch-up time of a moved run counts from its old time, in version ${version}`, async (t) => {
+    const deployAt = (start: string, settings: Partial<Plan>) => {
+      const job = jobWith('0 5 * * *', { until: 'Tue 04:59', version })
+      job.now = at(start)
+      job.deploy('0 2 * * *', settings)
+      return [job.executed, job.takeWarnings().map(({ kind }) => kind)]
+    }
+    t.same(deployAt('Tue 05:00:10', {}), [[at('Tue 02:00')], ['moved']])
+    t.same(deployAt('Tue 05:02', { catchUpMs: 60 * minuteMs }), [[at('Tue 02:00')], ['moved']])
+    t.same(deployAt('Tue 06:02', { catchUpMs: 60 * minuteMs }), [[], ['dropped']])
+  })
+
   t.test(`yesterday's run of a weekday job does not replace a weekly run, in version ${version}`, async (t) => {
     const job = jobWith('0 2 * * MON-FRI', { until: 'Fri 12:00', version })
     job.deploy('0 2 * * SAT')

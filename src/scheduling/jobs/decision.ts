@@ -333,8 +333,9 @@ function isHandedOver(plan: Plan, { planned, start }: Period, history: History, 
   if (catchUpMs !== undefined && startedAt - start < catchUpMs) return true
   const before = runBefore(planned, history.runs)
   if (before !== undefined && endOf(before) >= planned) return true
-  const oldTime = movedFrom(plan, history, planned)
-  if (oldTime !== null && startedAt - oldTime <= handoverMs) return true
+  // A moved run can be hours late, which an application that has turned catch-ups off does not expect.
+  const oldTime = catchUpMs === 0 ? null : movedFrom(plan, history, planned)
+  if (oldTime !== null && startedAt - oldTime <= (catchUpMs ?? handoverMs)) return true
   // Earlier schedulers were waiting for the resume, and a deployment during the pause must not cost their run.
   const isWithheld = history.pause !== undefined && Date.parse(history.pause.pausedAt) <= start
   if (isWithheld && (announcedAt(history) ?? Infinity) <= start) return true
@@ -353,10 +354,12 @@ function changedRuns(
   if (period === null) return upcoming
   const { planned, run } = period
   const inherits = isInheriting && isInherited(plan, period, history)
-  const oldTime = inherits && isAwaited ? movedFrom(plan, history, planned) : null
-  if (oldTime !== null) return [{ kind: 'moved', run, dueAt: oldTime }, ...upcoming]
+  const oldTime = isInheriting ? movedFrom(plan, history, planned) : null
+  if (oldTime !== null && inherits && isAwaited) return [{ kind: 'moved', run, dueAt: oldTime }, ...upcoming]
   const isOwed = inherits || planned > checkedUntil || open.includes(runNameOf(planned))
-  return isOwed ? [...substitutionAt(plan, history, planned), ...upcoming] : upcoming
+  if (isOwed) return [...substitutionAt(plan, history, planned), ...upcoming]
+  // `dueTimeOf` warns of an old time that has already passed.
+  return oldTime !== null && oldTime > now ? [{ kind: 'dropped', dueAt: oldTime }, ...upcoming] : upcoming
 }
 
 function substitutionAt(plan: Plan, history: History, planned: number): readonly ScheduleWarning[] {
@@ -379,7 +382,8 @@ function dueTimeOf(
   if (unmet !== null && !isOwnDueTime(plan, history)) {
     // A scheduler that has announced since this one started is probably up, and about to begin its run.
     if (!isInheriting && now - unmet < handoverMs) return { warnings: [] }
-    return { announce: expected, warnings: [{ kind: 'dropped', dueAt: unmet }] }
+    const isReplaced = isAwaited && period !== null && movedFrom(plan, history, period.planned) !== null
+    return { announce: expected, warnings: isReplaced ? [] : [{ kind: 'dropped', dueAt: unmet }] }
   }
   const dueAt = unmet ?? expected
   const isAnnounced = dueAt === announcedAt(history) && !lacksExpression(plan, history)

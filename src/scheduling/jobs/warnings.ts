@@ -8,7 +8,7 @@ export type ScheduleWarning =
   | { readonly kind: 'substituted'; readonly run: string; readonly standIn: string }
   /** This scheduler's run is executed late, in place of the one that another schedule has announced. */
   | { readonly kind: 'moved'; readonly run: string; readonly dueAt: number }
-  /** The due time of another schedule has passed without a run, and is being replaced. */
+  /** The due time of another schedule is being replaced, and this scheduler executes no run in its place. */
   | { readonly kind: 'dropped'; readonly dueAt: number }
   | { readonly kind: 'disagreement'; readonly own: ScheduleExpression | null }
 
