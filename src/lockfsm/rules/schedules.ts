@@ -36,15 +36,18 @@ export function announceSchedule(state: LockState, command: AnnounceSchedule & W
     deleteSchedule(state, lock)
     return done
   }
-  const expression = expressionToStore(state, command, schedule)
+  const announced = state.version < since.scheduleExpressions ? null : (command.expression ?? null)
   // An older scheduler that agrees about the time does not contradict the stored expression.
-  const hasNewExpression = expression !== null && !isSameExpression(expression, schedule?.expression ?? null)
-  if (schedule?.dueAt === dueAt && !hasNewExpression) return done
-  const overQuota =
-    schedule === null
-      ? (checkJobQuota(state, lock, by) ?? checkMemoryQuota(state) ?? checkShare(state, by, pools.memory))
-      : null
+  const hasNewExpression = announced !== null && !isSameExpression(announced, schedule?.expression ?? null)
+  const hasNewTime = schedule?.dueAt !== dueAt
+  if (!hasNewTime && !hasNewExpression) return done
+  const overMemory = checkMemoryQuota(state) ?? checkShare(state, by, pools.memory)
+  const overQuota = schedule === null ? (checkJobQuota(state, lock, by) ?? overMemory) : null
   if (overQuota !== null) return overQuota
+  // While memory is short, a new time is stored without a new expression, or the job would become overdue. The
+  // scheduler then repeats its announcement, and learns of the shortage from that rejection.
+  if (overMemory !== null && !hasNewTime) return overMemory
+  const expression = overMemory !== null && hasNewExpression ? null : announced
   changeSchedule(state, {
     lock,
     dueAt,
@@ -54,18 +57,6 @@ export function announceSchedule(state: LockState, command: AnnounceSchedule & W
     previousExpression: expressionBefore(expression, schedule),
   })
   return done
-}
-
-/** Leaves out a new expression while memory is short. A rejection would lose the due time, and make the job overdue. */
-function expressionToStore(
-  state: LockState,
-  { expression, by }: AnnounceSchedule & WithActor,
-  schedule: ScheduleRecord | null,
-): ScheduleExpression | null {
-  if (expression === undefined || state.version < since.scheduleExpressions) return null
-  if (isSameExpression(expression, schedule?.expression ?? null)) return expression
-  const overQuota = checkMemoryQuota(state) ?? checkShare(state, by, pools.memory)
-  return overQuota === null ? expression : null
 }
 
 function expressionBefore(next: ScheduleExpression | null, schedule: ScheduleRecord | null): ScheduleExpression | null {

@@ -63,6 +63,6 @@ async function announce(call: NextRunCall, dueAt: number | null): Promise<readon
   } catch (error) {
     if (!(error instanceof ProblemError)) throw error
     if (isOutage(error.problem)) return []
-    return [`the next run could not be announced, so the job will not show as overdue: ${error.message}`]
+    return [`the schedule could not be announced, so the job may lack its expression or its due time: ${error.message}`]
   }
 }

@@ -91,6 +91,16 @@ t.test('at the memory limit, a schedule gets its due time, but no new expression
   t.equal(viewJob(table.state, lock).schedule?.dueAt, 3)
 })
 
+t.test('at the memory limit, an announcement that changes only the expression is rejected', async (t) => {
+  const table = new Table()
+  announceCron(table, 1, 'a')
+  table.send({ kind: 'nodeCapacity', memoryBytes: 1, shortage: null })
+  const resultOf = (cron: string) =>
+    table.send({ kind: 'announceSchedule', lock, dueAt: 1, expression: inUtc(cron) }).result
+  t.match(resultOf('a'), { kind: 'done' })
+  t.match(resultOf('b'), { code: 'quota_exceeded', limit: 'memory' })
+})
+
 t.test('a retry gives a run that was given up one more attempt, and keeps its failures', async (t) => {
   const table = new Table()
   announce(table, 1)
