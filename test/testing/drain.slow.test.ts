@@ -4,7 +4,7 @@ import type { Test } from 'tap'
 import { once } from 'node:events'
 import type { ScheduledWork, ScheduleOptions } from '../../src/client/index.ts'
 import { TestCluster } from '../../src/testing/index.ts'
-import { jobFixture } from './job-fixture.ts'
+import { jobFixture, missedIn } from './job-fixture.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())
@@ -71,6 +71,21 @@ t.test('work that ignores the end of its drain delays stop by only timeoutMs', a
   await cluster.advance(6_100)
   t.ok(hasStopped)
   finish()
+})
+
+t.test('the next scheduler executes the last run that became due during a drain, and reports the others', async (t) => {
+  const { begun, errors, start } = jobOf(t, '* * * * *')
+  const finished = new AbortController()
+  const { client } = start({ drainMs: 600_000, work: () => once(finished.signal, 'abort') })
+  await cluster.advance(2_000)
+  const closed = client.close()
+  await cluster.advance(160_000)
+  finished.abort()
+  await cluster.until(closed)
+  t.same(begun, [firstAttempt])
+  start()
+  await cluster.advance(2_000)
+  t.same([begun, missedIn(errors)], [[firstAttempt, '2026-12-25T00:01:00Z 1'], ['2026-12-25T00:00:00Z']])
 })
 
 t.test('a standby with drainMs closes at once', async (t) => {
