@@ -30,7 +30,7 @@ export const redisGuide = 'docs/guides/redis.md'
 export const deploymentGuide = 'docs/guides/deploying.md'
 
 /** The reference pages that continue a guide for developers. */
-const developerReference = ['redis', 'run'].map((name) => `docs/reference/${name}.md`)
+const developerReference = ['jobs', 'redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
 /** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
