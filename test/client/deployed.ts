@@ -6,12 +6,14 @@ import { compiled } from '../support/compiled.ts'
 /** The files outside src/client and src/scheduling that the client imports. */
 export const clientDependencies = [
   'base/dns-lookup.js',
+  'base/durations.js',
   'base/unique-id.js',
   'base/enums.js',
   'base/partition-groups.js',
   'base/pause-text.js',
   'base/real-timers.js',
   'base/run-names.js',
+  'base/schedule-expression.js',
   'base/timeouts.js',
   'base/line-reader.js',
   'base/transient.js',
