@@ -8,7 +8,7 @@ import { packages, Project } from './scenario.ts'
 t.setTimeout(1_800_000)
 const options = { timeout: 900_000 }
 
-t.test('a client of openapi-typescript and openapi-fetch works', options, async (t) => {
+t.test('a client of openapi-typescript and openapi-fetch works', { ...options }, async (t) => {
   const project = await Project.create(t, 'typescript')
   symlinkSync(join(packages, 'npm/node_modules'), join(project.directory, 'node_modules'))
   await project.generate('openapi-typescript')
@@ -16,7 +16,7 @@ t.test('a client of openapi-typescript and openapi-fetch works', options, async 
   await project.check(t, process.execPath, 'program.mjs')
 })
 
-t.test('a client of oapi-codegen works', options, async (t) => {
+t.test('a client of oapi-codegen works', { ...options }, async (t) => {
   const project = await Project.create(t, 'go')
   const inProject = (path: string): string => join(project.directory, path)
   await project.generate('oapi-codegen')
@@ -26,7 +26,7 @@ t.test('a client of oapi-codegen works', options, async (t) => {
   await project.check(t, inProject('program'))
 })
 
-t.test('a Java client of openapi-generator works', options, async (t) => {
+t.test('a Java client of openapi-generator works', { ...options }, async (t) => {
   const project = await Project.create(t, 'java')
   const jars = filesIn(join(packages, 'maven'), '.jar')
   const generator = jars.find((jar) => jar.includes('openapi-generator-cli')) ?? ''

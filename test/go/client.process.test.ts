@@ -16,27 +16,27 @@ const options = { timeout: 900_000 }
 
 const node = await startSecureNode(t)
 
-t.test('golangci-lint accepts the source, with `go vet` and gofmt', options, async (t) => {
+t.test('golangci-lint accepts the source, with `go vet` and gofmt', { ...options }, async (t) => {
   const linter = join(root, 'node_modules/.cache/holdfast-golangci-lint/bin/golangci-lint')
   // The linter's shared cache would report the files of another checkout with the same source, even a deleted one.
   const env = { GOLANGCI_LINT_CACHE: temporaryDirectory(t) }
   t.equal(await run([linter, 'run', '--allow-parallel-runners'], moduleDirectory, env), '0 issues.\n')
 })
 
-t.test('the tests pass under the race detector, on virtual time and with a real node', options, async (t) => {
+t.test('the tests pass under the race detector, on virtual time and with a real node', { ...options }, async (t) => {
   const { url, key, file } = node
   const flags = [`-node=${url}`, `-key=${key}`, `-ca=${file('ca.pem')}`]
   t.match(await run(['go', 'test', '-vet=off', '-v', '.', '-args', ...flags]), /^--- PASS: TestRealNode /m)
 })
 
-t.test('the client passes the cells that wait for no lease', options, async (t) => {
+t.test('the client passes the cells that wait for no lease', { ...options }, async (t) => {
   const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'reserved characters in a name']
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   await runMatrix(t, await startTestbed(t), { name: 'Go', command: await buildAdapter(t), select })
 })
 
-t.test('a program written for release 0.6.0 compiles, and prints what it printed then', options, async (t) => {
+t.test('a program written for release 0.6.0 compiles, and prints what it printed then', { ...options }, async (t) => {
   const read = (name: string) => readFileSync(join(root, 'test/go/released', name), 'utf8')
   const directory = join(moduleDirectory, 'internal/adapter')
   const program = await build(t, directory, { [join(directory, 'main.go')]: read('main.go') })

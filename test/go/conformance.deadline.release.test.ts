@@ -11,13 +11,13 @@ const options = { timeout: 900_000 }
 
 const testbed = await startTestbed(t)
 
-t.test('the client passes every cell', options, async (t) => {
+t.test('the client passes every cell', { ...options }, async (t) => {
   // A Go program cannot shift its own wall clock.
   const adapter = await runMatrix(t, testbed, { name: 'Go', command: await buildAdapter(t), lacks: ['shiftClock'] })
   t.same(adapter.recipes, recipes)
 })
 
-t.test('the cells find every mutant', options, async (t) => {
+t.test('the cells find every mutant', { ...options }, async (t) => {
   // Compiling beside the cells would make them miss their deadlines.
   const subjects = []
   for (const mutant of mutants) subjects.push({ ...mutant, command: await buildAdapter(t, mutant.edits) })

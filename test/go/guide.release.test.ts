@@ -14,7 +14,7 @@ const options = { timeout: 900_000 }
 const [program = '', ...functions] = [...guide.matchAll(/^```go\n(.*?)^```$/gms)].map(([, text]) => text)
 const env = { HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1').url }
 
-t.test('the program runs in a project that has installed the client', options, async (t) => {
+t.test('the program runs in a project that has installed the client', { ...options }, async (t) => {
   t.equal(await run([await buildProject(t, program)], root, env), 'sending invoices with fencing token 1\n')
 })
 
@@ -26,43 +26,47 @@ function workerIn(page: string): string {
   return `func ${page}(ctx context.Context, client *holdfast.Client) error {\n${statement}return err\n}`
 }
 
-t.test('the guard rejects a former holder, the workers run, and gocron executes each run once', options, async (t) => {
-  const postgres = await startPostgres(t)
-  const database = await postgres.connect()
-  const guard = /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''
-  await database.query(readFileSync(join(root, guard), 'utf8'))
-  await database.query('CREATE TABLE shipments (id int)')
+t.test(
+  'the guard rejects a former holder, the workers run, and gocron executes each run once',
+  { ...options },
+  async (t) => {
+    const postgres = await startPostgres(t)
+    const database = await postgres.connect()
+    const guard = /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''
+    await database.query(readFileSync(join(root, guard), 'utf8'))
+    await database.query('CREATE TABLE shipments (id int)')
 
-  const directory = join(root, 'test/go/guide')
-  const imports = [
-    'context',
-    'database/sql',
-    'log',
-    'time',
-    'github.com/go-co-op/gocron/v2',
-    'holdfast.invalid/holdfast',
-  ]
-  const source = [
-    'package main',
-    ...imports.map((path) => `import "${path}"`),
-    ...functions,
-    workerIn('jobs'),
-    workerIn('partitions'),
-  ].join('\n')
-  const built = await build(t, directory, {
-    [join(directory, 'guide.go')]: source.replace('30 2 * * *', '*/2 * * * * *'),
-  })
-  const output = await run([built], root, { ...env, DATABASE_URL: postgres.url })
-  t.same(output.trimEnd().split('\n'), [
-    'former holder: LK412',
-    'jobs: context canceled',
-    'partitions: context canceled',
-    'runs with the locker: 3',
-  ])
-  t.same((await database.query('SELECT id FROM shipments ORDER BY id')).rows, [{ id: 1 }, { id: 2 }])
-})
+    const directory = join(root, 'test/go/guide')
+    const imports = [
+      'context',
+      'database/sql',
+      'log',
+      'time',
+      'github.com/go-co-op/gocron/v2',
+      'holdfast.invalid/holdfast',
+    ]
+    const source = [
+      'package main',
+      ...imports.map((path) => `import "${path}"`),
+      ...functions,
+      workerIn('jobs'),
+      workerIn('partitions'),
+    ].join('\n')
+    const built = await build(t, directory, {
+      [join(directory, 'guide.go')]: source.replace('30 2 * * *', '*/2 * * * * *'),
+    })
+    const output = await run([built], root, { ...env, DATABASE_URL: postgres.url })
+    t.same(output.trimEnd().split('\n'), [
+      'former holder: LK412',
+      'jobs: context canceled',
+      'partitions: context canceled',
+      'runs with the locker: 3',
+    ])
+    t.same((await database.query('SELECT id FROM shipments ORDER BY id')).rows, [{ id: 1 }, { id: 2 }])
+  },
+)
 
-t.test('the clock for systems other than Linux passes the test of the clock', options, async (t) => {
+t.test('the clock for systems other than Linux passes the test of the clock', { ...options }, async (t) => {
   const sources = ['clock.go', 'clock_other.go', 'clock_test.go']
   // Go ignores the build constraints of files that are named.
   t.match(await run(['go', 'test', '-vet=off', ...sources], moduleDirectory), /^ok /)

@@ -59,7 +59,7 @@ async function killLeader(t: Test): Promise<void> {
   await leader.ready()
 }
 
-t.test('against nodes of the release, each client names the release that it needs', options, async (t) => {
+t.test('against nodes of the release, each client names the release that it needs', { ...options }, async (t) => {
   for (const language of languages)
     for (const recipe of ['schedule', 'partitions'] as const) {
       const list = recipe === 'schedule' ? { cron: '@daily' } : { count: 1 }
@@ -163,7 +163,7 @@ t.test(
   },
 )
 
-t.test('a host in a crash loop costs one share', options, async (t) => {
+t.test('a host in a crash loop costs one share', { ...options }, async (t) => {
   for (const language of languages) {
     const lock = `loop-${language}`
     let stopped = 0
@@ -186,7 +186,7 @@ t.test('a host in a crash loop costs one share', options, async (t) => {
   }
 })
 
-t.test('workers with different lists run the partitions of all', options, async (t) => {
+t.test('workers with different lists run the partitions of all', { ...options }, async (t) => {
   const old = releasedClient(t).partitions('lists', ['shared'], ({ signal }) => once(signal, 'abort'))
   await until('it runs', async () => old.partitions.length === 1)
   const workers: Worker[] = []
@@ -199,72 +199,76 @@ t.test('workers with different lists run the partitions of all', options, async 
   )
 })
 
-t.test('each run of one schedule is done once or reported, through a failover and a stall', options, async (t) => {
-  const [cron, done, missed] = ['*/2 * * * * *', [] as { by: string; run: string }[], [] as (readonly string[])[]]
-  const stops = new Map<string, () => unknown>()
-  const workers: Worker[] = []
-  const old = releasedClient(t).schedule('often', cron, ({ run }) => done.push({ by: 'Node.js', run: run.name }), {
-    onError: (error) => missed.push((error as { details?: { runs?: string[] } }).details?.runs ?? []),
-  })
-  stops.set('Node.js', () => old.stop())
-  const cli = startCli(t, ['schedule', 'often', cron], 'echo "$HOLDFAST_ONCE"', ([run = '']) =>
-    done.push({ by: 'CLI', run }),
-  )
-  stops.set('CLI', () => cli.child.kill('SIGTERM'))
-  for (const by of languages) {
-    const { worker } = await startWorker(t, by, { recipe: 'schedule', lock: 'often', cron })
-    worker.onStart = (work) => {
-      done.push({ by, run: String(work.run) })
-      worker.end(work)
+t.test(
+  'each run of one schedule is done once or reported, through a failover and a stall',
+  { ...options },
+  async (t) => {
+    const [cron, done, missed] = ['*/2 * * * * *', [] as { by: string; run: string }[], [] as (readonly string[])[]]
+    const stops = new Map<string, () => unknown>()
+    const workers: Worker[] = []
+    const old = releasedClient(t).schedule('often', cron, ({ run }) => done.push({ by: 'Node.js', run: run.name }), {
+      onError: (error) => missed.push((error as { details?: { runs?: string[] } }).details?.runs ?? []),
+    })
+    stops.set('Node.js', () => old.stop())
+    const cli = startCli(t, ['schedule', 'often', cron], 'echo "$HOLDFAST_ONCE"', ([run = '']) =>
+      done.push({ by: 'CLI', run }),
+    )
+    stops.set('CLI', () => cli.child.kill('SIGTERM'))
+    for (const by of languages) {
+      const { worker } = await startWorker(t, by, { recipe: 'schedule', lock: 'often', cron })
+      worker.onStart = (work) => {
+        done.push({ by, run: String(work.run) })
+        worker.end(work)
+      }
+      workers.push(worker)
+      stops.set(by, () => worker.leave())
     }
-    workers.push(worker)
-    stops.set(by, () => worker.leave())
-  }
-  await until('the job runs', async () => done.length >= 2)
-  await killLeader(t)
-  for (const { node } of cluster.members) node.signal('SIGSTOP')
-  const stalledAt = Date.now()
-  await until('three periods have passed', async () => Date.now() > stalledAt + 7000)
-  const [beforeResume, resumedAt] = [done.length, Date.now()]
-  for (const { node } of cluster.members) node.signal('SIGCONT')
-  await until('the job goes on', async () => done.length >= beforeResume + 2)
-  t.same(
-    done.slice(beforeResume).filter(({ run }) => Date.parse(run) < resumedAt - 3000),
-    [],
-    'no superseded run starts',
-  )
-
-  // The scheduler of each further run leaves, so that every one of them executes a run.
-  const isDone = async (name: string) =>
-    ((await cluster.member(1).get('/v1/jobs/often')).body['runs'] as { name: string; state: string }[]).some(
-      (run) => run.name === name && run.state === 'done',
+    await until('the job runs', async () => done.length >= 2)
+    await killLeader(t)
+    for (const { node } of cluster.members) node.signal('SIGSTOP')
+    const stalledAt = Date.now()
+    await until('three periods have passed', async () => Date.now() > stalledAt + 7000)
+    const [beforeResume, resumedAt] = [done.length, Date.now()]
+    for (const { node } of cluster.members) node.signal('SIGCONT')
+    await until('the job goes on', async () => done.length >= beforeResume + 2)
+    t.same(
+      done.slice(beforeResume).filter(({ run }) => Date.parse(run) < resumedAt - 3000),
+      [],
+      'no superseded run starts',
     )
-  while (stops.size > 0) {
-    const seen = done.length
-    const { by, run } = await until(
-      'another run starts',
-      async () => done.slice(seen).find((each) => stops.has(each.by)) ?? null,
-    )
-    await until('it is done', () => isDone(run))
-    await stops.get(by)?.()
-    stops.delete(by)
-  }
-  const times = done.map(({ run }) => Date.parse(run))
-  t.equal(new Set(times).size, times.length, 'no run is executed twice')
-  missed.push(...workers.flatMap((worker) => worker.all('error').map(({ runs }) => runs ?? [])))
-  const isReported = (time: number) =>
-    missed.some((runs) => Date.parse(String(runs[0])) <= time && time <= Date.parse(String(runs.at(-1))))
-  const due = Array.from(
-    { length: (Math.max(...times) - Math.min(...times)) / 2000 },
-    (_, index) => Math.min(...times) + index * 2000,
-  )
-  t.same(
-    due.filter((time) => !times.includes(time) && !isReported(time)),
-    [],
-  )
-})
 
-t.test('the run of a killed scheduler is continued in another language', options, async (t) => {
+    // The scheduler of each further run leaves, so that every one of them executes a run.
+    const isDone = async (name: string) =>
+      ((await cluster.member(1).get('/v1/jobs/often')).body['runs'] as { name: string; state: string }[]).some(
+        (run) => run.name === name && run.state === 'done',
+      )
+    while (stops.size > 0) {
+      const seen = done.length
+      const { by, run } = await until(
+        'another run starts',
+        async () => done.slice(seen).find((each) => stops.has(each.by)) ?? null,
+      )
+      await until('it is done', () => isDone(run))
+      await stops.get(by)?.()
+      stops.delete(by)
+    }
+    const times = done.map(({ run }) => Date.parse(run))
+    t.equal(new Set(times).size, times.length, 'no run is executed twice')
+    missed.push(...workers.flatMap((worker) => worker.all('error').map(({ runs }) => runs ?? [])))
+    const isReported = (time: number) =>
+      missed.some((runs) => Date.parse(String(runs[0])) <= time && time <= Date.parse(String(runs.at(-1))))
+    const due = Array.from(
+      { length: (Math.max(...times) - Math.min(...times)) / 2000 },
+      (_, index) => Math.min(...times) + index * 2000,
+    )
+    t.same(
+      due.filter((time) => !times.includes(time) && !isReported(time)),
+      [],
+    )
+  },
+)
+
+t.test('the run of a killed scheduler is continued in another language', { ...options }, async (t) => {
   const plan = { maxAttempts: 9, ...catchUp }
   const attempts: unknown[] = []
   for (const language of languages) {
@@ -284,7 +288,7 @@ t.test('the run of a killed scheduler is continued in another language', options
   t.same([...attempts, attempt], [[name, 1], [name, 2], [name, 3], 4])
 })
 
-t.test('the clients and the release give a run the same name', options, async (t) => {
+t.test('the clients and the release give a run the same name', { ...options }, async (t) => {
   const [client, timeZone] = [releasedClient(t), 'Europe/Berlin']
   for (const cron of ['0 2 L * *', '0 2 15W * *', '0 2 * * FRI#2', '30 2 * 3 SUN#L', '30 2 * 10 SUN#L']) {
     const name = await new Promise((resolve) =>
