@@ -9,12 +9,12 @@ import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
 import { flushStderr, keepStderrBlocking, Output, writeFinalErr } from './output/output.ts'
 import { exitWithNpx, nodeStopSignals } from './supervise/parent-exit.ts'
 import { encodingWarnings } from './supervise/raw-arguments.ts'
-import { hasCaughtSignal, raiseCaughtSignal } from './supervise/signals.ts'
+import { raiseCaughtSignal, signalToRaise } from './supervise/signals.ts'
 import { isServe, serve } from './commands/serve.ts'
 import { printable } from './output/table.ts'
 import { createProgram } from './program.ts'
 
-/** How long a process that was asked to stop waits for the reader of its last messages. */
+/** How long a process that ends by a signal waits for the reader of its last messages. */
 const flushMaxMs = 2000
 
 export async function start(): Promise<void> {
@@ -36,7 +36,8 @@ async function runCommand(): Promise<never> {
     await flushStderr()
     exitWithFailure(error)
   }
-  await (hasCaughtSignal() ? Promise.race([flushStderr(), sleep(flushMaxMs)]) : flushStderr())
+  const endsBySignal = signalToRaise(Number(process.exitCode)) !== null
+  await (endsBySignal ? Promise.race([flushStderr(), sleep(flushMaxMs)]) : flushStderr())
   process.once('exit', raiseCaughtSignal)
   // Exit explicitly, so that idle connections do not keep the process alive.
   process.exit()

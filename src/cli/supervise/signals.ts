@@ -70,17 +70,18 @@ export class SignalHandler implements Disposable {
   }
 }
 
-export function hasCaughtSignal(): boolean {
-  return caught.size > 0
+/** Returns the caught signal that the exit code stands for, except for SIGQUIT, which would dump core. */
+export function signalToRaise(exitCode: number): NodeJS.Signals | null {
+  return [...caught].find((signal) => signalCode(signal) === exitCode && signal !== 'SIGQUIT') ?? null
 }
 
 /**
  * Ends this process by the caught signal that its exit code stands for, if there is one. A shell reports 128 + n either
- * way, but bash continues a script after Ctrl-C unless its child died of SIGINT. SIGQUIT would dump core.
+ * way, but bash continues a script after Ctrl-C unless its child died of SIGINT.
  */
 export function raiseCaughtSignal(exitCode: number): void {
-  const signal = [...caught].find((each) => signalCode(each) === exitCode)
-  if (signal === undefined || signal === 'SIGQUIT') return
+  const signal = signalToRaise(exitCode)
+  if (signal === null) return
   process.removeAllListeners(signal)
   process.kill(process.pid, signal)
 }
