@@ -25,6 +25,8 @@ t.test('upgrades, calls and the renewals of the thread have the headers', async 
   await until('the lock is renewed', async () => [...gateway.seen].some((call) => call.startsWith('renew')))
   t.notMatch(inspect([client, lock], { depth: Infinity, showHidden: true }), /secret/)
   await lock.release()
+  // The client probes a node that is slow to respond. A probe without the header would remain in the set.
+  gateway.seen.delete('readyz secret')
   t.same([...gateway.seen].toSorted(), ['acquire secret', 'calls secret', 'release secret', 'renew secret'])
 })
 
