@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout } from 'node:timers/promises'
+import { setImmediate, setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
@@ -182,3 +182,19 @@ for (const [lingerMs, limit] of [
     process.kill(pid, 'SIGKILL')
     t.same([await ended, notes, warnings], [{ kind: 'ended', code: 0 }, [message], []])
   })
+
+t.test('commands that wait for leftover processes let the event loop turn between their scans', async (t) => {
+  const script = 'sleep 1000 & echo $$ >pid'
+  const commands = await Promise.all([1, 2, 3].map(() => supervise(t, script, { lingerMs: Infinity })))
+  await until('all commands have exited', async () => commands.every(({ supervised }) => supervised.isPastExit))
+  const scans = t.capture(ProcessTree.prototype, 'scan', ProcessTree.prototype.scan)
+  const scansPerTurn: number[] = []
+  while (scansPerTurn.length < commands.length) {
+    // A slow turn makes the next scan of every command due.
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)
+    await setImmediate()
+    const { length } = scans()
+    if (length > 0) scansPerTurn.push(length)
+  }
+  t.same(scansPerTurn, [1, 1, 1])
+})

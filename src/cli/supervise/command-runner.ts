@@ -2,7 +2,6 @@
 // `schedule` and `work` use it. The client acquires and releases the locks, and each process is supervised as under `run`.
 import { once } from 'node:events'
 import { realpathSync, statSync } from 'node:fs'
-import { setImmediate as nextTurn } from 'node:timers/promises'
 import { categoryOf, describeFailure, systemClock, systemTimers } from '../../client/internal.ts'
 import type { ClientLock } from '../../client/internal.ts'
 import { Failure } from '../common/failures.ts'
@@ -15,6 +14,7 @@ import { Shutdown } from './shutdown.ts'
 import type { SignalHandler } from './signals.ts'
 import { startSupervised } from './supervised-command.ts'
 import type { SupervisedCommand } from './supervised-command.ts'
+import { awaitTurn } from './turns.ts'
 import { startWatchdog, waitForRenewal } from './under-lock.ts'
 import type { PreparedCommand } from './under-lock.ts'
 import { BrokenInstallationError } from './watchdog-link.ts'
@@ -41,7 +41,6 @@ export class CommandRunner {
   readonly #running = new Set<SupervisedCommand>()
   readonly #shutdown: Shutdown
   readonly #keyRotation: KeyRotation | null
-  #lastStart = Promise.resolve()
   /** The error that ends this process. */
   #fatal: unknown = null
 
@@ -85,7 +84,7 @@ export class CommandRunner {
   async #supervise({ lock, subject, variables = {} }: Execution): Promise<'done' | 'expiring'> {
     const { prepared, output } = this.#options
     const warn = (message: string): void => output.remark(`${printable(subject)}: ${message}`)
-    await this.#awaitTurn()
+    await awaitTurn()
     const guard = await startWatchdog(warn)
     let supervised: SupervisedCommand
     try {
@@ -137,12 +136,6 @@ export class CommandRunner {
     await service.stop()
     if (this.#fatal !== null) throw this.#fatal
     return signals.code ?? 0
-  }
-
-  /** A spawn blocks the event loop, so hundreds in one turn would hold up renewals. */
-  #awaitTurn(): Promise<void> {
-    this.#lastStart = this.#lastStart.then(() => nextTurn())
-    return this.#lastStart
   }
 
   /**

@@ -21,6 +21,7 @@ import { environmentWithoutKey, markVariable, ProcessTree, scanEveryMs, sendSign
 import type { Leader, Member } from './process-tree.ts'
 import { signalCode } from './signals.ts'
 import { startTracking } from './tracking.ts'
+import { awaitTurn } from './turns.ts'
 import type { WatchdogLink } from './watchdog-link.ts'
 
 export interface CommandOptions extends LaunchOptions {
@@ -323,9 +324,10 @@ export class SupervisedCommand {
     step: (waitedMs: number, members: readonly Member[]) => boolean,
     slow?: { readonly afterMs: number; readonly report: (names: string) => void },
   ): Promise<void> {
+    // Usually the scan at the command's exit has already shown that nothing is left.
+    if (!this.#isGone) await awaitTurn()
     const from = systemClock.now()
     let isSlow = false
-    // Usually the scan at the command's exit has already shown that nothing is left.
     while (!this.#isGone) {
       const members = this.#tree.scan()
       const waitedMs = elapsedMs({ from, to: systemClock.now() })
@@ -335,6 +337,7 @@ export class SupervisedCommand {
         slow?.report(namesOf(members))
       }
       await sleep(isSlow && members.length > 0 ? slowScanEveryMs : scanEveryMs)
+      await awaitTurn()
     }
   }
 
