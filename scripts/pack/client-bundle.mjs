@@ -1,8 +1,8 @@
 // Bundles the code, dependencies and types of `holdfast-client`.
-import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { build } from 'esbuild'
+import { build, transform } from 'esbuild'
 import { bundleCli, bundling, cliDirectory } from './program-bundles.mjs'
 import { asCommonJs, copyDeclarations } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
@@ -17,6 +17,7 @@ export async function bundleClient(directory) {
   for (const name of libraries) await writeEntryPoints(directory, name)
   await bundleOtel(directory)
   copyCli(directory)
+  await shortenLocalNames(join(directory, 'bundled/cli/start.js'))
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
@@ -79,6 +80,13 @@ function copyCli(directory) {
   cpSync(cliDirectory, join(directory, 'bundled/cli'), { recursive: true, filter })
   write(join(directory, 'bundled/cli/client.js'), `module.exports = require('../../cjs/libraries.js').internal\n`)
   cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))
+}
+
+/** Keeps the package below a megabyte. Methods and top-level functions keep their names, so stack traces stay readable. */
+async function shortenLocalNames(file) {
+  const { target, lineLimit } = bundling
+  const { code } = await transform(readFileSync(file, 'utf8'), { minify: true, target, lineLimit })
+  writeFileSync(file, code)
 }
 
 /** Ships one set of type declarations, as CommonJS, because ES modules can import CommonJS but not vice versa. */

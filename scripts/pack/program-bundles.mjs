@@ -52,6 +52,8 @@ export async function bundleCli() {
   // A cached bundle cannot use `import()`, so its loader passes it a replacement.
   const rewrite = (text) => text.replaceAll(/\bimport\((?=\s*")/g, 'importModule(')
   const inputs = await bundleProgram(cliDirectory, { entryPoints, rewrite }, loadOnDemand)
+  // A checkout that has built release 0.7.0 still has this bundle, which must not be packed.
+  rmSync(join(cliDirectory, 'renewal-worker.js'), { force: true })
   // npm makes only the installed command executable, and only once. Scripts also start the compiled one.
   for (const directory of [cliDirectory, 'build/src/cli']) chmodSync(join(directory, 'main.js'), 0o755)
   return inputs
