@@ -103,7 +103,7 @@ class GroupLog {
 
 t.test(
   'one group stays balanced without an overlap, through a failover, suspensions and crashes',
-  options,
+  { ...options },
   async (t) => {
     const [count, log] = [10, new GroupLog()]
     const signals = new Map<string, (signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL') => unknown>()
