@@ -426,7 +426,7 @@ async def test_a_rebalance_waits_for_a_job_until_a_revocation(url, name, tmp_pat
             assert await observer.waits_beyond_deadline(moving)
             # Breaking the lock is a revocation that does not wait for the node's clock.
             operator.send("break", moving.name)
-            await until_async(lambda: moving._request.loss)
+            await until_async(lambda: moving._request.lease.deadline <= holdfast.now())
             clock.advance(1)
             assert await until_async(hung_partitions) == [str(moving.partition)]
         finally:
