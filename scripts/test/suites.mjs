@@ -134,7 +134,7 @@ export const suites = [
     name: 'python',
     about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
     directory: 'python/',
-    budget: 0.3,
+    budget: 0.45,
     needs: [oldestPython, newestPython, postgresql],
   },
   {
