@@ -560,14 +560,19 @@ async function failEachCall(cell: Cell, replies: readonly Reply[]): Promise<void
 /** Rejects all renewals for three seconds. */
 async function rejectRenewals(cell: Cell, reply: Reply): Promise<void> {
   const { gateway } = cell.link
+  // A client renews a grant that arrived late before it starts the work, and may fail if that renewal is rejected.
+  await cell.hold()
   let rejected = 0
+  let endsAt: number | undefined
   gateway.intercept = ({ verb, receivedAt }) => {
-    if (verb !== 'renew' || receivedAt > (gateway.callsTo(verb)[0]?.receivedAt ?? 0) + 3000) return undefined
+    if (verb !== 'renew') return undefined
+    endsAt ??= receivedAt + 3000
+    if (receivedAt > endsAt) return undefined
     rejected++
     return reply
   }
-  await cell.hold()
   await cell.keepFor(ttlMs + 1000)
+  assert(rejected > 0, 'the client sent a renewal')
   assert(rejected <= 30, `the client sent ${rejected} renewals in three seconds, and must back off`)
 }
 
