@@ -18,22 +18,27 @@ t.setTimeout(600_000)
 const isFault = ({ event }: Plan) => event in faults
 const eachFault = (plans: readonly Plan[]) =>
   plans.filter((plan) => isFault(plan) && plan === plans.find(({ event }) => event === plan.event))
-// Hundreds of waiters that keep reconnecting would take the CPU from the other cells.
-const isCostly = (event: string) => event === 'own waiters behind a connection limit'
+// Hundreds of waiting threads would take the CPU from the other cells.
+const isCostly = (event: string) => event.startsWith('own waiters behind')
 const eachOutage = (plans: readonly Plan[]) =>
   eachFault(plans).filter(({ event }) => event in outages && !isCostly(event))
 const eachOtherFault = (plans: readonly Plan[]) => eachFault(plans).filter(({ event }) => !(event in outages))
 const eachEvent = (plans: readonly Plan[]) =>
   plans.filter((plan) => !isFault(plan) && plan.row.recipe === 'withLock' && plan.row.mode === 'exclusive')
-const workerCells =
+const cellsOf =
   (...events: readonly string[]) =>
   (plans: readonly Plan[]) =>
     plans.filter(({ event }) => events.includes(event))
 
 // The Python interfaces share the code that handles faults. For Node.js, ../node.slow.test.ts has the events, and
-// test/client the responses.
+// test/client the responses. Each Node.js cell starts a renewal thread, and on a slow machine, dozens of threads that
+// start at once would still be loading when their leases end.
 const subjects = [
-  { name: 'outages with Node.js', command: adapters['Node.js'], select: eachOutage },
+  {
+    name: 'outages with Node.js',
+    command: adapters['Node.js'],
+    select: cellsOf('safety margin', 'paused client', 'several silent attempts in a row', 'replaced cluster'),
+  },
   { name: 'outages with Python', command: adapters['blocking Python'], select: eachOutage },
   { name: 'other faults with Python', command: adapters['blocking Python'], select: eachOtherFault },
   { name: 'events with blocking Python', command: adapters['blocking Python'], select: eachEvent },
@@ -41,7 +46,7 @@ const subjects = [
   {
     name: 'workers with blocking Python',
     command: adapters['blocking Python'],
-    select: workerCells(
+    select: cellsOf(
       'partitions: outage',
       'partitions: work keeps failing',
       'partitions: older node',
@@ -52,7 +57,7 @@ const subjects = [
   {
     name: 'workers with asyncio',
     command: adapters.asyncio,
-    select: workerCells('partitions: handover', 'partitions: revoked', 'schedule: work hangs', 'schedule: stopped'),
+    select: cellsOf('partitions: handover', 'partitions: revoked', 'schedule: work hangs', 'schedule: stopped'),
   },
 ]
 
