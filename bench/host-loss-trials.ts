@@ -46,6 +46,7 @@ async function runTrial(trial: number): Promise<void> {
     loads.push(outage.then((outageMs) => recordOutage(`${library.label} at the leader`, outageMs)))
   }
   await seconds(1 + Math.random())
+  if ((await settledLeader()) !== leader) throw new Error(`${leader} lost the leadership before it was disconnected`)
   const plugIn = network.unplug(leader)
   loss.at = performance.now()
   await Promise.all(loads)
