@@ -21,6 +21,7 @@ t.test('golangci-lint accepts the source, with `go vet` and gofmt', { ...options
   // The linter's shared cache would report the files of another checkout with the same source, even a deleted one.
   const env = { GOLANGCI_LINT_CACHE: temporaryDirectory(t) }
   t.equal(await run([linter, 'run', '--allow-parallel-runners'], moduleDirectory, env), '0 issues.\n')
+  t.equal(await run(['gofmt', '-l', 'bench/peers/go', 'test/drill/work'], root), '')
 })
 
 t.test('the tests pass under the race detector, on virtual time and with a real node', { ...options }, async (t) => {

@@ -2,6 +2,7 @@
 import t from 'tap'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
+import { root } from '../support/compiled.ts'
 import { packageTools, wheel } from './package-tools.ts'
 import { packageDirectory } from './python.ts'
 
@@ -10,8 +11,9 @@ t.setTimeout(300_000)
 const { directory, tool, buildWheel } = packageTools(t)
 
 t.test('ruff accepts the source and its tests, and mypy the source', async (t) => {
-  t.equal(await tool(['ruff', 'check', '--quiet']), '')
-  t.equal(await tool(['ruff', 'format', '--diff', '--quiet']), '')
+  const sources = ['--config', 'pyproject.toml', '.', join(root, 'bench/peers/python'), join(root, 'test/drill/work')]
+  t.equal(await tool(['ruff', 'check', '--quiet', ...sources]), '')
+  t.equal(await tool(['ruff', 'format', '--diff', '--quiet', ...sources]), '')
   t.match(await tool(['mypy']), /^Success/)
 })
 

@@ -3,14 +3,15 @@
 import asyncio
 import os
 
-import holdfast
 from work import record
+
+import holdfast
 
 
 async def report(lock: holdfast.AsyncLock) -> None:
     record("started", lock.run)
     try:
-        while os.path.exists("hold"):
+        while os.path.exists("hold"):  # noqa: ASYNC110, ASYNC240 (another process creates the file)
             await asyncio.sleep(0.1)
     except asyncio.CancelledError:
         record("interrupted", lock.run)

@@ -2,11 +2,12 @@
 
 import os
 
-import holdfast
 import work
 from django.conf import settings
 from django.core.wsgi import get_wsgi_application
 from django.db import connection
+
+import holdfast
 
 database = {
     "ENGINE": "django.db.backends.postgresql",
