@@ -19,7 +19,7 @@ t.test('transfer-leader says that the preferred node will take leadership back, 
   t.match(await holdfast(t, ['transfer-leader', 'n3'], environment), {
     code: 0,
     out: 'n3 is the leader\n',
-    err: 'n1 is in --preferred-leaders, and will take leadership back once it has been fit for 10 s',
+    err: 'n1 is in --preferred-leaders, and will take leadership back once it has been fit for 10 s, unless n3 logs an obstacle',
   })
   await untilLeads('n1')
   t.match(cluster.node('n3').log, 'transferring leadership to n1, because it is a preferred leader')

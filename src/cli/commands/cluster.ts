@@ -35,11 +35,13 @@ export function addTransferLeader(program: Command): void {
     await requireOneCluster(cluster)
     await requireSuccessor(cluster, to)
     const response = await sendAdminRequest(cluster, '/v1/cluster/transfer', { to }, isRecord)
-    cluster.output.result(response, () => [`${printable(String(response['leader']))} is the leader`])
+    const leader = printable(String(response['leader']))
+    cluster.output.result(response, () => [`${leader} is the leader`])
     const preferred = response['preferredLeader']
     if (isPreferredLeader(preferred))
       cluster.output.remark(
-        `${printable(preferred.member)} is in --preferred-leaders, and will take leadership back once it has been fit for ${preferred.waitMs / 1000} s`,
+        `${printable(preferred.member)} is in --preferred-leaders, and will take leadership back once it has been fit for ${preferred.waitMs / 1000} s, ` +
+          `unless ${leader} logs an obstacle, such as a long round trip`,
       )
   })
 }
