@@ -130,6 +130,16 @@ t.test('a stored expression is evaluated in its own time zone', async (t) => {
   t.equal(job.deploy('30 2 * * *')[0], at('Tue 02:30'))
 })
 
+t.test('the time zone of a stored interval has no effect', async (t) => {
+  for (const timeZone of ['UTC', 'Europe/Berlin']) {
+    const job = new DeployedJob({ now: at('Mon 00:00'), version: 9 })
+    job.add('@every 12h', { expression: { cron: ' @every 12h', timeZone } })
+    job.runUntil(at('Tue 12:10'))
+    // Both schedules have midnight, so without the old expression, the run at noon could be a manual run.
+    t.equal(job.deploy('0 0,13 * * *')[0], at('Wed 00:00'), timeZone)
+  }
+})
+
 t.test('a stored expression whose times are all skipped by daylight saving time is not searched', async (t) => {
   const job = jobWith('0 2 * * *', { until: 'Mon 02:10' })
   job.announce(at('Tue 02:00'), { cron: '* * 2 * 3 SUNL', timeZone: 'Europe/Berlin' })

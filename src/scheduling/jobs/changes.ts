@@ -9,6 +9,7 @@ import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { localTimeIn } from './cron.ts'
 import { announcedAt } from './history.ts'
 import type { History } from './history.ts'
+import { isInterval } from './interval.ts'
 import { latestTime } from './periods.ts'
 import type { Plan } from './plan.ts'
 import type { Timetable } from './timetable.ts'
@@ -93,14 +94,20 @@ function areSideBySide(
 function otherTimetableWith(plan: Plan, history: History, time: number): Timetable | null {
   for (const expression of otherExpressions(plan, history)) {
     const timetable = plan.parse(expression)
-    if (timetable === null) continue
-    // Any client can store an expression. If daylight saving time skips all its times, the search for one takes minutes.
-    // UTC skips none, so that search comes first.
-    const inUtc = plan.parse({ cron: expression.cron, timeZone: 'UTC' })
-    const isPossible = inUtc !== null && hasTime(inUtc, localTimeIn(expression.timeZone, time))
-    if (isPossible && hasTime(timetable, time)) return timetable
+    if (timetable !== null && mayHaveTime(plan, expression, time) && hasTime(timetable, time)) return timetable
   }
   return null
+}
+
+/**
+ * Any client can store an expression. If daylight saving time skips all its times, the search for one takes minutes.
+ * UTC skips none, so this check is quick.
+ */
+function mayHaveTime(plan: Plan, { cron, timeZone }: ScheduleExpression, time: number): boolean {
+  // An interval has no local times.
+  if (isInterval(cron)) return true
+  const inUtc = plan.parse({ cron, timeZone: 'UTC' })
+  return inUtc !== null && hasTime(inUtc, localTimeIn(timeZone, time))
 }
 
 function hasTime(timetable: Timetable, time: number): boolean {

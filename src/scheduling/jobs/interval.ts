@@ -5,7 +5,7 @@ import type { SettingErrors } from '../setting-errors.ts'
 import { gapMinMs } from './timetable.ts'
 import type { Timetable } from './timetable.ts'
 
-const prefix = /^@every\s*/i
+const prefix = /^\s*@every\s*/i
 const intervalMaxDays = 366
 const intervalMaxMs = intervalMaxDays * 86_400_000
 
