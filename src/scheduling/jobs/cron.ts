@@ -130,7 +130,7 @@ function checkDays(cron: string, fields: readonly string[], { invalid, warn }: C
   else if (hasTwoDayRules(fields))
     warn(
       `${quoted} runs on days that match either day field, as in a crontab, but Spring, Celery and APScheduler need ` +
-        'both to match. Put + before the weekday to require both',
+        'both to match. Put + before the weekday to require both. If either should suffice, no change is needed',
     )
 }
 
