@@ -84,7 +84,7 @@ func (s *scheduler) awaitRun() {
 
 // warnOfRepeat explains why a run is not done although its work has returned nil.
 func (s *scheduler) warnOfRepeat(run string) {
-	s.client.log.Warn("holdfast: the work returned nil after it was told to stop, so its run is not done, and will be "+
-		"repeated if it has attempts left: set Drain to a time in which the work finishes, or call Lock.MarkDone",
+	s.client.log.Warn("holdfast: the work returned nil after it was told to stop, so its run is not done and "+
+		"may be executed again: set Drain to a time in which the work finishes, or call Lock.MarkDone",
 		"name", s.name, "run", run)
 }

@@ -3,7 +3,7 @@
 
 const patterns = {
   'drain limit': /did not finish within|the drain reached its limit|is interrupted, because/,
-  'repeated run': /will be repeated|(may|can) be executed again/,
+  'repeated run': /(may|can) be executed again/,
   'substituted run': /of its previous schedule stands in for it/,
   'different partitions': /have different partitions/,
   'rejected key': /unauthenticated|key .*(expired|no longer valid)/,

@@ -47,7 +47,7 @@ for (const way of ['stop', 'close', 'signal'] as const) {
     await cluster.advance(1_000)
     await cluster.until(stopped)
     t.same([begun, errors], [[firstAttempt, firstAttempt], []])
-    t.match(warnings(), [/did not finish within drainMs \(5000 ms\)/, /will be repeated.* Increase drainMs/])
+    t.match(warnings(), [/did not finish within drainMs \(5000 ms\)/, /may be executed again.* Increase drainMs/])
   })
 }
 
@@ -99,12 +99,12 @@ t.test('a standby with drainMs closes at once', async (t) => {
   finish()
 })
 
-t.test('without drainMs, a warning says that work which returned normally will be repeated', async (t) => {
+t.test('without drainMs, a warning says that work which returned normally may be executed again', async (t) => {
   const { begun, stopBy, warnings } = await startRun(t, { work: untilAborted })
   await cluster.until(stopBy.close())
   await cluster.advance(1_000)
   t.same(begun, [firstAttempt, firstAttempt])
-  t.match(warnings(), [/run 2026-12-24T23:59:00Z of job .* will be repeated.* Set drainMs/])
+  t.match(warnings(), [/run 2026-12-24T23:59:00Z of job .* may be executed again.* Set drainMs/])
 })
 
 t.test('interrupted work that marks its run as done causes no warning', async (t) => {

@@ -341,7 +341,8 @@ export class RunningSchedule implements Schedule {
     const isInterrupted = signal.aborted && stopRequestOf(signal.reason).isShutdown
     if (!isInterrupted || hasOutcome(lock) || this.#job.options.maxAttempts === 1) return
     warn(
-      `run ${run.name} of job ${this.name} will be repeated, because its work returned after it was told to stop. ` +
+      `run ${run.name} of job ${this.name} is not done and may be executed again, ` +
+        'because its work returned after it was told to stop. ' +
         `${this.#drain === null ? 'Set' : 'Increase'} drainMs to let a run finish at shutdown, ` +
         `or call lock.release({ outcome: 'done' }) when the work is complete`,
     )
