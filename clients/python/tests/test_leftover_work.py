@@ -6,10 +6,12 @@
 import asyncio
 import contextlib
 import contextvars
+import functools
 import itertools
 import multiprocessing
 import threading
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from multiprocessing.pool import ThreadPool
 
 import anyio
 import pytest
@@ -68,12 +70,17 @@ async def in_new_thread(function, *, daemon):
     await until_async(lambda: not thread.is_alive())
 
 
+async def in_multiprocessing_pool(pool, function):
+    await until_async(pool.apply_async(function).ready)
+
+
 KINDS = {
     "to_thread": lambda scene, work: asyncio.to_thread(work),
     "default_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(None, work),
     "own_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.pool, work),
     "submit": lambda scene, work: asyncio.wrap_future(scene.pool.submit(work)),
     "process_pool": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.processes, work),
+    "multiprocessing": lambda scene, work: in_multiprocessing_pool(scene.multiprocessing_pool, work),
     "anyio": lambda scene, work: anyio.to_thread.run_sync(work),
     "anyio_by_name": lambda scene, work: run_sync(work, abandon_on_cancel=True),
     "starlette": lambda scene, work: run_in_threadpool(work),
@@ -82,7 +89,7 @@ KINDS = {
     "daemon_thread": lambda scene, work: in_new_thread(work, daemon=True),
 }
 # The other kinds reach the client in the same way as one of these.
-DISTINCT_KINDS = ("to_thread", "process_pool", "anyio_by_name", "thread", "daemon_thread")
+DISTINCT_KINDS = ("to_thread", "process_pool", "multiprocessing", "anyio_by_name", "thread", "daemon_thread")
 
 
 def expected_result(rule, stop, delegates_work):
@@ -95,7 +102,7 @@ def expected_result(rule, stop, delegates_work):
 
 def cells():
     for kind, way, stop, delegates_work in itertools.product(KINDS, TABLE, STOPS, (True, False)):
-        if kind == "process_pool" and "using_lock" in way:
+        if kind in ("process_pool", "multiprocessing") and "using_lock" in way:
             continue
         if stop != "close" and kind not in DISTINCT_KINDS:
             continue
@@ -113,6 +120,8 @@ def cells():
 def is_in_ci(kind, way, stop, delegates_work):
     if kind == "to_thread":
         return stop in ("close", "cancellation") or (way == "by_other_task" and delegates_work)
+    if kind == "multiprocessing":
+        return False
     is_basic = way in ("by_block", "by_other_task", "already_finished")
     return kind in DISTINCT_KINDS and is_basic and stop == "close" and not delegates_work
 
@@ -142,6 +151,11 @@ class Scene:
         self._kind = kind
         self._is_partition = is_partition
         self._tasks = []
+        self._cleanup = contextlib.ExitStack()
+
+    @functools.cached_property
+    def multiprocessing_pool(self):
+        return self._cleanup.enter_context(multiprocessing.get_context("spawn").Pool(1))
 
     async def aclose(self):
         self.blocker.let_end()
@@ -150,6 +164,7 @@ class Scene:
         await asyncio.gather(*self._tasks, return_exceptions=True)
         self.pool.shutdown()
         self.processes.shutdown()
+        self._cleanup.close()
 
     def spawn(self, awaitable):
         self._tasks.append(asyncio.ensure_future(awaitable))
@@ -403,6 +418,41 @@ async def test_a_job_that_never_runs_delays_nothing(async_client, clock, name, t
         await scene.enter(inside)
         scene.spawn(async_client.close())
         assert not await observer.waits(scene.lock)
+
+
+@pytest.mark.parametrize("is_terminated", [False, True])
+async def test_a_release_waits_for_a_whole_multiprocessing_map(async_client, name, tmp_path, observer, is_terminated):
+    with ThreadPool(1) as pool:
+        async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind=None)) as scene:
+            scene.blocker.let_end()
+            await scene.enter(lambda: pool.map_async(Step.run, [scene.blocker, scene.step]))
+            await scene.step.started()
+            if is_terminated:
+                pool.terminate()
+            scene.spawn(async_client.close())
+            assert await observer.waits(scene.lock)
+            scene.step.let_end()
+            await observer.passes_on(scene.lock)
+
+
+async def test_an_idle_multiprocessing_pool_delays_nothing(async_client, name, tmp_path, observer):
+    results = []
+
+    def inside():
+        pool.map(holdfast.AsyncLock.check, [scene.lock])
+        pool.apply(scene.lock.check)
+        pool.map_async(print, [])
+        pool.starmap_async(pow, [(2, 3)], 1, results.append).wait()
+        pool.apply_async(func=int, args=["x"], error_callback=lambda error: results.append(type(error))).wait()
+        with pytest.raises(TypeError):
+            pool.map_async(print, None)
+
+    with ThreadPool(1) as pool:
+        async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind=None)) as scene:
+            await scene.enter(inside)
+            assert results == [[8], ValueError]
+            scene.spawn(async_client.close())
+            assert not await observer.waits(scene.lock)
 
 
 async def test_a_rebalance_waits_for_a_job_until_a_revocation(url, name, tmp_path, operator, clock, observer):

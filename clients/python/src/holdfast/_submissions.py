@@ -1,8 +1,8 @@
 """Records the jobs that are submitted to pools, and the threads that are started, with the blocks that they come from.
 
 Python does not record which task started a function in another thread. So the first `AsyncClient` wraps the calls that
-start one: `submit` of the two standard executors, its counterpart in AnyIO, and `Thread.start`. `_leftover` decides
-which of them a lock must wait for.
+start one: `submit` of the two standard executors, its counterparts in AnyIO and `multiprocessing`, and `Thread.start`.
+`_leftover` decides which of them a lock must wait for.
 """
 
 import concurrent.futures
@@ -66,6 +66,34 @@ class Job:
 
     def finish(self) -> None:
         _unfinished_jobs.pop(self, None)
+
+
+class MultiprocessingJob(Job):
+    """One submission to a pool of `multiprocessing`, which can call the function many times."""
+
+    def __init__(self, pool: object, function: Callable[..., object]) -> None:
+        self.pool = pool
+        self._function = function
+        super().__init__(function)
+
+    def function_to_submit(self) -> Callable[..., object]:
+        # A process pool pickles the function, so it cannot be wrapped.
+        return self._call_in_thread if _is_thread_pool(self.pool) else self._function
+
+    def finish_after(self, callback: Callable[[object], object] | None, result: object) -> None:
+        try:
+            if callback:
+                callback(result)
+        finally:
+            self.finish()
+
+    def _call_in_thread(self, /, *args: object, **kwargs: object) -> object:
+        _this_thread.job = self
+        try:
+            return self._function(*args, **kwargs)
+        finally:
+            # The thread's next function may come from `imap`, which has no job.
+            del _this_thread.job
 
 
 Work = Job | threading.Thread
@@ -140,6 +168,7 @@ def record_submissions() -> None:
     with contextlib.suppress(RuntimeError):
         _wrap(concurrent.futures.ThreadPoolExecutor, "submit", _recording_submit)
         _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
+    _wrap_multiprocessing()
     try:
         _wrap_anyio()
     except Exception as error:
@@ -161,6 +190,17 @@ def unrecorded_threads() -> Iterator[None]:
 def _wrap(owner: object, name: str, make_wrapper: Callable[[Any], Any]) -> None:
     original = getattr(owner, name)
     setattr(owner, name, functools.wraps(original)(make_wrapper(original)))
+
+
+def _wrap_multiprocessing() -> None:
+    """Wraps `Pool`, and with it `ThreadPool`. `imap` is left out, because it does not report when its calls end."""
+    from multiprocessing.pool import Pool
+
+    for name in "apply_async", "map_async", "starmap_async":
+        _wrap(Pool, name, _recording_async_call)
+    for name in "map", "starmap":
+        _wrap(Pool, name, _recording_blocking_call)
+    _wrap(Pool, "terminate", _recording_terminate)
 
 
 def _wrap_anyio() -> None:
@@ -223,6 +263,66 @@ def _recording_run_sync(run_sync: Callable[..., Awaitable[object]]) -> Callable[
                 job.finish()
 
     return run_sync_recorded
+
+
+def _recording_async_call(submit: Callable[..., Any]) -> Callable[..., object]:
+    callback_names = "callback", "error_callback"
+
+    def submit_recorded(pool: object, func: Callable[..., object], *args: Any, **kwargs: Any) -> object:
+        # Each of these methods has two parameters between the function and the callbacks.
+        kwargs.update(zip(callback_names, args[2:], strict=False))
+        job = MultiprocessingJob(pool, func)
+        try:
+            for name in callback_names:
+                kwargs[name] = functools.partial(job.finish_after, kwargs.get(name))
+            result = submit(pool, job.function_to_submit(), *args[:2], **kwargs)
+        except BaseException:
+            job.finish()
+            raise
+        # A map over no items calls neither callback.
+        if result.ready():
+            job.finish()
+        return result
+
+    return submit_recorded
+
+
+def _recording_blocking_call(call: Callable[..., object]) -> Callable[..., object]:
+    def call_recorded(pool: object, func: Callable[..., object], *args: object, **kwargs: object) -> object:
+        job = MultiprocessingJob(pool, func)
+        try:
+            return call(pool, job.function_to_submit(), *args, **kwargs)
+        finally:
+            job.finish()
+
+    return call_recorded
+
+
+def _recording_terminate(terminate: Callable[[Any], None]) -> Callable[[Any], None]:
+    """A terminated pool calls no more callbacks, so its jobs are finished when its workers have ended."""
+
+    def terminate_recorded(pool: Any) -> None:
+        terminate(pool)
+        jobs = [job for job in _unfinished_jobs.copy() if isinstance(job, MultiprocessingJob) and job.pool is pool]
+
+        def finish_jobs() -> None:
+            pool.join()
+            for job in jobs:
+                job.finish()
+
+        if jobs:
+            # The threads of a `ThreadPool` complete their current calls, and the caller must not wait for that.
+            # If the process can start no thread, the jobs count as hung.
+            with contextlib.suppress(RuntimeError):
+                threading.Thread(target=finish_jobs, name="holdfast terminated pool", daemon=True).start()
+
+    return terminate_recorded
+
+
+def _is_thread_pool(pool: object) -> bool:
+    from multiprocessing.pool import ThreadPool
+
+    return isinstance(pool, ThreadPool)
 
 
 def _new_submission() -> Submission:
