@@ -7,7 +7,9 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { ProcessTree } from '../../src/cli/supervise/process-tree.ts'
 import { startSupervised } from '../../src/cli/supervise/supervised-command.ts'
+import { awaitTurn } from '../../src/cli/supervise/turns.ts'
 import { systemClock } from '../../src/client/shared/clock.ts'
+import { HoldfastError } from '../../src/client/shared/errors.ts'
 import { compiled } from '../support/compiled.ts'
 import { deathOf, isAlive, pidIn } from '../support/processes/command-line.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -23,7 +25,13 @@ const idle = `trap 'exit 0' USR1; echo $$ >pid; while :; do sleep 0.05; done`
 async function supervise(
   t: Test,
   script = idle,
-  { directory = temporaryDirectory(t), lingerMs = 0, forwardsReload = false } = {},
+  {
+    directory = temporaryDirectory(t),
+    lingerMs = 0,
+    forwardsReload = false,
+    graceMs = 0,
+    signal = new AbortController().signal,
+  } = {},
 ) {
   const mark = randomBytes(16).toString('hex')
   const warnings: string[] = []
@@ -32,9 +40,9 @@ async function supervise(
   const inform = (message: string) => void notes.push(message)
   const watchdog = await WatchdogLink.start(mark, warn)
   const lease = { remainingMs: 60_000 }
-  const lock = { name: 'job', token: 1, signal: new AbortController().signal, remainingMs: () => lease.remainingMs }
+  const lock = { name: 'job', token: 1, signal, remainingMs: () => lease.remainingMs }
   const command = ['sh', '-c', `cd "$0" || exit; ${script}`, directory]
-  const options = { command, mark, sharedSession: null, graceMs: 0, lingerMs, forwardsReload }
+  const options = { command, mark, sharedSession: null, graceMs, lingerMs, forwardsReload }
   const supervised = await startSupervised({ ...options, lock, warn, inform, watchdog })
   const passDeadline = () => watchdog.sendDeadline({ at: systemClock.now(), remainingMs: 0 })
   const ended = supervised.end()
@@ -168,8 +176,8 @@ for (const [lingerMs, limit] of [
     t.capture(systemClock, 'now', () => ({ monotonicMs: frozen.monotonicMs + passedMs, sinceBootMs: null }))
     const script = `sh -c 'echo $$ >pid; exec sleep 1000' & until grep -qx sleep /proc/$!/comm; do :; done`
     const scans = t.capture(ProcessTree.prototype, 'scan', ProcessTree.prototype.scan)
-    const { supervised, ended, pid, warnings, notes } = await supervise(t, script, { lingerMs })
-    await until('the command has exited', async () => supervised.isPastExit)
+    const { ended, pid, warnings, notes } = await supervise(t, script, { lingerMs })
+    await until('the wait has started, which follows the scan at the exit', async () => scans.calls.length > 1)
     const notesAt = async (ms: number): Promise<readonly string[]> => {
       passedMs = ms
       scans.args()
@@ -198,3 +206,55 @@ t.test('commands that wait for leftover processes let the event loop turn betwee
   }
   t.same(scansPerTurn, [1, 1, 1])
 })
+
+for (const [code, expected] of [
+  ['aborted', 'SIGTERM'],
+  ['lock_lost', 'SIGKILL'],
+] as const)
+  t.test(`commands that must stop together get ${expected} at once, and scan in separate turns`, async (t) => {
+    const stop = new AbortController()
+    const options = { graceMs: 30_000, signal: stop.signal }
+    const commands = await Promise.all([1, 2].map(() => supervise(t, 'echo $$ >pid; exec sleep 1000', options)))
+    const scanned = new Set<ProcessTree>()
+    const { scan } = ProcessTree.prototype
+    t.capture(ProcessTree.prototype, 'scan', function (this: ProcessTree) {
+      scanned.add(this)
+      return scan.call(this)
+    })
+    const sent = t.capture(process, 'kill', process.kill.bind(process))
+    stop.abort(new HoldfastError(code, 'the partition moves'))
+    const targets = new Set(sent.args().flatMap(([target, signal]) => (signal === expected ? target : [])))
+    t.same(
+      [...targets].sort((a, b) => a - b),
+      commands.map(({ pid }) => -pid).sort((a, b) => a - b),
+    )
+    // Node.js then reports both exits in one turn.
+    for (const { pid } of commands) blockUntilDead(pid)
+    const ended = Promise.all(commands.map((command) => command.ended))
+    const treesPerTurn = new Set<number>()
+    for (let hasEnded = false; !hasEnded;) {
+      hasEnded = await Promise.race([ended.then(() => true), setImmediate(false)])
+      treesPerTurn.add(scanned.size)
+      scanned.clear()
+    }
+    t.equal(Math.max(...treesPerTurn), 1)
+  })
+
+for (const [what, script, isKilled] of [
+  ['that has left nothing is not', 'echo $$ >pid; exec sleep 1000', false],
+  ['whose leftover the watchdog has killed is', 'sleep 1000 & echo $! >pid; wait', true],
+] as const)
+  t.test(`if the deadline passes before its scan, a command ${what} reported as killed`, async (t) => {
+    const stop = new AbortController()
+    const directory = temporaryDirectory(t)
+    const options = { directory, signal: stop.signal }
+    const { supervised, ended, pid, passDeadline } = await supervise(t, `echo $$ >main; ${script}`, options)
+    process.kill(await pidIn(join(directory, 'main')), 'SIGTERM')
+    // The step of another command is ahead of the scan.
+    while (!supervised.isPastExit) await awaitTurn()
+    passDeadline()
+    blockUntilDead(pid)
+    stop.abort(new HoldfastError('lock_lost', 'the session was lost'))
+    await ended
+    t.same([supervised.isLosingLock, supervised.isKilled], [true, isKilled])
+  })

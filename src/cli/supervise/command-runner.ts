@@ -88,6 +88,7 @@ export class CommandRunner {
     const guard = await startWatchdog(warn)
     let supervised: SupervisedCommand
     try {
+      await awaitTurn()
       await waitForRenewal(lock, prepared.graceMs, lock.signal)
       lock.assertHeld()
       // Several commands cannot share a terminal, so each gets its own session.
@@ -177,7 +178,12 @@ export class CommandRunner {
       signals.end(signal)
       this.#shutdown.onSignal(signal)
     } else if (signal === 'SIGTSTP') process.kill(process.pid, 'SIGSTOP')
-    else for (const command of this.#running) command.deliver(signal)
+    else for (const command of this.#running) void this.#deliverInTurn(command, signal)
+  }
+
+  async #deliverInTurn(command: SupervisedCommand, signal: NodeJS.Signals): Promise<void> {
+    await awaitTurn()
+    if (this.#running.has(command)) command.deliver(signal)
   }
 }
 

@@ -141,6 +141,13 @@ export class ProcessTree {
     return [...this.#known.values()]
   }
 
+  /** Returns the live processes of the command at the cost of `track`. It can miss one, so a `scan` must follow later. */
+  quickScan(): readonly Member[] {
+    if (this.#processes === null) return this.scan()
+    this.track()
+    return this.#members()
+  }
+
   /** Records the processes that another tree of the same command has tracked, without listing /proc. */
   adopt(tracked: readonly TrackedProcess[]): void {
     this.#forgetEndedSessions()
@@ -189,8 +196,8 @@ export class ProcessTree {
     for (const target of targets) sendSignal(target, signal)
   }
 
-  /** Sends SIGKILL to every process of the command that can be found, and returns them. */
-  kill(): readonly Member[] {
+  /** Sends SIGKILL to the command's own group and to the processes that `track` finds, and returns the latter. */
+  quickKill(): readonly Member[] {
     // Children must be found before their parents die. A scan takes time, so halt the command's own group meanwhile.
     const group = this.#reservedGroup()
     if (group !== null) sendSignal(-group, 'SIGSTOP')
@@ -201,6 +208,12 @@ export class ProcessTree {
     // A hidden process may have left the group that it is assumed to be in.
     for (const { pid, isHidden } of tracked) if (isHidden) sendSignal(pid, 'SIGKILL')
     this.#isKilled = true
+    return tracked
+  }
+
+  /** Sends SIGKILL to every process of the command that can be found, and returns them. */
+  kill(): readonly Member[] {
+    const tracked = this.quickKill()
     const missed = this.scan().filter((member) => !tracked.some((other) => isSameProcess(member, other)))
     this.signal(missed, 'SIGKILL')
     for (const { pid } of this.#newestMembers()) if (!this.#known.has(pid)) sendSignal(pid, 'SIGKILL')

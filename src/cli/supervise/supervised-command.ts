@@ -3,6 +3,9 @@
 // The command gets SIGTERM one grace period before the lock's deadline, and its whole process tree is killed at the
 // deadline. The watchdog enforces this if this process cannot. Processes that the command leaves behind get some time to
 // finish, and are then terminated too, so that none runs once the lock is free.
+//
+// A worker may stop a hundred commands at once, in the thread that renews its locks. Their signals cannot wait, so they
+// use the quick methods of the process tree. Each full scan waits for a turn of its own (turns.ts).
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -92,9 +95,13 @@ export class SupervisedCommand {
    */
   #finalDeadline: Deadline | null = null
   #isKilled = false
+  /** Whether the command seems to have left nothing to kill. Its deadline can still pass while `#exitScan` waits. */
+  #hasEndedInTime = false
   #isInterrupted = false
   #isPastExit = false
   #resolveExit: () => void = () => {}
+  /** The first scan after the exit of the main process. Null until that exit. */
+  #exitScan: Promise<void> | null = null
 
   constructor(options: CommandOptions, child: ChildProcess, leader: Leader) {
     this.#options = options
@@ -105,8 +112,7 @@ export class SupervisedCommand {
     this.#groupSignals = leader.sharedSession === null ? null : new GroupSignals(this.#forward)
     this.#exit = new Promise((resolve) => (this.#resolveExit = resolve))
     child.once('exit', () => {
-      this.#tree.leaderReaped()
-      options.watchdog.sendReaped()
+      this.#exitScan = this.#scanAfterExit()
       this.#resolveExit()
     })
     options.lock.signal.addEventListener('abort', this.#check)
@@ -125,7 +131,7 @@ export class SupervisedCommand {
 
   /** Whether the command was still running at its deadline, or at the end of its grace period. */
   get isKilled(): boolean {
-    return this.#isKilled
+    return this.#isKilled && !this.#hasEndedInTime
   }
 
   /** The exit code of the main process. Null while it runs, or if a signal ended it. */
@@ -144,6 +150,7 @@ export class SupervisedCommand {
     const wasKilled = exitCode !== 0 && this.#options.watchdog.hasKilled()
     await this.#groupSignals?.catchUp()
     this.#isPastExit = true
+    await this.#exitScan
     if (!isLost && signal === null && !this.#isInterrupted) await this.#linger()
     // A signal to the group may have just reached the leftovers.
     if (!this.#isGone) await this.#groupSignals?.reported
@@ -180,6 +187,15 @@ export class SupervisedCommand {
   async #trackUntilExit(): Promise<void> {
     using _tracking = startTracking((snapshot) => this.#options.watchdog.sendTracked(this.#tree.track(snapshot)))
     await this.#exit
+  }
+
+  async #scanAfterExit(): Promise<void> {
+    const isGroupEmpty = !sendSignal(-this.#leader.pid, 0)
+    this.#hasEndedInTime = isGroupEmpty && !this.#isKilled && this.#child.signalCode !== 'SIGKILL'
+    await awaitTurn()
+    this.#tree.leaderReaped()
+    this.#hasEndedInTime &&= this.#tree.isGone
+    this.#options.watchdog.sendReaped()
   }
 
   get #hasExited(): boolean {
@@ -230,17 +246,24 @@ export class SupervisedCommand {
     const due = dueAction({ remainingMs: deadline.remainingMs, graceMs, isTerminated: this.#finalDeadline !== null })
     switch (due.kind) {
       case 'kill':
-        this.#isKilled = true
-        this.#nameLeftovers(this.#tree.kill(), 'SIGKILL')
-        return this.#resolveExit()
+        return this.#kill()
       case 'terminate':
         this.#finalDeadline = deadline
         if (!this.#hasExited) this.#stopping.clear()
-        this.#terminate(this.#tree.scan())
+        this.#terminate(this.#tree.quickScan())
         return this.#check()
       case 'check_again':
         this.#timer = setTimeout(this.#check, due.afterMs)
     }
+  }
+
+  #kill(): void {
+    this.#isKilled = true
+    // At a terminal there is only one command, and it has no group of its own that would catch a missed process.
+    const killed = this.#groupSignals === null ? this.#tree.quickKill() : this.#tree.kill()
+    this.#hasEndedInTime &&= killed.length === 0
+    this.#nameLeftovers(killed, 'SIGKILL')
+    this.#resolveExit()
   }
 
   #deadline(): Deadline {

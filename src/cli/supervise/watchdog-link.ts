@@ -86,6 +86,7 @@ export class WatchdogLink {
   }
 
   sendReaped(): void {
+    if (this.#isDone) return
     // The list is no longer updated, so its pids may have been reused by the time of a replay.
     this.#sent.delete('tracked')
     this.#send({ kind: 'reaped' })
