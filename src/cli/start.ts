@@ -6,7 +6,7 @@ import { printableJson } from '../base/printable-json.ts'
 import { exitCodes } from './common/exit-codes.ts'
 import { Failure, failureAsJson, failureOf } from './common/failures.ts'
 import { exitOnSignalsAsPid1 } from './supervise/pid1.ts'
-import { flushStderr, keepStderrBlocking, Output, writeFinalErr } from './output/output.ts'
+import { flushStderr, keepStderrBlocking, Output, writeErr, writeFinalErr } from './output/output.ts'
 import { exitWithNpx, nodeStopSignals } from './supervise/parent-exit.ts'
 import { encodingWarnings } from './supervise/raw-arguments.ts'
 import { raiseCaughtSignal, signalToRaise } from './supervise/signals.ts'
@@ -16,12 +16,15 @@ import { createProgram } from './program.ts'
 
 /** How long a process that ends by a signal waits for the reader of its last messages. */
 const flushMaxMs = 2000
+/** The commands that rely on a service manager to restart them, and how long they wait for that reader after a failure. */
+const services: readonly string[] = ['elect', 'schedule', 'work']
+const failedServiceFlushMaxMs = 5000
 
 export async function start(): Promise<void> {
   exitOnSignalsAsPid1()
   exitWithNpx(isServe(process.argv) ? nodeStopSignals : undefined)
   for (const warning of encodingWarnings()) new Output({ json: wantsJson() }).remark(printable(warning))
-  if (isServe(process.argv)) await serve().catch(exitWithFailure)
+  if (isServe(process.argv)) await serve().catch((error: unknown) => process.exit(reportFailure(error)))
   else await runCommand()
 }
 
@@ -33,9 +36,12 @@ async function runCommand(): Promise<never> {
     const program = await createProgram(process.argv[2])
     await program.parseAsync()
   } catch (error) {
+    limitExitOfFailedService()
+    // A full queue would drop the message.
     await flushStderr()
-    exitWithFailure(error)
+    process.exitCode = reportFailure(error)
   }
+  if (process.exitCode) limitExitOfFailedService()
   const endsBySignal = signalToRaise(Number(process.exitCode)) !== null
   await (endsBySignal ? Promise.race([flushStderr(), sleep(flushMaxMs)]) : flushStderr())
   process.once('exit', raiseCaughtSignal)
@@ -43,7 +49,14 @@ async function runCommand(): Promise<never> {
   process.exit()
 }
 
-function exitWithFailure(error: unknown): never {
+/** Only a signal can end the process while a write to stderr is blocked, because `process.exit` waits for the thread pool. */
+function limitExitOfFailedService(): void {
+  if (services.includes(process.argv[2] ?? ''))
+    setTimeout(() => process.kill(process.pid, 'SIGKILL'), failedServiceFlushMaxMs)
+}
+
+/** Returns the exit code. */
+function reportFailure(error: unknown): number {
   let failure: Failure
   try {
     failure = error instanceof CommanderError ? usageFailure(error) : failureOf(error)
@@ -51,8 +64,8 @@ function exitWithFailure(error: unknown): never {
     exitAsBug(bug)
   }
   const text = wantsJson() ? printableJson(failureAsJson(failure)) : `holdfast: ${failure.message}`
-  writeFinalErr(`${text.replaceAll('\n', ' ')}\n`)
-  process.exit(exitCodes[failure.ending].code)
+  writeErr(`${text.replaceAll('\n', ' ')}\n`)
+  return exitCodes[failure.ending].code
 }
 
 function wantsJson(): boolean {

@@ -27,6 +27,7 @@ function startWithFullStderr(t: Test, args: readonly string[]) {
   const buffer = Buffer.alloc(4 * 1024 * 1024)
   writeSync(ours, buffer)
   const child = spawnForTest(process.execPath, [program, ...args], {
+    cwd: temporaryDirectory(t),
     env: { ...process.env, ...here },
     stdio: ['ignore', 'pipe', theirs],
     detached: true,
@@ -60,6 +61,15 @@ t.test('run releases its lock while stderr is full, and keeps its messages for t
   await untilFree('slow')
   await until('the second message arrives', async () => read().includes('sent SIGKILL to leftover processes'))
   t.has(await supervisor.ended, { code: 7 })
+})
+
+t.test('a service that has failed ends while stderr is full, so that it can be restarted', concurrent(), async (t) => {
+  const failures = [
+    ['elect', 'failing', '--', 'false'],
+    ['work', 'failing', '-n', '1', '--', 'sh', '-c', 'rmdir "$(pwd)"; false'],
+  ]
+  const ends = failures.map((args) => startWithFullStderr(t, args).supervisor.ended)
+  t.has(await Promise.all(ends), [{ signal: 'SIGKILL' }, { signal: 'SIGKILL' }])
 })
 
 for (const [lock, ...args] of [
