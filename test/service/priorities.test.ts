@@ -33,7 +33,8 @@ t.test('L5 these operations have a role, and all others are ordinary', async (t)
   for (const { role, name } of Object.values(operations)) if (role !== undefined) (namesByRole[role] ??= []).push(name)
   t.same(namesByRole, {
     renewal: ['heartbeat', 'renewLock', 'renewSession', 'renewSessions'],
-    release: ['cancelRequest', 'closeSession', 'releaseLock', 'releaseLocks'],
+    release: ['closeSession', 'releaseLock', 'releaseLocks'],
+    cancellation: ['cancelRequest'],
     grantUpdate: ['confirmRun', 'downgradeLock'],
     probe: ['health', 'readiness'],
   })

@@ -35,6 +35,8 @@ const identityShare = { renewalsAndReleases: 1 / 3, others: 1 / 4 }
  * reserve is for an identity that has no work in flight, and a second reserve is for releases. Renewals never wait.
  */
 const workReserve = entryCostMax / 2
+/** Many waiters can give up at once, so their cancellations leave half of the second reserve to the holders' releases. */
+const secondReserves = { release: workReserve, cancellation: workReserve / 2, ordinary: 0 }
 /** An identity with less work in flight may use both reserves, or another's burst of releases would leave it none. */
 const lightWorkMax = workReserve / 10
 
@@ -330,11 +332,13 @@ export class CommandOutbox implements Submitter {
     const identity = identityOf(submission)
     const all = this.#inFlight
     const own = identity === undefined ? withoutIdentity : (this.#inFlightByIdentity.get(identity) ?? nothingInFlight)
-    const share = priority === 'ordinary' ? identityShare.others : identityShare.renewalsAndReleases
+    const isRenewalOrRelease = priority === 'renewal' || priority === 'release'
+    const share = isRenewalOrRelease ? identityShare.renewalsAndReleases : identityShare.others
     if (own.bytes >= (windowBytes - (all.bytes - own.bytes)) * share) return false
-    const hasSecondReserve = priority === 'release' || own.work < lightWorkMax
-    const reserve = Math.max(0, workReserve - own.work) + (hasSecondReserve ? workReserve : 0)
-    return priority === 'renewal' || all.work < this.workWindow.size + reserve
+    if (priority === 'renewal') return true
+    const firstReserve = Math.max(0, workReserve - own.work)
+    const secondReserve = own.work < lightWorkMax ? workReserve : secondReserves[priority]
+    return all.work < this.workWindow.size + firstReserve + secondReserve
   }
 
   /** Removes and returns the sent command with this number. Fails earlier ones, which can no longer be applied. */

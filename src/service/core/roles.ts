@@ -5,8 +5,10 @@ import type { Priority } from '../../node/commands/submission.ts'
 export type Role =
   /** Keeps a lease. */
   | 'renewal'
-  /** Ends a grant, a request or a session. */
+  /** Ends a grant or a session. */
   | 'release'
+  /** Ends a request, which may have been granted. */
+  | 'cancellation'
   /** Changes an existing grant, and neither acquires nor stores anything. */
   | 'grantUpdate'
   /** Reports whether the node is alive or ready. */
@@ -30,6 +32,7 @@ interface Treatment {
 const treatments: Readonly<Record<Role, Treatment>> = {
   renewal: { priority: 'renewal', isUrgent: true, servesHolder: true },
   release: { priority: 'release', isUrgent: false, servesHolder: true },
+  cancellation: { priority: 'cancellation', isUrgent: false, servesHolder: true },
   grantUpdate: { priority: 'ordinary', isUrgent: false, servesHolder: true },
   probe: { priority: 'ordinary', isUrgent: true, servesHolder: false },
   ordinary: { priority: 'ordinary', isUrgent: false, servesHolder: false },
@@ -39,7 +42,7 @@ export function treatmentOf({ role = 'ordinary' }: WithRole): Treatment {
   return treatments[role]
 }
 
-/** A release takes effect even if its caller has disconnected, or has a revoked key. */
+/** A release, which includes a cancellation, takes effect even if its caller has disconnected, or has a revoked key. */
 export function isRelease({ role }: WithRole): boolean {
-  return role === 'release'
+  return role === 'release' || role === 'cancellation'
 }

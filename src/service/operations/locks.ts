@@ -145,7 +145,7 @@ export const releaseLocks = operation({
 
 export const cancelRequest = operation({
   name: 'cancelRequest',
-  role: 'release',
+  role: 'cancellation',
   requires: { permission: 'hold', on: addressedLock },
   metric: 'cancel_request',
   summary: 'Cancel a request: it stops waiting or releases its lock, and delayed retries are rejected',

@@ -44,6 +44,7 @@ const priorities: Partial<Record<Command['kind'], Priority>> = {
   release: 'release',
   releaseAll: 'release',
   closeSession: 'release',
+  cancelRequest: 'cancellation',
 }
 
 /** One node's outbox, with the results reported for each command. */

@@ -7,6 +7,7 @@ import { acquire, OutboxHarness, release, renewal } from './outbox-harness.ts'
 /** Each of these costs 50. */
 const multiLock: Command = { ...acquire, others: Array.from({ length: 49 }, (_, n) => asLockName(`${n}`)) }
 const multiRelease: Command = { kind: 'releaseAll', session: null, grants: Array(49).fill({ lock: 'x', token: 1 }) }
+const cancellation: Command = { kind: 'cancelRequest', lock: acquire.lock, session: null, requestId: acquire.requestId }
 const as = (identity: string) => ({ by: { identity, mayOperate: false, limit: 9 } })
 
 function flooded(command: Command = multiLock): OutboxHarness {
@@ -45,6 +46,32 @@ t.test('L5 a burst of releases is bounded too, and no later command but a renewa
     handles.map(({ number }) => number),
     [null, 31],
   )
+})
+
+t.test(
+  'L5 a cancellation overtakes a burst of acquires, and a release overtakes a burst of cancellations',
+  async (t) => {
+    for (const [burst, command] of [
+      [multiLock, cancellation],
+      [cancellation, release],
+    ] as const) {
+      const harness = flooded(burst)
+      const handle = harness.submit(command)
+      const sent = harness.send()
+      t.same([handle.number, harness.commands.isFull], [sent.length, true], command.kind)
+    }
+  },
+)
+
+t.test('L5 cancellations with long names leave bytes for renewals in a work window that has grown', async (t) => {
+  const harness = new OutboxHarness()
+  for (let count = 0; count < 110; count++) harness.submit(multiLock)
+  t.same(sendRounds(harness, [1, 1]), [1000, 4500])
+  const command = { ...cancellation, lock: asLockName('x'.repeat(512)), ...as('ann') }
+  for (let count = 0; count < 3000; count++) harness.submit(command)
+  const handle = harness.submit({ ...renewal, ...as('ann') })
+  const sent = harness.send()
+  t.same([handle.number, harness.commands.isFull], [sent.at(-1), true])
 })
 
 t.test('L5 renewals take no room from other commands', async (t) => {
