@@ -35,7 +35,11 @@ export async function runTest(
       stdio: ['ignore', 'pipe', 'ignore'],
     },
   )
-  const kill = (): void => void child.kill('SIGKILL')
+  const kill = (): void => {
+    child.kill('SIGKILL')
+    // A process that the test has left behind would keep the pipe open.
+    child.stdout.destroy()
+  }
   process.once('exit', kill)
   const state = { hasFailed: false, hasHung: false, title: null as string | null, silentMs: 0, silenceMs: 0 }
   const timer = setInterval(() => {
