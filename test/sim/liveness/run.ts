@@ -107,8 +107,10 @@ async function prepare(cluster: SlowCluster, setting: Setting, calmMs: number): 
   await cluster.sleep(restMs)
   await awaitTransfer(cluster)
   const isHealthy = (node: NodeId): boolean => earlier.node !== node || earlier.fault.kind === 'work'
+  // A remote preferred leader can take over during the fault. Afterwards it is the slowest node, and hands over.
+  const mustStay = (successor: NodeId): boolean => isHealthy(successor) && !isRemote(setting, successor)
   assert(
-    !isHealthy(leader) || isStableSince(cluster, term, isHealthy),
+    !isHealthy(leader) || isStableSince(cluster, term, mustStay),
     'L4: a healthy leader lost its leadership to the earlier fault',
   )
   await lock.release()
