@@ -159,7 +159,11 @@ export class Fitness {
     if (stranded.length > 0) return `it is not connected to ${stranded.join(', ')}`
     // The voter's delays cover only its nearest quorum, but a follower outside that quorum could stall.
     const slowed = followers.filter((member) => hasSlowLink(status, member) && !hasSlowLink(own, member))
-    return slowed.length > 0 ? `it has a slow link to ${slowed.join(', ')}` : this.#whyTooSlow(voter)
+    if (slowed.length > 0) return `it has a slow link to ${slowed.join(', ')}`
+    // A follower applies this leader's entries ahead of its disk, but must write the new term before it responds to another.
+    const lagging = followers.find((member) => isKnownToWriteSlowly(this.#deps.health().of(member)))
+    if (lagging !== undefined) return `a new term could stall ${lagging}, whose disk or CPU is very slow`
+    return this.#whyTooSlow(voter)
   }
 
   #whyTooSlow(voter: NodeId): string | null {
@@ -208,6 +212,10 @@ export class Fitness {
         return merit === undefined ? costMs(a) - costMs(b) : a[merit] ? -1 : 1
       })
   }
+}
+
+function isKnownToWriteSlowly({ localMs }: MemberHealth): boolean {
+  return localMs >= slowWriteMs && localMs < Infinity
 }
 
 function hasSlowLink(from: DetailedStatus | undefined, to: NodeId): boolean {

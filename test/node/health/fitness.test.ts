@@ -121,6 +121,15 @@ t.test('a preferred leader must be ready, and connected to every member that the
     t.equal(leaderOf({}, {}).whyNoTransferTo(n2, statusesWith(changes)), expected)
 })
 
+t.test('a preferred leader waits only for a follower that is known to be very slow', async (t) => {
+  for (const [localMs, expected] of [
+    [999, null],
+    [1000, 'a new term could stall n3, whose disk or CPU is very slow'],
+    [Infinity, null],
+  ] as const)
+    t.equal(leaderOf({}, { localMs }).whyNoTransferTo(n2, statusesWith()), expected)
+})
+
 t.test('a preferred leader must be able to take over quickly, and to stay', async (t) => {
   for (const [voter, expected] of [
     [{ lacks: 'latest', localMs: 99, roundTripMs: 250, delays: { ...delays, link: 99 } }, null],

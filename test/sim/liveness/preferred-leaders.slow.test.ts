@@ -155,6 +155,19 @@ t.test('a preferred node takes over beside a follower that has a slow link to ev
   t.same(targets(), [n1])
 })
 
+t.test('L4 a preferred node does not take over until a follower whose disk hangs has stopped', async (t) => {
+  const { cluster, time, targets, untilLeads } = await start(t)
+  cluster.inject(n2, { kind: 'disk', writeMs: hungMs })
+  await time.advance(9000)
+  // n2 would miss the last entries of n3, and could not ask n1 for them.
+  cluster.separate([n2], [n3], 80)
+  void writeEntries(cluster, 80)
+  await time.advance(7000)
+  t.same([cluster.replicaOf(n2)?.fitness.canStreamEvents, targets()], [true, []])
+  cluster.inject(n2, { kind: 'crash' })
+  await untilLeads(n1)
+})
+
 t.test('L4 a slow preferred node does not take over, although the quorum needs it and it is ready', async (t) => {
   const { cluster, time, targets } = await start(t)
   cluster.inject(n2, { kind: 'crash' })
