@@ -29,6 +29,9 @@ const programs = {
     select(undef, undef, undef, 0.02) while -e 'main' && !-e 'finish';`,
 }
 
+/** A script that ends because its directory is being removed must not create another file in it. */
+const saveStatus = 'code=$?; if [ -e main ]; then echo $code >status; fi'
+
 export class Script {
   readonly process: RunningProcess
   readonly type: (keys: string) => void
@@ -44,7 +47,7 @@ export class Script {
     for (const [name, content] of Object.entries({ ...programs, lock, main: text }))
       writeFileSync(join(cwd, name), `${content}\n`, { mode: 0o755 })
     // Like a login shell, this one survives the script. `cat` ends when every process has closed the script's output.
-    const login = `echo $$ >login.pid; trap : INT HUP; { trap : INT HUP; ${shell} main; echo $? >status; } | { trap '' INT HUP; cat >out; }`
+    const login = `echo $$ >login.pid; trap : INT HUP; { trap : INT HUP; ${shell} main; ${saveStatus}; } | { trap '' INT HUP; cat >out; }`
     const env = { PATH: `${cwd}:${process.env['PATH']}`, HOME: cwd, HOLDFAST_ENDPOINTS: url }
     const child = hasTerminal
       ? spawnOnTerminal(['sh', '-c', login], { cwd, env, detached: true })
