@@ -98,7 +98,15 @@ const calls: Record<CallName, (client: LockClient, options: {}, environment: Env
   acquireAll: (client, options) => client.acquireAll(['x', 'y'], options),
   withLocks: (client, options) => client.withLocks(['x', 'y'], work, options),
   once: (client, options) => client.once('x', 'a run', work, options),
-  schedule: (client, options) => client.schedule('x', when, failing, options),
+  schedule: (client, options) => {
+    const shutdown = new AbortController()
+    const stopDuringRun = ({ signal }: { signal: AbortSignal }): void => {
+      shutdown.abort()
+      trace.push('interrupted', signal.aborted)
+    }
+    client.schedule('x', when, failing, options)
+    client.schedule('y', when, stopDuringRun, { signal: shutdown.signal, ...options })
+  },
   partitions: (client, options, environment) => {
     const failSlowly = async (): Promise<void> => {
       trace.push('work', environment.nowMs)
