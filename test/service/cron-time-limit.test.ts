@@ -64,3 +64,8 @@ t.test('a question gets one more attempt only if the process had no CPU time', a
 t.test('an error of the computation is not mistaken for the time limit', async (t) => {
   t.throws(() => computeWithin(() => JSON.parse('{'), 60_000), SyntaxError)
 })
+
+t.test('a computation is interrupted at the time limit', async (t) => {
+  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000)
+  t.equal(computeWithin(block, 1), null)
+})
