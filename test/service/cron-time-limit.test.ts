@@ -66,6 +66,6 @@ t.test('an error of the computation is not mistaken for the time limit', async (
 })
 
 t.test('a computation is interrupted at the time limit', async (t) => {
-  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60_000)
+  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8000)
   t.equal(computeWithin(block, 1), null)
 })
