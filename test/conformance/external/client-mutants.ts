@@ -97,7 +97,12 @@ export const clientMutants: readonly ClientMutant[] = [
     'due = now() + poll + patience',
     'due = now() + 3600',
   ]),
-  mutant('does not fail over', 'one of two nodes is down', [routing, 'if self.current is failed:', 'if False:']),
+  mutant(
+    'does not fail over',
+    'one of two nodes is down',
+    [routing, 'if self.current is failed:', 'if False:'],
+    [transport, 'if failures or current.has_reserve:', 'if True:'],
+  ),
   mutant('discards an overdue response', 'slow cluster', [transport, 'self.close(keep=1)', 'self.close()']),
   mutant(
     'opens a storm of connections',
