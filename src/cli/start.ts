@@ -16,9 +16,6 @@ import { createProgram } from './program.ts'
 
 /** How long a process that ends by a signal waits for the reader of its last messages. */
 const flushMaxMs = 2000
-/** The commands that rely on a service manager to restart them, and how long they wait for that reader after a failure. */
-const services: readonly string[] = ['elect', 'schedule', 'work']
-const failedServiceFlushMaxMs = 5000
 
 export async function start(): Promise<void> {
   exitOnSignalsAsPid1()
@@ -36,23 +33,15 @@ async function runCommand(): Promise<never> {
     const program = await createProgram(process.argv[2])
     await program.parseAsync()
   } catch (error) {
-    limitExitOfFailedService()
     // A full queue would drop the message.
     await flushStderr()
     process.exitCode = reportFailure(error)
   }
-  if (process.exitCode) limitExitOfFailedService()
   const endsBySignal = signalToRaise(Number(process.exitCode)) !== null
   await (endsBySignal ? Promise.race([flushStderr(), sleep(flushMaxMs)]) : flushStderr())
   process.once('exit', raiseCaughtSignal)
   // Exit explicitly, so that idle connections do not keep the process alive.
   process.exit()
-}
-
-/** Only a signal can end the process while a write to stderr is blocked, because `process.exit` waits for the thread pool. */
-function limitExitOfFailedService(): void {
-  if (services.includes(process.argv[2] ?? ''))
-    setTimeout(() => process.kill(process.pid, 'SIGKILL'), failedServiceFlushMaxMs)
 }
 
 /** Returns the exit code. */

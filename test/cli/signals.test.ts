@@ -1,4 +1,4 @@
-// Tests when the CLI ends by a signal, in which case it may abandon unread messages.
+// Tests when the CLI ends by a signal, which is the only case in which it may abandon unread messages.
 import t from 'tap'
 import { SignalHandler, signalCode, signalToRaise } from '../../src/cli/supervise/signals.ts'
 

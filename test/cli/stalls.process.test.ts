@@ -63,13 +63,13 @@ t.test('run releases its lock while stderr is full, and keeps its messages for t
   t.has(await supervisor.ended, { code: 7 })
 })
 
-t.test('a service that has failed ends while stderr is full, so that it can be restarted', concurrent(), async (t) => {
-  const failures = [
-    ['elect', 'failing', '--', 'false'],
-    ['work', 'failing', '-n', '1', '--', 'sh', '-c', 'rmdir "$(pwd)"; false'],
-  ]
-  const ends = failures.map((args) => startWithFullStderr(t, args).supervisor.ended)
-  t.has(await Promise.all(ends), [{ signal: 'SIGKILL' }, { signal: 'SIGKILL' }])
+t.test('a worker that fails while stderr is full keeps its last message and its exit code', concurrent(), async (t) => {
+  const command = ['--', 'sh', '-c', 'echo begun; rmdir "$(pwd)"; false']
+  const { supervisor, read } = startWithFullStderr(t, ['work', 'failing', '-n', '1', '--ttl', '10m', ...command])
+  await supervisor.waitForOutput('begun')
+  await untilFree('failing/partitions/0')
+  await until('the message arrives', async () => read().includes('working directory'))
+  t.has(await supervisor.ended, { code: 126 })
 })
 
 for (const [lock, ...args] of [
