@@ -3,6 +3,9 @@
 // commit without the guard, possibly after the next holder's writes.
 //
 // So the work's statements pass through a gate, which closes just before the transaction ends.
+//
+// Each transaction gives its work a separate object, because the asynchronous context cannot identify a late statement.
+// A callback of `pg` loses the work's context, and a shared queue can run a late branch in the context of the next work.
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { hasMethod } from './arguments.ts'
 import { GuardError } from './errors.ts'
@@ -79,7 +82,7 @@ class Gate {
   rejection(): GuardError {
     const why =
       `the guarded transaction for ${this.#fence.resource} has ended, so this statement was not sent: ` +
-      'await every statement before the work returns or throws'
+      'await every statement before the work returns or throws, and do not keep its connection, or a wrapper of it, for later use'
     return new GuardError('transaction_ended', why, { details: this.#fence })
   }
 }

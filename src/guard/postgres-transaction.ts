@@ -46,7 +46,8 @@ const idleMaxMs = 2_147_483_647
  *
  * Once the transaction ends, the object that `work` received rejects statements with `transaction_ended`. That does not
  * cover a driver's client inside it, or the methods of your own wrapper other than `query`. The object can be a proxy, so do
- * not compare it with your connection or use it as the key of a map.
+ * not compare it with your connection or use it as the key of a map. Create a wrapper of it, such as `drizzle(client)`, in
+ * each transaction.
  *
  * A query through the pool is not guarded. If `work` waits for one while the pool is exhausted, the server ends the
  * transaction after `idleMs`. The guard then frees its connection, so the query runs late, and rejects with the error of

@@ -44,7 +44,11 @@ t.teardown(() => promised.$pool.end())
 const pool = server.pool()
 
 const fence = { resource: 'orders', token: 34 }
-const ended = { code: 'transaction_ended', message: /was not sent/, details: fence }
+const ended = {
+  code: 'transaction_ended',
+  message: /was not sent: await .* do not keep its connection/,
+  details: fence,
+}
 const failure = new Error('another branch failed')
 
 /** Returns the ids of the stored orders and empties the table. */
