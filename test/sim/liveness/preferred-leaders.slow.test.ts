@@ -170,13 +170,16 @@ t.test('L4 a preferred node does not take over until a follower whose disk hangs
 
 t.test('L4 if a link proves too narrow only after the transfer, only that follower stalls', async (t) => {
   const { cluster, time, term, untilLeads } = await start(t)
+  await cluster.finish(cluster.http(n2, '/v1/events?lock=held'))
   // This is enough for health reports, which are all that two followers exchange.
   cluster.inject(n2, { kind: 'bandwidth', bytesPerSecond: 500, peers: [n1] })
   await untilLeads(n1)
+  t.equal(cluster.replicaOf(n2)?.events.listeners, 1)
   void writeEntries(cluster, 200)
   await time.advance(15_000)
   t.same([cluster.term, cluster.ready], [term + 1, [n1, n3]])
   t.equal(cluster.replicaOf(n2)?.fitness.canStreamEvents, false)
+  t.equal(cluster.replicaOf(n2)?.events.listeners, 0, 'it has closed its event streams, so that their clients move')
 })
 
 t.test('L4 a slow preferred node does not take over, although the quorum needs it and it is ready', async (t) => {
