@@ -10,8 +10,11 @@ export const attemptMaxMs = 4000
 /** How long after its `waitMs` a call whose command was sent but has no outcome is reported as unknown. */
 export const unknownAfterMs = 5000
 
-/** When an unconfirmed read round is followed by another, because its frames may have been lost. */
-export const readRetryAfterMs = 500
+/**
+ * When an unconfirmed read round is followed by another, because its frames may have been lost. Later reads wait this
+ * long for their round, and must still complete within the second that a client gives the leader (H90).
+ */
+export const readRetryAfterMs = 200
 /** How long a follower may make no progress before it counts as stalled, and ends its waits. */
 export const stalledAfterMs = 3000
 /** Event listeners are dropped when their node has been unready for this long, since they would miss events (H63). */

@@ -1,7 +1,7 @@
 // Linearizable reads with ReadIndex (thesis §6.4). The leader records its commit index and confirms its leadership with
 // a heartbeat round that begins afterward. The requesting member serves the read once it has applied that index. Many
-// reads share a round, and reads that arrive during one wait for the next. There are no leader leases, so reads do not
-// depend on clocks.
+// reads share a round, and reads that arrive during one wait for the next, which begins with the next heartbeat at the
+// latest. There are no leader leases, so reads do not depend on clocks.
 import type { NodeId } from '../base/ids.ts'
 import { hasCommittedInTerm } from './commit.ts'
 import { send } from './durability.ts'
@@ -11,7 +11,7 @@ import { reachedByVoters } from './quorum.ts'
 import type { Leader, LeaderReads, RaftState } from './state.ts'
 
 export function createReads(): LeaderReads {
-  return { waiting: [], confirming: null }
+  return { waiting: [], confirming: [] }
 }
 
 /** Starts a local read: asks the leader for a read index, or queues the read if we are the leader. */
@@ -40,35 +40,40 @@ export function onReadIndexResponse(message: ReadIndexResponse, effects: Effect[
   else effects.push({ kind: 'readReady', id: message.id, index: message.index })
 }
 
-/** Whether queued reads need a new round. None begins until the leader has committed an entry of its term (B65). */
+/** Whether queued reads need a round ahead of the next heartbeat. They start none while earlier reads are unconfirmed. */
 export function readsNeedRound(state: RaftState, leader: Leader): boolean {
-  return leader.reads.confirming === null && leader.reads.waiting.length > 0 && hasCommittedInTerm(state, leader)
+  return leader.reads.confirming.length === 0 && hasAssignableReads(state, leader)
+}
+
+/** No read gets a round until the leader has committed an entry of its term (B65). */
+function hasAssignableReads(state: RaftState, leader: Leader): boolean {
+  return leader.reads.waiting.length > 0 && hasCommittedInTerm(state, leader)
 }
 
 /** Assigns the waiting reads to the round that has just begun. */
 export function assignReads(state: RaftState, leader: Leader): void {
+  if (!hasAssignableReads(state, leader)) return
   const requests = leader.reads.waiting.splice(0)
-  leader.reads.confirming = { round: leader.rounds.current, index: state.commitIndex, requests }
+  leader.reads.confirming.push({ round: leader.rounds.current, index: state.commitIndex, requests })
 }
 
 /** Completes the reads whose heartbeat round a majority has acknowledged, counting the leader. */
 export function confirmReads(state: RaftState, leader: Leader, effects: Effect[]): void {
   const { confirming } = leader.reads
-  if (confirming === null) return
-  if (reachedByVoters(state, leader, 'roundAnswered', leader.rounds.current) < confirming.round) return
-  leader.reads.confirming = null
-  for (const { from, id } of confirming.requests) {
-    if (from === state.self) effects.push({ kind: 'readReady', id, index: confirming.index })
-    else {
-      const { currentTerm: term } = state
-      send(state, effects, from, { kind: 'readIndexResponse', term, id, index: confirming.index })
+  for (let batch = confirming[0]; batch !== undefined; batch = confirming[0]) {
+    if (reachedByVoters(state, leader, 'roundAnswered', leader.rounds.current) < batch.round) return
+    confirming.shift()
+    const { index, requests } = batch
+    for (const { from, id } of requests) {
+      if (from === state.self) effects.push({ kind: 'readReady', id, index })
+      else send(state, effects, from, { kind: 'readIndexResponse', term: state.currentTerm, id, index })
     }
   }
 }
 
 /** Rejects our own pending reads when we lose leadership. Reads from other members time out there. */
 export function rejectReads(state: RaftState, reads: LeaderReads, effects: Effect[]): void {
-  for (const request of [...(reads.confirming?.requests ?? []), ...reads.waiting]) {
+  for (const request of [...reads.confirming.flatMap(({ requests }) => requests), ...reads.waiting]) {
     if (request.from === state.self) effects.push({ kind: 'rejectRead', id: request.id })
   }
 }

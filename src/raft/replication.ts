@@ -22,11 +22,10 @@ import { sendTimeoutNowIfCaughtUp } from './transfer.ts'
 /** Sends each member whatever is due: new entries, a new commit index, or a heartbeat round. */
 export function replicate(state: RaftState, leader: Leader, effects: Effect[]): void {
   const heartbeat = state.now >= leader.heartbeatDueAt
-  const readRound = readsNeedRound(state, leader)
-  if (heartbeat || readRound) {
+  if (heartbeat || readsNeedRound(state, leader)) {
     beginRound(leader.rounds, state.now, 2 * state.options.electionTimeoutMaxMs)
     leader.heartbeatDueAt = state.now + state.options.heartbeatMs
-    if (readRound) assignReads(state, leader)
+    assignReads(state, leader)
     // A single-node cluster confirms reads without waiting for responses.
     confirmReads(state, leader, effects)
   }
@@ -151,9 +150,8 @@ export function isLateAcknowledgement(
   const progress = role.progress.get(from)
   const hasAll = progress !== undefined && progress.mode === 'replicate' && progress.nextIndex > log.lastIndex
   const { waiting, confirming } = role.reads
-  return (
-    hasAll && message.matchIndex <= commitIndex && waiting.length === 0 && confirming === null && role.transfer === null
-  )
+  const hasReads = waiting.length > 0 || confirming.length > 0
+  return hasAll && message.matchIndex <= commitIndex && !hasReads && role.transfer === null
 }
 
 function noteContact(leader: Leader, progress: Progress, round: number): void {

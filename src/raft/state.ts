@@ -149,8 +149,8 @@ export interface Leader {
 export interface LeaderReads {
   /** Reads that are not assigned to a heartbeat round yet. */
   readonly waiting: ReadRequest[]
-  /** Reads waiting for a round that began after they arrived. At most one such round is unconfirmed. */
-  confirming: { readonly round: number; readonly index: Index; readonly requests: readonly ReadRequest[] } | null
+  /** Reads waiting for a round that began after they arrived, in one batch for each round, oldest first. */
+  readonly confirming: { readonly round: number; readonly index: Index; readonly requests: readonly ReadRequest[] }[]
 }
 
 interface ReadRequest {

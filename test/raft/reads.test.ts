@@ -153,6 +153,31 @@ t.test(
   },
 )
 
+t.test('H90 B67 reads join a heartbeat while earlier reads are unconfirmed, and need their own round', async (t) => {
+  const core = servingLeader()
+  propose(core, 'x')
+  give(core, read(1))
+  tickAfter(core, 0)
+  persistAll(core)
+  const acknowledge = (round: number) => lines(receive(core, 'n2', accepted({ term: 1, match: 2, round })))
+  t.same(acknowledge(1), ['applies 2/1:x'])
+  for (const id of [2, 3, 4, 5]) {
+    give(core, read(id))
+    tickAfter(core, 75)
+  }
+  t.same(acknowledge(2), ['may answer read 1 at 1'])
+  t.same(acknowledge(4), ['may answer read 2 at 2', 'may answer read 3 at 2'])
+  t.same(lines(tickAfter(core, 1001)), ['refuses read 4', 'refuses read 5', 'has no leader in term 1'])
+})
+
+t.test('B65 a read joins no heartbeat until the leader has committed an entry of its own term', async (t) => {
+  const core = startCore()
+  becomeLeader(core)
+  give(core, read(7))
+  t.match(sent(tickAfter(core, 75))[0], 'round 2')
+  t.same(lines(receive(core, 'n2', accepted({ term: 1, match: 0, round: 2 }))), [])
+})
+
 t.test('thesis §6.4 a follower asks its leader for a read index, and gets the index or a rejection', async (t) => {
   const core = startCore()
   becomeFollowerOf(core, 'n2', 1)

@@ -98,9 +98,9 @@ t.test('a round without a response is retried', async (t) => {
   const harness = new Harness()
   harness.read('a')
   harness.rounds.flush(0)
-  harness.rounds.flush(499)
+  harness.rounds.flush(199)
   t.same(harness.requested, [1000])
-  harness.rounds.flush(500)
+  harness.rounds.flush(200)
   t.same(harness.requested, [1000, 1001])
 })
 

@@ -52,6 +52,21 @@ t.test('H90 reads and can-stop succeed at a follower with round trips of 600 ms'
   t.match(await http(b, `/v1/cluster/members/${a}/can-stop`), { status: 200 })
 })
 
+t.test('H90 L4 with round trips of 600 ms, the leader serves overlapping reads before a client retries', async (t) => {
+  const { cluster, time } = await start(t)
+  const client = cluster.client()
+  await cluster.finish(client.inspect('held'))
+  for (const id of cluster.ids) cluster.inject(id, faults.link)
+  const reads = Array.from({ length: 20 }, async (_, position) => {
+    await cluster.sleep(70 * position)
+    const sentAt = time.now()
+    await client.inspect('held')
+    return time.now() - sentAt
+  })
+  const longestMs = Math.max(...(await cluster.finish(Promise.all(reads))))
+  t.ok(longestMs < 1000, `the slowest read takes ${longestMs} ms`)
+})
+
 for (const version of [6, 7])
   t.test(`H91 a follower that applies nothing ends its waits and streams, in cluster version ${version}`, async (t) => {
     const { cluster, time, a, b, c, http } = await start(t, { maxVersion: asClusterVersion(version) })

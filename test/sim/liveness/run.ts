@@ -139,7 +139,7 @@ async function play(cluster: SlowCluster, setting: Setting, scenario: Scenario, 
   const isSlow = (node: NodeId): boolean =>
     majority === 'healthy' && faultsOf(node).some((fault) => isClearlySlow(fault, distanceMs))
   assert(!isSlow(leader), () => `L4: ${leader} is slow, and still leads`)
-  // A leader whose links are about four times as slow as the others' may stay, and a read can take two round trips.
+  // A leader whose links are about four times as slow as the others' may stay, and a read may wait for its round.
   const healthyBounds = { callMs: 100 + 10 * distanceMs, noticeMs: 3000, ttlStretch: 1 }
   await Promise.all(checks.map((check) => check(majority === 'healthy' ? healthyBounds : slowBounds)))
   await awaitTransfer(cluster)
