@@ -8,7 +8,7 @@ import pytest
 import holdfast
 from holdfast._http import Connection
 from support.stubs import Request, stay_silent
-from support.waiting import in_thread, until
+from support.waiting import TIMEOUT, in_thread, until
 
 pytestmark = pytest.mark.usefixtures("clock", "in_order")
 
@@ -185,3 +185,23 @@ def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
         operator.send("release", name, token=token)
         acquiring.result()
     assert polls[:2] == [250, 3000]
+
+
+def test_a_wait_that_the_node_has_ended_is_withdrawn_in_the_background(serve, name, gate):
+    def respond(request):
+        if request.command == "DELETE":
+            gate.wait()
+            request.respond(204)
+        elif len(node.methods) == 1:
+            request.respond(202, request.content)
+        else:
+            problem = {"type": "urn:holdfast:error:wait_timeout", "code": "wait_timeout", "status": 423}
+            request.respond(423, json.dumps(problem).encode())
+
+    node = serve(respond)
+    with holdfast.Client(node.url) as client:
+        try:
+            assert isinstance(in_thread(client.acquire, name).exception(TIMEOUT), holdfast.LockBusy)
+            until(lambda: "DELETE" in node.methods)
+        finally:
+            gate.set()
