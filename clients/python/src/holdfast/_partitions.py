@@ -158,8 +158,6 @@ class Session:
 
 
 class PartitionWorker(Worker[PartitionRequest]):
-    # A partition often comes back soon, for example after its maximum hold time.
-    thread_idle_limit = 10.0
     _session: Session
 
     def __init__(self, transport: Transport, name: str, fields: Json, *, timeout: float) -> None:

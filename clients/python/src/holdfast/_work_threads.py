@@ -2,23 +2,54 @@
 
 Libraries keep resources such as database connections for each thread, and often free them only when garbage is
 collected. So a job or partition keeps its thread from one call to the next. Such a resource can also break while it is
-idle, and would then fail every later call. So a call that has failed is the last one in its thread.
+idle, and would then fail every later call. So a call that has failed is the last one in its thread. Work that catches
+its errors never fails, so a thread is also replaced once it has reached a maximum age.
 """
 
 from __future__ import annotations
 
 import contextvars
+import gc
+import math
 import queue
 import sys
 import threading
 from collections.abc import Callable
 from typing import Any, TypeAlias
 
+from ._clock import now
 from ._errors import logger
 from ._worker import Worker, WorkRequest
 
 # None tells the reader that the worker has ended.
 Inbox: TypeAlias = "queue.SimpleQueue[WorkRequest | None]"
+
+_THREAD_AGE_MAX = 30.0
+# A full garbage collection pauses the process, so it needs both this many replaced threads and this much time.
+_THREADS_PER_COLLECTION = 8
+_COLLECTION_INTERVAL_MIN = 60.0
+
+
+class GarbageCollector:
+    """Frees what replaced threads have left in reference cycles. A large process may not do that for days.
+
+    It has no mutex, which a fork could leave locked. A race only shifts or repeats one collection.
+    """
+
+    def __init__(self) -> None:
+        self._replaced_threads = 0
+        self._collected_at = -math.inf
+
+    def count_replaced_thread(self) -> None:
+        self._replaced_threads += 1
+        is_too_soon = now() - self._collected_at < _COLLECTION_INTERVAL_MIN
+        if self._replaced_threads >= _THREADS_PER_COLLECTION and not is_too_soon and gc.isenabled():
+            self._replaced_threads = 0
+            self._collected_at = now()
+            gc.collect()
+
+
+_collector = GarbageCollector()
 
 
 class WorkThreads:
@@ -57,22 +88,25 @@ class WorkThreads:
             self._idle.clear()
 
     def _serve(self, request: WorkRequest | None) -> None:
+        retire_at = now() + _THREAD_AGE_MAX
+        has_worked = False
         while request is not None:
             # A context variable, such as a tenant or the precision of decimals, must not carry over to the next call.
-            inbox = contextvars.copy_context().run(self._call, request)
-            if inbox is None:
-                return
-            request = self._next_request(request.name, inbox)
+            inbox = contextvars.copy_context().run(self._call, request, retire_at)
+            has_worked |= request.is_taken
+            request = None if inbox is None else self._next_request(request.name, inbox, retire_at)
+        if has_worked and not self._worker.is_stopping() and not self._worker.is_inherited():
+            _collector.count_replaced_thread()
 
-    def _call(self, request: WorkRequest) -> Inbox | None:
+    def _call(self, request: WorkRequest, retire_at: float) -> Inbox | None:
         """Executes a request. Returns where its successor will arrive, or None if this thread must end."""
         try:
             self._execute(request)
         except BaseException as error:
-            return self._end_call(request, error)
-        return self._end_call(request, None)
+            return self._end_call(request, error, retire_at)
+        return self._end_call(request, None, retire_at)
 
-    def _end_call(self, request: WorkRequest, error: BaseException | None) -> Inbox | None:
+    def _end_call(self, request: WorkRequest, error: BaseException | None, retire_at: float) -> Inbox | None:
         # The work has forked, and this is the child.
         if request.is_inherited():
             return None
@@ -80,21 +114,21 @@ class WorkThreads:
             _close_django_connections()
         has_failed = request.is_taken and request.is_failure(error)
         # The thread must be idle before `end_work`, which can launch the next call.
-        inbox = None if has_failed else self._become_idle(request.name)
+        inbox = None if has_failed else self._become_idle(request.name, retire_at)
         self._worker.end_work(request, error)
         return inbox
 
-    def _become_idle(self, name: str) -> Inbox | None:
+    def _become_idle(self, name: str, retire_at: float) -> Inbox | None:
         with self._mutex:
             # Another thread takes the place of one whose run hangs.
-            if self._worker.is_stopping() or name in self._idle:
+            if self._worker.is_stopping() or name in self._idle or now() >= retire_at:
                 return None
             self._idle[name] = queue.SimpleQueue()
             return self._idle[name]
 
-    def _next_request(self, name: str, inbox: Inbox) -> WorkRequest | None:
+    def _next_request(self, name: str, inbox: Inbox, retire_at: float) -> WorkRequest | None:
         try:
-            return inbox.get(timeout=self._worker.thread_idle_limit)
+            return inbox.get(timeout=max(0, retire_at - now()))
         except queue.Empty:
             with self._mutex:
                 if self._idle.get(name) is inbox:

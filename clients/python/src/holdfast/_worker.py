@@ -66,9 +66,6 @@ current_work: ContextVar[WorkRequest | None] = ContextVar("holdfast_work", defau
 
 
 class Worker(Activity, Generic[RequestT]):
-    # How long a thread of the blocking interface waits for its next call. None means until the worker ends.
-    thread_idle_limit: float | None = None
-
     # The interface sets these. `launch` must not block, and must lead to one call of `end_work`.
     launch: Callable[[RequestT], object]
     on_error: ErrorHandler | None = None
