@@ -7,8 +7,10 @@ import asyncio
 import contextlib
 import contextvars
 import functools
+import inspect
 import itertools
 import multiprocessing
+import queue
 import threading
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from multiprocessing.pool import ThreadPool
@@ -74,11 +76,18 @@ async def in_multiprocessing_pool(pool, function):
     await until_async(pool.apply_async(function).ready)
 
 
+def with_saved_submit(pool, function):
+    """Calls the method that `pool.submit` was before the first client wrapped it."""
+    return asyncio.wrap_future(inspect.unwrap(type(pool).submit)(pool, function))
+
+
 KINDS = {
     "to_thread": lambda scene, work: asyncio.to_thread(work),
     "default_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(None, work),
     "own_executor": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.pool, work),
     "submit": lambda scene, work: asyncio.wrap_future(scene.pool.submit(work)),
+    "saved_submit": lambda scene, work: with_saved_submit(scene.pool, work),
+    "saved_process_submit": lambda scene, work: with_saved_submit(scene.processes, work),
     "process_pool": lambda scene, work: asyncio.get_running_loop().run_in_executor(scene.processes, work),
     "multiprocessing": lambda scene, work: in_multiprocessing_pool(scene.multiprocessing_pool, work),
     "anyio": lambda scene, work: anyio.to_thread.run_sync(work),
@@ -89,7 +98,15 @@ KINDS = {
     "daemon_thread": lambda scene, work: in_new_thread(work, daemon=True),
 }
 # The other kinds reach the client in the same way as one of these.
-DISTINCT_KINDS = ("to_thread", "process_pool", "multiprocessing", "anyio_by_name", "thread", "daemon_thread")
+DISTINCT_KINDS = (
+    "to_thread",
+    "saved_submit",
+    "process_pool",
+    "multiprocessing",
+    "anyio_by_name",
+    "thread",
+    "daemon_thread",
+)
 
 
 def expected_result(rule, stop, delegates_work):
@@ -102,7 +119,7 @@ def expected_result(rule, stop, delegates_work):
 
 def cells():
     for kind, way, stop, delegates_work in itertools.product(KINDS, TABLE, STOPS, (True, False)):
-        if kind in ("process_pool", "multiprocessing") and "using_lock" in way:
+        if kind in ("process_pool", "saved_process_submit", "multiprocessing") and "using_lock" in way:
             continue
         if stop != "close" and kind not in DISTINCT_KINDS:
             continue
@@ -421,11 +438,14 @@ async def test_a_job_that_never_runs_delays_nothing(async_client, clock, name, t
 
 
 @pytest.mark.parametrize("is_terminated", [False, True])
-async def test_a_release_waits_for_a_whole_multiprocessing_map(async_client, name, tmp_path, observer, is_terminated):
+@pytest.mark.parametrize(("method", "chunksize"), [("map_async", None), ("imap", 1), ("imap_unordered", 2)])
+async def test_a_release_waits_for_a_whole_multiprocessing_map(
+    async_client, name, tmp_path, observer, is_terminated, method, chunksize
+):
     with ThreadPool(1) as pool:
         async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind=None)) as scene:
             scene.blocker.let_end()
-            await scene.enter(lambda: pool.map_async(Step.run, [scene.blocker, scene.step]))
+            await scene.enter(lambda: [getattr(pool, method)(Step.run, [scene.blocker, scene.step], chunksize)])
             await scene.step.started()
             if is_terminated:
                 pool.terminate()
@@ -442,6 +462,11 @@ async def test_an_idle_multiprocessing_pool_delays_nothing(async_client, name, t
         pool.map(holdfast.AsyncLock.check, [scene.lock])
         pool.apply(scene.lock.check)
         pool.map_async(print, [])
+        assert list(pool.imap(holdfast.AsyncLock.check, [scene.lock])) == [None]
+        pool.imap_unordered(print, [])
+        pool.imap(int, ["x"])
+        with pytest.raises(ValueError, match="Chunksize"):
+            pool.imap(print, [], 0)
         pool.starmap_async(pow, [(2, 3)], 1, results.append).wait()
         pool.apply_async(func=int, args=["x"], error_callback=lambda error: results.append(type(error))).wait()
         with pytest.raises(TypeError):

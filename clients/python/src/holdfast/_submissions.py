@@ -12,6 +12,7 @@ import importlib
 import importlib.util
 import itertools
 import os
+import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Iterator
@@ -63,6 +64,8 @@ class Job:
             return function(*args, **kwargs)
         finally:
             self.finish()
+            # An argument can be the work item whose future keeps the traceback, and with it this frame.
+            del args
 
     def finish(self) -> None:
         _unfinished_jobs.pop(self, None)
@@ -92,7 +95,7 @@ class MultiprocessingJob(Job):
         try:
             return self._function(*args, **kwargs)
         finally:
-            # The thread's next function may come from `imap`, which has no job.
+            # The thread's next function has no job if its method was saved before the wrappers were installed.
             del _this_thread.job
 
 
@@ -102,6 +105,8 @@ _UNKNOWN_ORIGIN = Origin(frozenset(), is_complete=False)
 _origin: ContextVar[Origin] = ContextVar("holdfast_origin")
 # The process in which this context's new threads are not recorded. A process pool can fork during a submission.
 _unrecorded_in: ContextVar[int | None] = ContextVar("holdfast_unrecorded_in", default=None)
+# The job of the `imap` call that this context is making.
+_imap_job: ContextVar[Job | None] = ContextVar("holdfast_imap_job", default=None)
 _this_thread = threading.local()
 # Blocks and submissions are numbered in one sequence, which tells what was submitted during a block.
 _serials = itertools.count()
@@ -170,6 +175,11 @@ def record_submissions() -> None:
         _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
     _wrap_multiprocessing()
     try:
+        _wrap_imap()
+        _wrap_work_items()
+    except AttributeError as error:
+        logger.warning("a canceled block cannot wait for `imap` or a saved `submit` in this Python release: %r", error)
+    try:
         _wrap_anyio()
     except Exception as error:
         logger.warning("a canceled block cannot wait for its work in the threads of this AnyIO release: %r", error)
@@ -193,7 +203,7 @@ def _wrap(owner: object, name: str, make_wrapper: Callable[[Any], Any]) -> None:
 
 
 def _wrap_multiprocessing() -> None:
-    """Wraps `Pool`, and with it `ThreadPool`. `imap` is left out, because it does not report when its calls end."""
+    """Wraps `Pool`, and with it `ThreadPool`."""
     from multiprocessing.pool import Pool
 
     for name in "apply_async", "map_async", "starmap_async":
@@ -201,6 +211,26 @@ def _wrap_multiprocessing() -> None:
     for name in "map", "starmap":
         _wrap(Pool, name, _recording_blocking_call)
     _wrap(Pool, "terminate", _recording_terminate)
+
+
+def _wrap_imap() -> None:
+    """`imap` has no callback, but a pool keeps the iterator in its cache until the last call has ended."""
+    module = importlib.import_module("multiprocessing.pool")
+    _wrap(module._PoolCache, "__delitem__", _finishing_imap)
+    _wrap(module.IMapIterator, "__init__", _attaching_imap_job)
+    for name in "imap", "imap_unordered":
+        _wrap(module.Pool, name, _recording_imap)
+
+
+def _wrap_work_items() -> None:
+    """Wraps what the executors' `submit` calls, because a program may have saved that method before it was wrapped."""
+    if threads := sys.modules.get("concurrent.futures.thread"):
+        _wrap(threads.ThreadPoolExecutor, "_adjust_thread_count", unrecorded_threads())
+        _wrap(threads._WorkItem, "run", _running_as_job)
+        _wrap(threads._WorkItem, "__init__", _recording_work_item)
+    if processes := sys.modules.get("concurrent.futures.process"):
+        _wrap(processes.ProcessPoolExecutor, "_start_executor_manager_thread", unrecorded_threads())
+        _wrap(processes._WorkItem, "__init__", _recording_work_item)
 
 
 def _wrap_anyio() -> None:
@@ -244,6 +274,32 @@ def _recording_submit(submit: Callable[..., Future[Any]]) -> Callable[..., Futur
         return future
 
     return submit_recorded
+
+
+def _recording_work_item(initialize: Callable[..., None]) -> Callable[..., None]:
+    def initialize_recorded(item: Any, /, *args: object, **kwargs: object) -> None:
+        initialize(item, *args, **kwargs)
+        is_in_wrapped_submit = _unrecorded_in.get() == os.getpid()
+        if is_in_wrapped_submit:
+            return
+        # Since Python 3.14, a thread pool keeps the function and its arguments in a tuple.
+        task: Any = getattr(item, "task", None)
+        job = item.holdfast_job = Job(task[0] if isinstance(task, tuple) else getattr(item, "fn", task))
+        item.future.add_done_callback(lambda _: job.finish())
+
+    return initialize_recorded
+
+
+def _running_as_job(run: Callable[..., object]) -> Callable[..., object]:
+    def run_as_job(item: object, /, *args: object, **kwargs: object) -> object:
+        job = getattr(item, "holdfast_job", None)
+        try:
+            return run(item, *args, **kwargs) if job is None else job.run(run, item, *args, **kwargs)
+        finally:
+            # The traceback of a failed job leads to this frame, and would form a cycle through the item's future.
+            del item
+
+    return run_as_job
 
 
 def _recording_run_sync(run_sync: Callable[..., Awaitable[object]]) -> Callable[..., Awaitable[object]]:
@@ -296,6 +352,39 @@ def _recording_blocking_call(call: Callable[..., object]) -> Callable[..., objec
             job.finish()
 
     return call_recorded
+
+
+def _recording_imap(imap: Callable[..., object]) -> Callable[..., object]:
+    def imap_recorded(pool: object, func: Callable[..., object], *args: object, **kwargs: object) -> object:
+        job = MultiprocessingJob(pool, func)
+        previous = _imap_job.set(job)
+        try:
+            return imap(pool, job.function_to_submit(), *args, **kwargs)
+        except BaseException:
+            job.finish()
+            raise
+        finally:
+            _imap_job.reset(previous)
+
+    return imap_recorded
+
+
+def _attaching_imap_job(initialize: Callable[..., None]) -> Callable[..., None]:
+    def initialize_with_job(iterator: Any, /, *args: object, **kwargs: object) -> None:
+        iterator.holdfast_job = _imap_job.get()
+        initialize(iterator, *args, **kwargs)
+
+    return initialize_with_job
+
+
+def _finishing_imap(remove: Callable[..., None]) -> Callable[..., None]:
+    def finish_and_remove(cache: dict[int, object], key: int) -> None:
+        # The job is detached, because a finished iterator must not keep its pool alive.
+        if job := vars(cache[key]).pop("holdfast_job", None):
+            job.finish()
+        remove(cache, key)
+
+    return finish_and_remove
 
 
 def _recording_terminate(terminate: Callable[[Any], None]) -> Callable[[Any], None]:
