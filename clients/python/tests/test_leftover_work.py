@@ -509,6 +509,35 @@ async def test_a_rebalance_waits_for_a_job_until_a_revocation(url, name, tmp_pat
     await asyncio.gather(first, second)
 
 
+@pytest.mark.release
+async def test_a_handover_waits_for_a_thread_only_until_it_is_idle(url, name, tmp_path, clock, observer):
+    tasks = queue.Queue()
+
+    def write():
+        while task := tasks.get():
+            scene.lock.check()
+            task()
+
+    def has_passed_on_after_heartbeat():
+        if scene.lock._request.lease.deadline > holdfast.now() + 500:
+            clock.advance(350)
+        return not observer.is_held(scene.lock)
+
+    client = holdfast.AsyncClient(url, ttl=600, timeout=3600)
+    async with contextlib.aclosing(Scene(client, name, tmp_path, kind=None, is_partition=True)) as scene:
+        tasks.put(scene.step.run)
+        try:
+            await scene.enter(threading.Thread(target=write).start)
+            await scene.step.started()
+            scene.block.cancel()
+            assert await observer.waits(scene.lock)
+            assert await observer.waits_beyond_deadline(scene.lock)
+            scene.step.let_end()
+            await until_async(has_passed_on_after_heartbeat)
+        finally:
+            tasks.put(None)
+
+
 async def test_a_handover_waits_for_the_job_of_an_earlier_call(async_client, clock, name, tmp_path, observer):
     step = Step(tmp_path / "step")
     locks = []

@@ -6,7 +6,7 @@ selects from the unfinished jobs and threads that `_submissions` has recorded. L
     selection       what waits for it                             for how long
     users           a block that other code has canceled          until the deadline
     possible_work   a block that the client has stopped           until the deadline
-    own_work        a partition, however its block has ended      until it has ended
+    own_work        a partition, however its block has ended      until it has ended or is idle
 
 The first two can include a thread that is idle or a job that is unrelated, and so their waits need a limit.
 """

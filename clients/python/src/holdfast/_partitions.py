@@ -4,6 +4,7 @@ A heartbeat may be delayed or repeated, so the node releases only the tokens tha
 names a token there after its work has returned, and never uses it again.
 """
 
+import functools
 import math
 import secrets
 import threading
@@ -12,6 +13,7 @@ from dataclasses import dataclass, field
 from ._activity import open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger, rejection
+from ._idle_threads import IdleTimer
 from ._lease import deadline_in, effective_ttl, safety_margin
 from ._leftover import BlockWork, Leftover
 from ._outcomes import cause_of
@@ -46,6 +48,10 @@ class PartitionRequest(WorkRequest):
     def token(self) -> int:
         return int(self.grant["token"])
 
+    @functools.cached_property
+    def _idle_timer(self) -> IdleTimer:
+        return IdleTimer()
+
     def stop_reason(self) -> HoldfastError | None:
         if (reason := super().stop_reason()) is None and self.is_moving:
             return LockLost(f"{self.name!r} moves to another worker", {"lock": self.name, "endedBy": "rebalance"})
@@ -68,6 +74,14 @@ class PartitionRequest(WorkRequest):
         self.lease = previous.lease
         self.own_work = previous.own_work
         previous.own_work = Leftover()
+
+    def forget_idle_threads(self) -> None:
+        """Stops keeping the grant for a call that has left only idle threads. The wait until the deadline remains."""
+        if not (self.has_returned and self.was_interrupted() and self.own_work.is_running()):
+            return
+        if self._idle_timer.measure(self.own_work.unfinished()) >= self.lease.ttl / 2:
+            logger.warning("%r counts %s as idle, after half a TTL in Queue.get", self.name, str(self.own_work))
+            self.own_work = Leftover()
 
     def warn_if_delayed(self) -> None:
         """Says once why a partition is still busy, although its call has ended."""
@@ -234,6 +248,7 @@ class PartitionWorker(Worker[PartitionRequest]):
     def _check_own_work(self) -> None:
         """Looks at the jobs and threads that calls have left running, because they do not announce their end."""
         for request in self._requests:
+            request.forget_idle_threads()
             request.warn_if_delayed()
         self._leave_if_idle()
 

@@ -1,0 +1,65 @@
+"""Which threads a partition takes for idle."""
+
+import queue
+import threading
+
+import pytest
+
+from holdfast._idle_threads import IdleTimer
+from support.waiting import until
+
+
+@pytest.fixture
+def tasks():
+    return queue.Queue()
+
+
+@pytest.fixture
+def writer(tasks):
+    def write():
+        while task := tasks.get():
+            task()
+            tasks.task_done()
+
+    thread = threading.Thread(target=write, daemon=True)
+    thread.start()
+    wait_for_reader(tasks)
+    yield thread
+    tasks.put(None)
+
+
+def wait_for_reader(items):
+    until(lambda: items.not_empty._waiters)
+
+
+def idle_time_after_a_minute(clock, threads, meanwhile=lambda: None):
+    timer = IdleTimer()
+    timer.measure(threads)
+    meanwhile()
+    clock.advance(60)
+    return timer.measure(threads)
+
+
+def test_a_thread_that_waits_for_its_next_task_is_idle(clock, writer):
+    assert idle_time_after_a_minute(clock, [writer]) == pytest.approx(60)
+
+
+def test_a_thread_that_has_taken_a_task_meanwhile_is_not_idle(clock, writer, tasks):
+    def complete_task():
+        tasks.put(lambda: None)
+        tasks.join()
+        wait_for_reader(tasks)
+
+    assert idle_time_after_a_minute(clock, [writer], complete_task) == 0
+
+
+def test_a_thread_whose_task_waits_for_a_connection_is_not_idle(clock, writer, tasks):
+    connections = queue.LifoQueue()
+    tasks.put(lambda: connections.get().upper())
+    wait_for_reader(connections)
+    assert idle_time_after_a_minute(clock, [writer]) == 0
+    connections.put("connection")
+
+
+def test_a_thread_is_not_idle_beside_busy_work(clock, writer):
+    assert idle_time_after_a_minute(clock, [writer, threading.current_thread()]) == 0
