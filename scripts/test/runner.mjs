@@ -13,12 +13,13 @@ import { sourceOf } from './files.mjs'
 import { cpuSeconds, excerpt, printResult, printSummary, splitOutput } from './results.mjs'
 import { jobVariable, stallRepeatedly } from './stalls.mjs'
 
-const timeoutSeconds = 900
+/** When a test file counts as hung. The longest files of the release tier take about 15 minutes on a slow, busy machine. */
+const timeoutSeconds = { default: 900, release: 1800 }
 /** Larger batches save little more, and leave cores idle at the end of a run. */
 const batchSizeMax = 16
 /** Tests with sockets and processes often wait, so one job for each core would leave the machine partly idle. */
 const defaultJobs = Math.min(availableParallelism() + 1, 8)
-export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds) }
+export const testEnvironment = { TAP_TIMEOUT: String(timeoutSeconds.default) }
 
 /**
  * Most test processes end before optimized code pays for its compilation, so optimizing later saves a fifth of their CPU
@@ -179,7 +180,8 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
     ? { TEST_COVERAGE: coverage, NODE_OPTIONS }
     : { NODE_COMPILE_CACHE: join(scratch, 'cache') }
   const id = randomUUID()
-  const env = { ...testEnvironment, ...recording, ...suite.env, [jobVariable]: id }
+  const timeout = timeoutSeconds[suite.tier] ?? timeoutSeconds.default
+  const env = { TAP_TIMEOUT: String(timeout), ...recording, ...suite.env, [jobVariable]: id }
   // Loading these certificates can double the start time of every Node.js process.
   if (!suite.usesRegistry) env.NODE_EXTRA_CA_CERTS = undefined
   const startedAt = performance.now()
@@ -194,7 +196,7 @@ async function runLogged(suite, args, { scratch, coverage, stalls }) {
   })
   closeSync(descriptor)
   // Tap's own timeout cannot interrupt a busy loop.
-  const timer = setTimeout(() => child.kill('SIGKILL'), (suite.hoursMax ?? 0) * 3_600_000 || timeoutSeconds * 1500)
+  const timer = setTimeout(() => child.kill('SIGKILL'), (suite.hoursMax ?? 0) * 3_600_000 || timeout * 1500)
   const ended = new AbortController()
   const job = { pid: child.pid, id, name: args.filter((arg) => arg.startsWith('build/')).join() }
   const stalling = stalls === undefined ? [] : stallRepeatedly(job, stalls, ended.signal)
