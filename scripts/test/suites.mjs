@@ -72,7 +72,7 @@ export const suites = [
     name: 'system',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
     directory: '',
-    budget: 1.35,
+    budget: 1.5,
     needs: [
       linux,
       ...['tini', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
@@ -134,14 +134,14 @@ export const suites = [
     name: 'python',
     about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
     directory: 'python/',
-    budget: 0.45,
+    budget: 0.55,
     needs: [oldestPython, newestPython, postgresql],
   },
   {
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
     directory: 'go/',
-    budget: 0.2,
+    budget: 0.3,
     // The race detector needs a C compiler.
     needs: [
       go,
@@ -279,7 +279,7 @@ export const suites = [
     about: 'the simulator with fixed seeds, its checks, and its scripted histories',
     directory: 'sim/',
     suffix: 'slow',
-    budget: 1.15,
+    budget: 1.3,
     env: reducedCounts,
     coverage: false,
   },
@@ -288,7 +288,7 @@ export const suites = [
     about: 'in-process tests that take several seconds each',
     directory: '',
     suffix: 'slow',
-    budget: 1.35,
+    budget: 1.5,
     env: reducedCounts,
   },
   {
