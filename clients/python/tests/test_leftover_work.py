@@ -13,6 +13,7 @@ import multiprocessing
 import queue
 import threading
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures.thread import _WorkItem
 from multiprocessing.pool import ThreadPool
 
 import anyio
@@ -433,6 +434,15 @@ async def test_a_job_that_never_runs_delays_nothing(async_client, clock, name, t
 
     async with limiter, contextlib.aclosing(Scene(async_client, name, tmp_path, kind="anyio")) as scene:
         await scene.enter(inside)
+        scene.spawn(async_client.close())
+        assert not await observer.waits(scene.lock)
+
+
+async def test_the_sentinel_of_a_custom_executor_is_no_job(async_client, clock, name, tmp_path, observer):
+    arguments = dict.fromkeys(inspect.signature(_WorkItem).parameters)
+    assert _WorkItem(**arguments).future is None
+    async with contextlib.aclosing(Scene(async_client, name, tmp_path, kind=None)) as scene:
+        await scene.enter(lambda: _WorkItem(**arguments))
         scene.spawn(async_client.close())
         assert not await observer.waits(scene.lock)
 

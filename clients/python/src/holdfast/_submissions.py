@@ -280,7 +280,8 @@ def _recording_work_item(initialize: Callable[..., None]) -> Callable[..., None]
     def initialize_recorded(item: Any, /, *args: object, **kwargs: object) -> None:
         initialize(item, *args, **kwargs)
         is_in_wrapped_submit = _unrecorded_in.get() == os.getpid()
-        if is_in_wrapped_submit:
+        # Custom executors, such as those with priorities, use an item without a future as a sentinel.
+        if is_in_wrapped_submit or not isinstance(getattr(item, "future", None), Future):
             return
         # Since Python 3.14, a thread pool keeps the function and its arguments in a tuple.
         task: Any = getattr(item, "task", None)
