@@ -1,5 +1,6 @@
 """Which node the client calls."""
 
+import concurrent.futures
 import json
 from unittest import mock
 
@@ -187,6 +188,11 @@ def test_only_the_first_poll_of_a_waiter_is_short(serve, url, name, operator):
     assert polls[:2] == [250, 3000]
 
 
+def end_wait(request):
+    problem = {"type": "urn:holdfast:error:wait_timeout", "code": "wait_timeout", "status": 423}
+    request.respond(423, json.dumps(problem).encode())
+
+
 def test_a_wait_that_the_node_has_ended_is_withdrawn_in_the_background(serve, name, gate):
     def respond(request):
         if request.command == "DELETE":
@@ -195,8 +201,7 @@ def test_a_wait_that_the_node_has_ended_is_withdrawn_in_the_background(serve, na
         elif len(node.methods) == 1:
             request.respond(202, request.content)
         else:
-            problem = {"type": "urn:holdfast:error:wait_timeout", "code": "wait_timeout", "status": 423}
-            request.respond(423, json.dumps(problem).encode())
+            end_wait(request)
 
     node = serve(respond)
     with holdfast.Client(node.url) as client:
@@ -205,3 +210,22 @@ def test_a_wait_that_the_node_has_ended_is_withdrawn_in_the_background(serve, na
             until(lambda: "DELETE" in node.methods)
         finally:
             gate.set()
+
+
+def test_a_wait_with_an_unanswered_attempt_is_withdrawn_before_the_caller_can_exit(serve, name, gate):
+    def respond(request):
+        if request.command == "DELETE":
+            gate.wait()
+            request.respond(204)
+        else:
+            end_wait(request)
+
+    node = serve(respond)
+    with holdfast.Client([serve(Request.disconnect).url, node.url]) as client:
+        acquiring = in_thread(client.acquire, name)
+        try:
+            until(lambda: "DELETE" in node.methods)
+            assert concurrent.futures.wait([acquiring], timeout=0.05).not_done
+        finally:
+            gate.set()
+        assert isinstance(acquiring.exception(TIMEOUT), holdfast.LockBusy)

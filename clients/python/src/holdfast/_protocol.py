@@ -99,8 +99,10 @@ class LockProtocol:
             return request.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
 
         call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=_FIRST_POLL)
+        completed_polls = 0
         try:
             while (response := self._call(call, until)).status == 202:
+                completed_polls += 1
                 # Cluster time stops during an outage, so the cluster may consider the wait far from over.
                 if now() > wait_until + 1:
                     raise LockBusy("wait_timeout", f"lock {self._name!r} was not free within {request.wait:g} seconds")
@@ -112,6 +114,8 @@ class LockProtocol:
             # A rejection settles only the attempt that it responds to.
             was_rejected = isinstance(error, HoldfastError) and "status" in error.details
             self._may_exist = call.sent > (1 if was_rejected else 0)
+            has_timed_out = was_rejected and isinstance(error, LockBusy) and error.code == "wait_timeout"
+            request.is_wait_settled = has_timed_out and call.sent == completed_polls + 1
             raise
         self._may_exist = True
         return response

@@ -15,7 +15,7 @@ from datetime import datetime
 
 from ._activity import Activity, open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, now
-from ._errors import ClientClosed, HoldfastError, LockBusy, LockLost, Unavailable, logger
+from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from ._lease import Lease
 from ._leftover import BlockWork, Leftover
 from ._outcomes import DONE, is_clean_exit, run_outcome
@@ -71,6 +71,8 @@ class Request(Activity):
         # The cluster that issued the grant, if it is known.
         self.cluster: str | None = None
         self.lease = Lease(fields)
+        # Whether a node has ended the wait, and no attempt is still in flight. The withdrawal is then a precaution.
+        self.is_wait_settled = False
 
         # The two reasons to stop the work. Neither is ever taken back.
         self.loss: LockLost | None = None
@@ -194,10 +196,7 @@ class Request(Activity):
         """Returns how long the caller waits for `has_release_result`."""
         if self.is_taken and not self.leftover.work:
             return self.timeout + _WITHDRAWAL_GRACE
-        # The node has ended this wait itself. The withdrawal is only a precaution, and not worth a round trip.
-        if isinstance(self.failure, LockBusy) and self.failure.details.get("code") == "wait_timeout":
-            return 0
-        return _WITHDRAWAL_GRACE
+        return 0 if self.is_wait_settled else _WITHDRAWAL_GRACE
 
     def has_release_result(self) -> bool:
         """Whether the caller can go on to `conclude`. The release may continue in the background."""
