@@ -6,6 +6,9 @@ import threading
 import pytest
 
 from holdfast._idle_threads import IdleTimer
+from holdfast._leftover import Leftover
+from holdfast._partitions import PartitionRequest
+from holdfast._states import ProtocolState
 from support.waiting import until
 
 
@@ -63,3 +66,18 @@ def test_a_thread_whose_task_waits_for_a_connection_is_not_idle(clock, writer, t
 
 def test_a_thread_is_not_idle_beside_busy_work(clock, writer):
     assert idle_time_after_a_minute(clock, [writer, threading.current_thread()]) == 0
+
+
+def test_a_partition_keeps_an_idle_thread_until_its_handover_is_due(clock, writer):
+    request = PartitionRequest(None, "shard", {"ttlMs": 30_000}, wait=0, timeout=1)
+    request.has_returned = request.is_moving = True
+    request.own_work = Leftover(frozenset([writer]))
+    request.protocol_state = ProtocolState.HOLDING
+    request.forget_idle_threads()
+    clock.advance(20)
+    request.forget_idle_threads()
+    assert request.own_work.is_running()
+
+    request.protocol_state = ProtocolState.ENDED
+    request.forget_idle_threads()
+    assert request.has_work_ended()

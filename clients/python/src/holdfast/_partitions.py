@@ -79,7 +79,9 @@ class PartitionRequest(WorkRequest):
         """Stops keeping the grant for a call that has left only idle threads. The wait until the deadline remains."""
         if not (self.has_returned and self.was_interrupted() and self.own_work.is_running()):
             return
-        if self._idle_timer.measure(self.own_work.unfinished()) >= self.lease.ttl / 2:
+        is_idle = self._idle_timer.measure(self.own_work.unfinished()) >= self.lease.ttl / 2
+        # A thread that takes another task during that wait must still keep the grant.
+        if is_idle and self.is_cleaned_up():
             logger.warning("%r counts %s as idle, after half a TTL in Queue.get", self.name, str(self.own_work))
             self.own_work = Leftover()
 
