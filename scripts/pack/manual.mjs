@@ -4,6 +4,8 @@ import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs
 import { dirname, join } from 'node:path'
 
 const entryPoints = ['README.md', 'CHANGELOG.md', 'docs']
+/** What running an example or a tool leaves in a directory. `files` in package.json omits the same names. */
+const leftover = /^(\..*|__pycache__|node_modules)$/
 
 /** Copies the manual of the repository at `from`. A dead link is skipped here, and reported by the tests. */
 export function copyManual({ from, to }) {
@@ -13,7 +15,8 @@ export function copyManual({ from, to }) {
     const source = join(from, path)
     if (path.startsWith('..') || !existsSync(source)) continue
     if (statSync(source).isDirectory()) {
-      for (const name of readdirSync(source)) paths.add(join(path, name))
+      const names = readdirSync(source).filter((name) => !leftover.test(name))
+      for (const name of names) paths.add(join(path, name))
       continue
     }
     cpSync(source, join(to, path))
