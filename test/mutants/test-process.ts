@@ -78,6 +78,8 @@ function environmentFor({ file, title }: TestSelection): NodeJS.ProcessEnv {
   return {
     ...Object.fromEntries(inherited),
     TAP_TIMEOUT: '0',
+    // The results of pytest arrive only at its end, and each further failure could wait for a timeout.
+    PYTEST_ADDOPTS: '--exitfirst',
     TAP_GREP: title === null ? undefined : `/^${title.replaceAll(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}$/`,
     // Loading these certificates can double the start time of every Node.js process.
     ...(groupOf(file).usesRegistry ? {} : { NODE_EXTRA_CA_CERTS: undefined }),
