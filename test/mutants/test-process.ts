@@ -14,7 +14,7 @@ const v8Flags = process.version.startsWith('v20.') ? ['--single-threaded-gc', '-
 
 export interface TestResult {
   readonly kind: 'passed' | 'failed' | 'hung'
-  /** The title of the last top-level test that started. */
+  /** The title of the top-level test that failed or hung, if tap has printed it. */
   readonly title: string | null
   /** The longest time in which the process printed nothing. */
   readonly silenceMs: number
@@ -52,6 +52,8 @@ export async function runTest(
   createInterface({ input: child.stdout }).on('line', (line) => {
     state.silentMs = 0
     if (!state.hasFailed) state.title = titleIn(line) ?? state.title
+    // Tap prints the next title only with an assertion, so a hang before that must not be blamed on this test.
+    if (!state.hasFailed && line.startsWith('ok ')) state.title = null
     state.hasFailed ||= /^\s*not ok /.test(line)
     // A test that starts processes must reach its teardown, which precedes its top-level result.
     if (hasProcesses ? line.startsWith('not ok ') : state.hasFailed) kill()
