@@ -45,6 +45,14 @@ for (const [name, { arbitrary, decode }] of Object.entries(samples)) {
     t.pass()
   })
 
+  t.test(`an intact ${name} decodes to a value whose fields are all valid`, async (t) => {
+    fc.assert(
+      fc.property(arbitrary, (bytes) => checkFields(decode(bytes))),
+      { numRuns: 300 },
+    )
+    t.pass()
+  })
+
   t.test(`a ${name} with a flipped bit is rejected, or decodes to a value whose fields are all valid`, async (t) => {
     fc.assert(
       fc.property(arbitrary, (bytes) => {
@@ -91,7 +99,14 @@ function checkFields(value: unknown): void {
     throw new Error(`out of range: ${value}`)
   if (typeof value === 'number') return
   if (typeof value !== 'object') throw new Error(`not a valid field: a ${typeof value}`)
-  Object.values(value).forEach(checkFields)
+  for (const [name, field] of Object.entries(value))
+    if (field !== undefined || !isOptional(value, name)) checkFields(field)
+}
+
+/** Commands of earlier cluster versions lack these fields. */
+function isOptional(value: object, name: string): boolean {
+  const kind = 'kind' in value ? value.kind : null
+  return (kind === 'announceSchedule' && name === 'expression') || (kind === 'changeLocks' && name === 'validity')
 }
 
 const packr = new Packr({ useRecords: false })
