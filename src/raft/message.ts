@@ -77,6 +77,7 @@ export interface AppendAccepted {
 export interface AppendRejected {
   readonly kind: 'appendRejected'
   readonly term: Term
+  /** A round of `term`, or 0 if the append was from an earlier term. */
   readonly round: number
   /** The `prevLogIndex` that did not match, so that the leader can recognize a response to an older probe. */
   readonly rejectedIndex: Index

@@ -172,7 +172,8 @@ function onOldTerm(state: RaftState, { from }: Sender, message: Message, effects
       return send(state, effects, from, {
         kind: 'appendRejected',
         term,
-        round: message.round,
+        // Rounds restart in each term. If the sender leads our term too, its old round could confirm a later read (B67).
+        round: 0,
         rejectedIndex: message.prevLogIndex,
         hintIndex: asIndex(0),
         hintTerm: asTerm(0),

@@ -1,7 +1,8 @@
 // Tests linearizable reads (thesis §6.4): their read index, the round that confirms them, and their rejection when
 // there is no leader.
+import assert from 'node:assert/strict'
 import t from 'tap'
-import { asIndex, asTerm } from '../../src/base/ids.ts'
+import { asIndex, asNodeId, asTerm } from '../../src/base/ids.ts'
 import {
   accepted,
   append,
@@ -15,6 +16,7 @@ import {
   propose,
   receive,
   rejected,
+  roleOf,
   sent,
   startCore,
   tickAfter,
@@ -94,6 +96,26 @@ t.test('thesis §6.4 B67 responses to earlier rounds do not confirm a read, howe
   t.same(lines(receive(core, 'n2', accepted({ term: 1, match: 1, round: 3 }))), [], 'the same answer twice counts once')
   t.same(lines(receive(core, 'n5', accepted({ term: 1, match: 1, round: 4 }))), [], 'a round that never began')
   t.same(lines(receive(core, 'n4', accepted({ term: 1, match: 1, round: 3 }))), ['may answer read 7 at 1'])
+})
+
+t.test('B67 the rejection of an append from an earlier term confirms no read, and is no contact', async (t) => {
+  const follower = startCore({ term: 2 })
+  const rejection = receive(follower, 'n2', append({ term: 1, round: 2 })).find((effect) => effect.kind === 'send')
+  assert(rejection !== undefined)
+
+  // The leader of term 1 also leads term 2. The rejection is delayed until that term has a round 2 of its own.
+  const core = startCore({ term: 1 })
+  becomeLeader(core)
+  receive(core, 'n3', accepted({ term: 2, match: 1 }))
+  give(core, read(7))
+  t.match(sent(tickAfter(core, 10))[0], 'round 2')
+  const contactAt = () => roleOf(core, 'leader').progress.get(asNodeId('n2'))?.contactAt
+  const before = contactAt()
+
+  t.same(lines(receive(core, 'n2', rejection.message)), [])
+  t.equal(contactAt(), before)
+  t.same(lines(receive(core, 'n2', accepted({ term: 2, match: 1, round: 2 }))), ['may answer read 7 at 1'])
+  t.equal(contactAt(), core.now)
 })
 
 t.test('thesis §6.4 B18 B75 a read is confirmed by a majority, the leader included', async (t) => {

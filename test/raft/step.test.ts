@@ -79,7 +79,7 @@ for (const [role, become] of Object.entries(roles)) {
         { kind: 'readIndex', term: asTerm(4), id: 7 } as const,
       ].map((message) => sent(receive(core, 'n2', message))[0])
       t.same(answers, [
-        `-> n2 appendRejected term ${term} at 0 hint 0/0 round 99`,
+        `-> n2 appendRejected term ${term} at 0 hint 0/0 round 0`,
         `-> n2 requestVoteResponse term ${term} refused`,
         `-> n2 preVoteResponse term ${term} round 1 refused`,
         `-> n2 readIndexResponse term ${term} read 7 refused`,
