@@ -129,7 +129,8 @@ t.test('the overview says when it has searched only some of the jobs and contend
     const locks = Array.from({ length: 51 }, (_, n) => `busy/${group}/${n}`)
     for (const request of [{}, { waitMs: 600_000, pollMs: 0 }])
       await call(`${url}/v1/locks/acquire`, { body: { locks, session, ...request } })
-    await Promise.all(Array.from({ length: 100 }, (_, n) => take(url, `job/${group}/${n}`, { once: 'today' })))
+    // A node on a busy machine would shed some of a thousand concurrent calls.
+    for (let n = 0; n < 100; n++) await take(url, `job/${group}/${n}`, { once: 'today' })
   })
   await post(url, 'job/last', 'release', { token: await take(url, 'job/last', { once: 'today' }), outcome: 'failed' })
 
