@@ -130,7 +130,7 @@ export function onAppendAccepted(
   acknowledged(progress, message.matchIndex)
   // A member without a confirmed voter disk receives entries, but its responses count for neither commits nor reads.
   if (!isFromVoter(state, from, voter)) return
-  noteContact(leader, progress, message.round)
+  noteRoundAnswered(leader, progress, message.round)
   progress.voterMatchIndex = asIndex(Math.max(progress.voterMatchIndex, message.matchIndex))
   advanceCommit(state, leader, effects)
   confirmReads(state, leader, effects)
@@ -154,9 +154,14 @@ export function isLateAcknowledgement(
   return hasAll && message.matchIndex <= commitIndex && !hasReads && role.transfer === null
 }
 
-function noteContact(leader: Leader, progress: Progress, round: number): void {
+/** Counts a response toward both reads and check-quorum. */
+function noteRoundAnswered(leader: Leader, progress: Progress, round: number): void {
   if (round <= progress.roundAnswered || round > leader.rounds.current) return
   progress.roundAnswered = round
+  noteContact(leader, progress, round)
+}
+
+function noteContact(leader: Leader, progress: Progress, round: number): void {
   progress.contactAt = Math.max(progress.contactAt, roundStartedAt(leader.rounds, round))
 }
 
@@ -171,7 +176,14 @@ export function onAppendRejected(
   const leader = state.role
   const progress = leader.progress.get(from)
   if (progress === undefined) return
-  if (isFromVoter(state, from, voter)) noteContact(leader, progress, message.round)
+  // The rejection of an append that we sent in an earlier term says nothing about the member's log.
+  if (message.round === 0) return
+  if (isFromVoter(state, from, voter)) {
+    // Releases before 0.8.0 send that rejection with the earlier term's round, and it looks like one from an empty log.
+    // So neither confirms a read (B67). Both count as contact, because a member with an empty log may be our quorum.
+    if (message.hintIndex === 0) noteContact(leader, progress, message.round)
+    else noteRoundAnswered(leader, progress, message.round)
+  }
   confirmReads(state, leader, effects)
   if (progress.mode === 'snapshot') return
   // Ignore stale rejections: those of an older probe, and those at or below the match index (B31, B32).

@@ -53,9 +53,11 @@ t.test(
   "thesis §6.4 a rejected append confirms a read as well as an accepted one: both are of the leader's term",
   async (t) => {
     const core = servingLeader()
+    propose(core, 'lost')
+    tickAfter(core, 0)
     give(core, read(7))
     tickAfter(core, 0)
-    t.same(lines(receive(core, 'n2', rejected({ term: 1, at: 1, hint: [0, 0], round: 2 }))), ['may answer read 7 at 1'])
+    t.same(lines(receive(core, 'n2', rejected({ term: 1, at: 2, hint: [1, 1], round: 2 }))), ['may answer read 7 at 1'])
   },
 )
 
@@ -116,6 +118,16 @@ t.test('B67 the rejection of an append from an earlier term confirms no read, an
   t.equal(contactAt(), before)
   t.same(lines(receive(core, 'n2', accepted({ term: 2, match: 1, round: 2 }))), ['may answer read 7 at 1'])
   t.equal(contactAt(), core.now)
+})
+
+t.test('B67 a rejection that release 0.7.0 may have sent for an earlier term confirms no read', async (t) => {
+  const core = startCore({ term: 1 })
+  becomeLeader(core)
+  receive(core, 'n3', accepted({ term: 2, match: 1 }))
+  give(core, read(7))
+  tickAfter(core, 0)
+  t.same(lines(receive(core, 'n2', rejected({ term: 2, at: 1, hint: [0, 0], round: 2 }))), [])
+  t.same(lines(receive(core, 'n2', accepted({ term: 2, match: 1, round: 2 }))), ['may answer read 7 at 1'])
 })
 
 t.test('thesis §6.4 B18 B75 a read is confirmed by a majority, the leader included', async (t) => {

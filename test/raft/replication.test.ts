@@ -272,6 +272,24 @@ t.test('B31 B32 stale responses change neither the match index, the next index n
   t.equal(progressOf(core, n2).matchIndex, 3, 'nor can a member acknowledge more than the log has')
 })
 
+t.test('B32 the rejection of an append from an earlier term does not move the probe', async (t) => {
+  const core = startCore({ term: 1, log: [1, 1, 1, 1] })
+  becomeLeader(core)
+  receive(core, 'n2', rejected({ term: 2, at: 4, hint: [0, 0], round: 0 }))
+  t.equal(progressOf(core, n2).nextIndex, 5)
+  receive(core, 'n2', rejected({ term: 2, at: 4, hint: [0, 0], round: 1 }))
+  t.equal(progressOf(core, n2).nextIndex, 1, 'but the rejection from an empty log does')
+})
+
+t.test('the rejection from a member with an empty log counts as contact', async (t) => {
+  const core = startCore({ term: 1, log: [1] })
+  becomeLeader(core)
+  tickAfter(core, 75)
+  receive(core, 'n2', rejected({ term: 2, at: 1, hint: [0, 0], round: 2 }))
+  tickAfter(core, core.state.options.electionTimeoutMaxMs)
+  t.equal(core.state.role.kind, 'leader')
+})
+
 t.test('B32 while probing, only the newest rejection counts', async (t) => {
   const core = startCore({ term: 1, log: [1, 1, 1, 1] })
   becomeLeader(core)
