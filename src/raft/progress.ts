@@ -25,8 +25,9 @@ export interface Progress {
   commitSent: Index
   /** The highest index whose commit a client of the member is waiting for. */
   commitAwaited: Index
-  /** The newest heartbeat round that the member responded to, and when that round began. */
+  /** The newest heartbeat round for which a response of the member confirms reads. */
   roundAnswered: number
+  /** When the newest round that the member responded to began. */
   contactAt: number
   /** Number of the pending `loadEntries` for this member; null if there is none. */
   load: number | null

@@ -180,7 +180,7 @@ export function onAppendRejected(
   if (message.round === 0) return
   if (isFromVoter(state, from, voter)) {
     // Releases before 0.8.0 send that rejection with the earlier term's round, and it looks like one from an empty log.
-    // So neither confirms a read (B67). Both count as contact, because a member with an empty log may be our quorum.
+    // So neither confirms a read (B67). Both count for check-quorum, which may need the member with the empty log.
     if (message.hintIndex === 0) noteContact(leader, progress, message.round)
     else noteRoundAnswered(leader, progress, message.round)
   }
