@@ -124,6 +124,8 @@ t.test('workers of 0.6.0 leave their failing partitions where they are once anot
     const { body } = await cluster.member(1).get('/v1/partitions/outage')
     return JSON.stringify(body['workers']).match(/"standby"/g)?.length === 3 && body['running'] === 4
   })
+  // A node counts a partition as running before the grant has reached its worker.
+  await until('the healthy worker has its grants', async () => healthy.partitions.length >= 4)
   t.equal(healthy.partitions.length, 4)
 })
 
