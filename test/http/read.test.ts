@@ -57,7 +57,8 @@ t.test(
     const { app } = member
     const metadata = { text: 'm'.repeat(4000) }
     const { body } = await acquire(app, 'held')
-    await Promise.all(Array.from({ length: 1000 }, (_, n) => acquire(app, `fat-${n}`, { metadata })))
+    for (let group = 0; group < 50; group++)
+      await Promise.all(Array.from({ length: 20 }, (_, n) => acquire(app, `fat-${group}-${n}`, { metadata })))
     const port = await listen(app)
     const accepted = once(app.server, 'connection')
     const client = await open(port)

@@ -1,4 +1,5 @@
 // Tests lock lists that are filtered with `only`.
+import assert from 'node:assert/strict'
 import t from 'tap'
 import { locksScannedMax } from '../../../src/lockfsm/views/queries.ts'
 import { acquire, ask, get, isProblem, lockPath, openSession, post, tokenOf } from '../../support/http/calling.ts'
@@ -13,6 +14,15 @@ async function pages(query: string, after = ''): Promise<readonly (readonly stri
   const { locks, cursor } = JSON.parse((await get(app, `/v1/locks?${query}${after}`)).text)
   const names = locks.map(({ lock }: { lock: string }) => lock)
   return cursor === null ? [names] : [names, ...(await pages(query, `&cursor=${cursor}`))]
+}
+
+/** Acquires many locks, one call at a time, because a node on a busy machine would shed part of a burst. */
+async function fill(prefix: string, count: number, options: object): Promise<void> {
+  for (let group = 0; group < count / 50; group++) {
+    const locks = Array.from({ length: 50 }, (_, n) => `${prefix}/${group}/${n}`)
+    const { status, text } = await post(app, '/v1/locks/acquire', { locks, ...options })
+    assert.equal(status, 200, text)
+  }
 }
 
 const ttlMs = 600_000
@@ -51,9 +61,7 @@ t.test('campaigns also include the elections that have a candidate but no leader
 })
 
 t.test('a page scans a limited number of locks, and the next page continues from there', async (t) => {
-  const takeGroup = (_: unknown, group: number): Promise<unknown> =>
-    post(app, '/v1/locks/acquire', { ttlMs, locks: Array.from({ length: 50 }, (_, n) => `m/${group}/${n}`) })
-  await Promise.all(Array.from({ length: locksScannedMax / 50 }, takeGroup))
+  await fill('m', locksScannedMax, { ttlMs })
   t.same(await pages('only=elections'), [[], ['z/leads']])
 })
 
@@ -61,9 +69,7 @@ t.test(
   'a session with more requests than one slice is shown in full, and disappears as soon as it is closed',
   async (t) => {
     const session = await openSession(app, { ttlMs })
-    const takeGroup = (_: unknown, group: number): Promise<unknown> =>
-      post(app, '/v1/locks/acquire', { session, locks: Array.from({ length: 60 }, (_, n) => `s/${group}/${n}`) })
-    await Promise.all(Array.from({ length: 200 }, takeGroup))
+    await fill('s', 12_000, { session })
     const { holds } = JSON.parse((await get(app, `/v1/sessions/${session}`)).text)
     t.same([holds.length, holds.at(-1).token - holds[0].token], [12_000, 11_999])
     await ask(app, { method: 'DELETE', url: `/v1/sessions/${session}` })
