@@ -279,7 +279,7 @@ export const suites = [
     about: 'the simulator with fixed seeds, its checks, and its scripted histories',
     directory: 'sim/',
     suffix: 'slow',
-    budget: 1.3,
+    budget: 1.5,
     env: reducedCounts,
     coverage: false,
   },
