@@ -26,7 +26,7 @@ from ._errors import (
 from ._inspection import Holder, LockInfo, Waiter
 from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions
 
-__version__ = "0.8.0"
+__version__ = "0.9.0"
 
 __all__ = [
     "AccessDenied",
