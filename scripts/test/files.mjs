@@ -22,7 +22,7 @@ const kinds = {
 
 /**
  * The files or the program of a suite that run in the same tier and phase.
- * @typedef {Omit<import('./suites.mjs').Suite, keyof Kind> & Kind & { files?: string[], isPartial?: true }} Group
+ * @typedef {Omit<import('./suites.mjs').Suite, keyof Kind> & Kind & { files?: string[] }} Group
  */
 
 /** @param {string} file */

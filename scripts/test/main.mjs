@@ -114,7 +114,7 @@ async function runPaths(paths, flags) {
   if (flags.stall !== undefined && needsFullOutput(flags))
     rejectUsage('--stall cannot be combined with --grep, --inspect or --watch.')
   // Files that are selected by path use the full run counts, and all of them can record coverage.
-  const overrides = { env: {}, isPartial: true, ...(flags.coverage && { coverage: undefined }) }
+  const overrides = { env: {}, ...(flags.coverage && { coverage: undefined }) }
   const selected = groupsOf(files.map(sourceOf)).map((group) => ({ ...group, ...overrides }))
   if (!needsFullOutput(flags) && (flags.coverage || flags.stall !== undefined || paths.some(isDirectory)))
     return runSelected(selected, flags)

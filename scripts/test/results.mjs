@@ -1,13 +1,12 @@
 // The results of test files: how batch.mjs passes them to the runner, how they are printed, and how they are saved for
 // `--resume`.
 import { spawnSync } from 'node:child_process'
-import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname } from 'node:path'
 
 /**
  * @typedef {object} Result
  * @property {string} suite
- * @property {string} [tier]
  * @property {string} name A test file, or a program with its arguments.
  * @property {number} passed
  * @property {number} failed
@@ -19,9 +18,6 @@ import { dirname } from 'node:path'
  */
 
 export const startLine = '# next file'
-
-/** Budgets are multiples of the quick tier's CPU time on this machine. This file keeps it for later runs of other tiers. */
-const quickCpuFile = 'build/quick-tier-cpu'
 
 export function resultLine(result) {
   return `\n# result ${JSON.stringify(result)}`
@@ -53,12 +49,11 @@ export function printResult({ suite, name, passed, failed, seconds, cpu }) {
  * Prints the output of each failure, a line for each suite and for each skipped test, the times of this run, and
  * `N passed, N failed`.
  * @param {Result[]} results
- * @param {import('./files.mjs').Group[]} groups
  */
-export function printSummary(results, groups) {
+export function printSummary(results) {
   const failures = results.filter(({ failed }) => failed > 0)
   for (const { suite, name, output } of failures) console.log(`\nFailed: ${suite}: ${name}\n${output}`)
-  console.log(['', ...suiteTable(results, groups, quickCpuOf(results, groups))].join('\n'))
+  console.log(['', ...suiteTable(results)].join('\n'))
   for (const { suite, name, skipped = [] } of results)
     for (const test of skipped) console.log(`skipped ${suite}: ${name}: ${test}`)
   for (const { suite, name, output } of failures)
@@ -74,40 +69,16 @@ function sum(results, field) {
   return Math.round(results.reduce((total, result) => total + result[field], 0))
 }
 
-/** The CPU time of the whole quick tier, from this run or from the last one that included it. */
-function quickCpuOf(results, groups) {
-  const quick = results.filter(({ tier }) => tier === 'quick')
-  if (groups.some(({ tier, isPartial }) => tier === 'quick' && !isPartial))
-    writeFileSync(quickCpuFile, `${sum(quick, 'cpu')}`)
-  return existsSync(quickCpuFile) ? Number(readFileSync(quickCpuFile, 'utf8')) : 0
-}
-
-/**
- * A row for each suite, and a warning for each whose files in the long tier exceeded their budget. A warning does not fail
- * the run, because the result of a run must not depend on the machine's speed.
- * @param {Result[]} results
- * @param {{ name: string, budget?: number }[]} groups
- * @param {number} quickCpu In seconds, or 0 if it is unknown.
- */
-export function suiteTable(results, groups, quickCpu) {
+/** @param {Result[]} results */
+function suiteTable(results) {
   const row = (name, ...cells) => name.padEnd(16) + cells.map((cell) => `${cell}`.padStart(9)).join('')
-  const rows = [row('suite', 'passed', 'failed', 'time s', 'CPU s', 'in CI', 'budget')]
-  const warnings = []
+  const rows = [row('suite', 'passed', 'failed', 'time s', 'CPU s')]
   for (const name of new Set(results.map(({ suite }) => suite))) {
     const ofSuite = results.filter(({ suite }) => suite === name)
     const totals = ['passed', 'failed', 'seconds', 'cpu'].map((field) => sum(ofSuite, field))
-    const long = ofSuite.filter(({ tier }) => tier === 'long')
-    const { budget = 0 } = groups.find((group) => group.name === name) ?? {}
-    // The cost is compared as it is printed, or a warning could name two equal figures.
-    const cost = long.length > 0 && quickCpu > 0 ? Number((sum(long, 'cpu') / quickCpu).toFixed(2)) : null
-    rows.push(row(name, ...totals, ...(cost === null ? [] : [cost.toFixed(2), budget.toFixed(2)])))
-    if (cost > budget)
-      warnings.push(
-        `Warning: the suite ${name} used ${cost.toFixed(2)} of the quick tier's CPU time, but its budget is ${budget}. ` +
-          'Make its tests cheaper, or move one to the release tier.',
-      )
+    rows.push(row(name, ...totals))
   }
-  return [...rows, ...warnings]
+  return rows
 }
 
 /** The first failed assertions and their differences, for a reader who sees only the end of a log. */

@@ -80,7 +80,7 @@ export async function runSuites(selected, { required, coverage, journal, jobs: j
   await Promise.all(Array.from({ length: jobsMax }, work))
   for (const job of jobs.filter(isAlone)) await runJob(job, { ...context, stalls: undefined })
   if (isInterrupted) return 130
-  printSummary(results, selected)
+  printSummary(results)
   return results.some(({ failed }) => failed > 0) ? 1 : 0
 }
 
@@ -156,7 +156,6 @@ export async function runFiles(suite, files, context) {
       context.report({
         ...result,
         suite: suite.name,
-        tier: suite.tier,
         name: sourceOf(left[at]),
         output: excerpt(result.output) + repeat,
       })

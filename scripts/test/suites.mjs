@@ -1,5 +1,5 @@
-// The table of test suites. A suite is a subject: it says which programs its tests need, and how much CPU time they may use
-// in CI. The tier of a test file is in its name (files.mjs). Suites start in the order of the table.
+// The table of test suites. A suite is a subject, and says which programs its tests need. The tier of a test file is in
+// its name (files.mjs). Suites start in the order of the table.
 import { rmSync } from 'node:fs'
 import { run } from '../system-packages.mjs'
 import {
@@ -27,7 +27,6 @@ import {
  * @property {string} about
  * @property {string} [directory] It owns the test files in this directory below `test/`.
  * @property {'' | 'slow'} [suffix] It owns only the in-process files with this suffix. Without it, it owns only the others.
- * @property {number} [budget] The CPU time of its files in the long tier, as a multiple of the quick tier's.
  * @property {{ prefixes?: string[], except?: string[], calling?: RegExp }} [repeats] It runs files of other suites again
  * in the release tier: those with these prefixes, in which this call occurs directly or in imported test code.
  * @property {Record<string, string>} [env] Environment variables for its processes.
@@ -72,7 +71,6 @@ export const suites = [
     name: 'system',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
     directory: '',
-    budget: 1.5,
     needs: [
       linux,
       ...['tini', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
@@ -85,7 +83,6 @@ export const suites = [
     name: 'flock',
     about: '`holdfast run` beside flock in bash, dash and zsh, with and without a terminal',
     directory: 'cli/flock/',
-    budget: 0.1,
     needs: ['zsh', 'make', 'git', 'python3'].map((name) => debian(name)),
     coverage: false,
   },
@@ -93,7 +90,6 @@ export const suites = [
     name: 'released',
     about: 'the names and the behavior of earlier releases, and upgrades from them',
     directory: 'released/',
-    budget: 0.3,
     needs: [latestRelease],
     releaseNeeds: [
       linux,
@@ -109,7 +105,6 @@ export const suites = [
     name: 'package',
     about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 22, 24 and 26',
     directory: 'package/',
-    budget: 0.1,
     releaseNeeds: [debian('git'), chromium, nodejs(22), nodejs(24), newestNode],
     before: pack,
     usesRegistry: true,
@@ -126,7 +121,6 @@ export const suites = [
     name: 'guards',
     about: 'the guards against PostgreSQL and Redis',
     directory: 'guards-real/',
-    budget: 0.15,
     needs: [postgresql, debian('redis-server')],
     releaseNeeds: [debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
   },
@@ -134,14 +128,12 @@ export const suites = [
     name: 'python',
     about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
     directory: 'python/',
-    budget: 0.55,
     needs: [oldestPython, newestPython, postgresql],
   },
   {
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
     directory: 'go/',
-    budget: 0.3,
     // The race detector needs a C compiler.
     needs: [
       go,
@@ -157,7 +149,6 @@ export const suites = [
     name: 'drill',
     about: "deployments of the manual's recipes in all clients, and under FastAPI and Gunicorn",
     directory: 'drill/',
-    budget: 0.1,
     needs: [linux, oldestPython, go, debian('gcc'), optional(debianLibraries(['libc6-dev']))],
     releaseNeeds: [newestPython, postgresql],
     hoursMax: 1,
@@ -167,7 +158,6 @@ export const suites = [
     name: 'conformance',
     about: 'the Node.js and Python clients under the same faults, and deliberate defects that this must find',
     directory: 'conformance/external/',
-    budget: 0.12,
     needs: [oldestPython],
     coverage: false,
   },
@@ -175,7 +165,6 @@ export const suites = [
     name: 'redis',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
     directory: 'redis/',
-    budget: 0.12,
     needs: [debian('redis-server')],
     releaseNeeds: [
       conda('holdfast-python/redis', 'python', ['python=3.13', 'redis-py=7', 'django-redis']),
@@ -212,7 +201,6 @@ export const suites = [
     name: 'proxies',
     about: 'nodes behind nginx and HAProxy',
     directory: 'proxies/',
-    budget: 0.05,
     needs: [debian('nginx'), debian('openssl')],
     releaseNeeds: [debian('haproxy'), oldestPython],
   },
@@ -220,7 +208,6 @@ export const suites = [
     name: 'monitoring',
     about: 'the alerts and the dashboard, checked by promtool, and a real Prometheus that watches a failing cluster',
     directory: 'monitoring/',
-    budget: 0.05,
     needs: [linux, debian('prometheus', 'promtool')],
     hoursMax: 1,
     coverage: false,
@@ -229,21 +216,18 @@ export const suites = [
     name: 'console',
     about: 'the console in Chromium',
     directory: 'console/',
-    budget: 0.1,
     needs: [chromium],
   },
   {
     name: 'repo',
     about: 'the files in git, and the GitHub Actions workflows',
     directory: 'repo/',
-    budget: 0.05,
     needs: [debian('git'), conda('holdfast-actionlint', 'actionlint', ['actionlint'])],
   },
   {
     name: 'deploy',
     about: 'the Helm chart and the Kubernetes manifests, also under real controllers, and the Compose file',
     directory: 'install/',
-    budget: 0.05,
     needs: [helm, debian('jq')],
     releaseNeeds: [
       root,
@@ -279,7 +263,6 @@ export const suites = [
     about: 'the simulator with fixed seeds, its checks, and its scripted histories',
     directory: 'sim/',
     suffix: 'slow',
-    budget: 1.5,
     env: reducedCounts,
     coverage: false,
   },
@@ -288,7 +271,6 @@ export const suites = [
     about: 'in-process tests that take several seconds each',
     directory: '',
     suffix: 'slow',
-    budget: 1.5,
     env: reducedCounts,
   },
   {

@@ -1,4 +1,4 @@
-// Tests how the runner treats the phases: which jobs run alone, which it stalls, and that a budget only warns.
+// Tests how the runner treats the phases: which jobs run alone, and which it stalls.
 import t from 'tap'
 import type { Test } from 'tap'
 import { execFile, spawn } from 'node:child_process'
@@ -8,7 +8,6 @@ import { promisify } from 'node:util'
 import { root } from '../support/compiled.ts'
 
 const { groupsOf } = await import(join(root, 'scripts/test/files.mjs'))
-const { suiteTable } = await import(join(root, 'scripts/test/results.mjs'))
 
 /** Runs one test file with each of these bodies in its phase, with frequent stalls. Returns the output. */
 async function runStalled(t: Test, jobs: readonly { phase: string; body: string }[]): Promise<string> {
@@ -79,17 +78,4 @@ t.test('tests of deadlines run after all others, one at a time and without stall
   )
   t.match(output, /^3 passed, 1 failed$/m)
   t.notMatch(output, /With --stall/)
-})
-
-t.test('a suite gets a warning only if its files in the long tier exceed its budget', async (t) => {
-  const result = (suite: string, tier: string, cpu: number) => ({ suite, tier, cpu, passed: 1, failed: 0, seconds: 1 })
-  const results = [result('lean', 'long', 504), result('lean', 'release', 900), result('costly', 'long', 510)]
-  const groups = ['lean', 'costly'].map((name) => ({ name, budget: 0.5 }))
-  const warnings = (quickCpu: number) =>
-    suiteTable(results, groups, quickCpu)
-      .join('\n')
-      .match(/(?<=Warning: the suite )\w+/g)
-  t.strictSame(warnings(1000), ['costly'])
-  t.equal(warnings(2000), null, 'on a slower machine')
-  t.equal(warnings(0), null, 'before the quick tier has run')
 })
