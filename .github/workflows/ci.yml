@@ -32,9 +32,9 @@ jobs:
       - run: ./cluster.sh wipe
       - run: npm run lint
 
-  # Every change runs .ci/run, and every night searches for bugs with fresh seeds. Both install Debian 12's packages as root.
-  full:
-    name: ${{ github.event_name == 'schedule' && 'hunt' || 'ci' }}
+  # This job and the following ones install Debian 12's packages as root.
+  ci:
+    if: github.event_name != 'schedule'
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:
@@ -46,17 +46,38 @@ jobs:
         with:
           # The release tests compile earlier releases from the history.
           fetch-depth: 0
-      # The workspace belongs to the runner's user, and git does not let root use it by default.
-      - run: git config --system --add safe.directory '*'
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/test-tools
+      - run: .ci/run
+
+  release-tier:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [core, cluster, clients, faults, integrations, install, search, mutants]
+        node: [20, 24]
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:${{ matrix.node }}-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
         with:
-          init-shell: none
-      # It also keeps Go's build cache, without which the go suite first compiles the standard library.
-      - uses: actions/setup-go@v6
+          fetch-depth: 0
+      - uses: ./.github/actions/test-tools
+      - run: npm test -- release --part ${{ matrix.part }}
+
+  hunt:
+    if: github.event_name == 'schedule'
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    container:
+      image: node:20-bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
         with:
-          go-version: '1.26'
-          cache-dependency-path: '**/go.mod'
-      - if: github.event_name != 'schedule'
-        run: .ci/run
-      - if: github.event_name == 'schedule'
-        run: npm test -- hunt --minutes 60
+          fetch-depth: 0
+      - uses: ./.github/actions/test-tools
+      - run: npm test -- hunt --minutes 60

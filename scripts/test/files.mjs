@@ -2,7 +2,7 @@
 // to the root of the repository.
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { suites } from './suites.mjs'
+import { parts, suites } from './suites.mjs'
 
 /**
  * @typedef {object} Kind
@@ -44,9 +44,10 @@ export function allGroups() {
   const sources = testsIn('test')
   const owned = groupsOf(sources)
   return suites.flatMap((suite) => {
+    if (suite.tier !== 'none' && !parts.includes(suite.part))
+      throw new Error(`The suite ${suite.name} is in no part. Set its \`part\` to one of these: ${parts.join(', ')}.`)
     if (suite.program !== undefined) return { tier: 'release', phase: 'processes', ...suite }
-    if (suite.repeats !== undefined)
-      return { tier: 'release', phase: 'in-process', ...suite, files: repeatedBy(suite, sources).map(compiledOf) }
+    if (suite.repeats !== undefined) return repeatingGroup(suite, sources)
     const groups = owned.filter(({ name }) => name === suite.name)
     if (groups.length === 0) throw new Error(`The suite ${suite.name} has no test file in test/${suite.directory}.`)
     return groups
@@ -89,6 +90,18 @@ function suiteOf(source) {
     .filter(({ directory }) => directory !== undefined && source.startsWith(`test/${directory}`))
     .filter((suite) => (isInProcess ? suite.suffix === suffix : suite.suffix === undefined))
     .sort((a, b) => b.directory.length - a.directory.length)[0]
+}
+
+/**
+ * The suites that own the repeated files may run on another machine, so this group has their needs too.
+ * @param {import('./suites.mjs').Suite} suite
+ * @param {string[]} sources
+ * @returns {Group}
+ */
+function repeatingGroup(suite, sources) {
+  const repeated = repeatedBy(suite, sources)
+  const needs = new Set([suite, ...groupsOf(repeated)].flatMap((group) => group.needs ?? []))
+  return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated.map(compiledOf) }
 }
 
 function repeatedBy({ name, repeats: { prefixes = [''], except = [], calling } }, sources) {

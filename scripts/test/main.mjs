@@ -9,18 +9,20 @@ import { allGroups, groupsOf, sourceOf, testsIn } from './files.mjs'
 import { openJournal } from './results.mjs'
 import { run, runSuites } from './runner.mjs'
 import { runSingleFiles } from './single-files.mjs'
-import { suites } from './suites.mjs'
+import { parts, suites } from './suites.mjs'
 
 const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
 
   npm test                   the quick tier, under three minutes
   npm test -- long           the long tier, which CI runs after the quick tier
   npm test -- all            both tiers, with a coverage report
-  npm test -- release        all three tiers; with --resume, only what has not passed yet
+  npm test -- release        all three tiers
   npm test -- SUITE ...      these suites, in all tiers or in a named one; a suite that is a program takes flags, such as --help
   npm test -- DIRECTORY      every test file in this directory, of all tiers
   npm test -- FILE           this file with its full output, from source (.ts) or compiled (.js)
 
+  --part NAME                with release: run only the suites of this part
+  --resume                   with release: run only what has not passed yet
   --coverage                 print a coverage report
   --jobs N                   run N jobs at once; the default is one more than the number of cores
   --stall SEED               stop each job's processes for 3 s at seeded moments, except in tests of deadlines (Linux)
@@ -29,7 +31,8 @@ const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
   --inspect, --inspect-brk   with a path: start the debugger
   --watch                    with one file: run it again on every save
 
-${suites.map(({ name, about }) => `  ${name.padEnd(16)}${about}`).join('\n')}`
+  SUITE           PART
+${suites.map(({ name, part = '', about }) => `  ${name.padEnd(16)}${part.padEnd(14)}${about}`).join('\n')}`
 
 /** The tiers that each word selects. */
 const tiersOf = { quick: ['quick'], long: ['long'], all: ['quick', 'long'], release: ['quick', 'long', 'release'] }
@@ -53,6 +56,7 @@ async function main(args) {
     return 0
   }
   if (flags.resume && !words.includes('release')) rejectUsage('Only the release tier takes --resume.')
+  if (flags.part !== undefined) checkPart(flags.part, words)
   const isName = (word) => Object.hasOwn(tiersOf, word) || suites.some(({ name }) => name === word)
   const paths = words.filter((word) => !isName(word)).map(pathOf)
   if (paths.length === 0) return runNamed(words.length === 0 ? ['quick'] : words, flags)
@@ -68,6 +72,7 @@ function parse(args) {
     jobs: { type: 'string' },
     stall: { type: 'string' },
     'stall-every': { type: 'string', default: '20' },
+    part: { type: 'string' },
     resume: { type: 'boolean' },
     help: { type: 'boolean', short: 'h' },
   }
@@ -81,6 +86,15 @@ function parse(args) {
   } catch (error) {
     return rejectUsage(`${error.message.split('. ')[0]}.`)
   }
+}
+
+/**
+ * @param {string} part
+ * @param {string[]} words
+ */
+function checkPart(part, words) {
+  if (words.join() !== 'release') rejectUsage('--part needs the release tier, without suites or paths.')
+  if (!parts.includes(part)) rejectUsage(`There is no part named "${part}". The parts are ${parts.join(', ')}.`)
 }
 
 /** A path can be relative to the directory in which npm was started, or to the root. */
@@ -97,11 +111,13 @@ function runNamed(words, flags) {
   const selected = allGroups()
     .filter(({ tier }) => tiers.length === 0 || tiers.includes(tier))
     .filter(({ name }) => names.length === 0 || names.includes(name))
+    .filter(({ part }) => flags.part === undefined || part === flags.part)
   if (selected.length === 0) rejectUsage(`There is no test of ${names.join(' or ')} in that tier.`)
   const coverage = flags.coverage || words.includes('all')
   if (!words.includes('release')) return runSelected(selected, { ...flags, coverage }, { required: names })
+  const journalName = flags.part === undefined ? 'release' : `release-${flags.part}`
+  const journal = openJournal(`.holdfast/${journalName}.jsonl`, { isResumed: flags.resume })
   // A release needs every suite, so one that this machine cannot run is a failure.
-  const journal = openJournal('.holdfast/release.jsonl', { isResumed: flags.resume })
   return runSelected(selected, flags, { journal })
 }
 

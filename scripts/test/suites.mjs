@@ -21,10 +21,14 @@ import {
   root,
 } from './needs.mjs'
 
+/** The parts of the release tier. Each can run on its own machine, and should take less than 40 minutes on two cores. */
+export const parts = ['core', 'cluster', 'clients', 'faults', 'integrations', 'install', 'search', 'mutants']
+
 /**
  * @typedef {object} Suite
  * @property {string} name
  * @property {string} about
+ * @property {string} [part] One of `parts`. Only a program that is in no tier has none.
  * @property {string} [directory] It owns the test files in this directory below `test/`.
  * @property {'' | 'slow'} [suffix] It owns only the in-process files with this suffix. Without it, it owns only the others.
  * @property {{ prefixes?: string[], except?: string[], calling?: RegExp }} [repeats] It runs files of other suites again
@@ -63,6 +67,7 @@ export const suites = [
   {
     name: 'unit',
     about: 'the quick tier: every module, a real cluster with failover, and a seed of the simulator',
+    part: 'core',
     directory: '',
     suffix: '',
     env: reducedCounts,
@@ -70,6 +75,7 @@ export const suites = [
   {
     name: 'system',
     about: 'real processes: clusters, the CLI, the examples, and the commands in the docs',
+    part: 'cluster',
     directory: '',
     needs: [
       linux,
@@ -82,6 +88,7 @@ export const suites = [
   {
     name: 'flock',
     about: '`holdfast run` beside flock in bash, dash and zsh, with and without a terminal',
+    part: 'cluster',
     directory: 'cli/flock/',
     needs: ['zsh', 'make', 'git', 'python3'].map((name) => debian(name)),
     coverage: false,
@@ -89,6 +96,7 @@ export const suites = [
   {
     name: 'released',
     about: 'the names and the behavior of earlier releases, and upgrades from them',
+    part: 'integrations',
     directory: 'released/',
     needs: [latestRelease],
     releaseNeeds: [
@@ -104,6 +112,7 @@ export const suites = [
   {
     name: 'package',
     about: 'the tarballs in fresh projects, with npm, Yarn and pnpm, from a git URL, and on Node.js 22, 24 and 26',
+    part: 'install',
     directory: 'package/',
     releaseNeeds: [debian('git'), chromium, nodejs(22), nodejs(24), newestNode],
     before: pack,
@@ -112,6 +121,7 @@ export const suites = [
   {
     name: 'applications',
     about: 'the tarballs with real tracers, the fake timers of Vitest and Jest, and NestJS',
+    part: 'integrations',
     directory: 'applications/',
     releaseNeeds: [npmPackages('holdfast-applications', 'test/applications/packages.json')],
     before: pack,
@@ -120,6 +130,7 @@ export const suites = [
   {
     name: 'guards',
     about: 'the guards against PostgreSQL and Redis',
+    part: 'integrations',
     directory: 'guards-real/',
     needs: [postgresql, debian('redis-server')],
     releaseNeeds: [debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
@@ -127,12 +138,14 @@ export const suites = [
   {
     name: 'python',
     about: 'the Python client: pytest on the oldest and the newest Python, its linters and its wheel',
+    part: 'clients',
     directory: 'python/',
     needs: [oldestPython, newestPython, postgresql],
   },
   {
     name: 'go',
     about: 'the Go client: its linter and tests, the conformance cells and its guide',
+    part: 'clients',
     directory: 'go/',
     // The race detector needs a C compiler.
     needs: [
@@ -148,6 +161,7 @@ export const suites = [
   {
     name: 'drill',
     about: "deployments of the manual's recipes in all clients, and under FastAPI and Gunicorn",
+    part: 'faults',
     directory: 'drill/',
     needs: [linux, oldestPython, go, debian('gcc'), optional(debianLibraries(['libc6-dev']))],
     releaseNeeds: [newestPython, postgresql],
@@ -157,6 +171,7 @@ export const suites = [
   {
     name: 'conformance',
     about: 'the Node.js and Python clients under the same faults, and deliberate defects that this must find',
+    part: 'faults',
     directory: 'conformance/external/',
     needs: [oldestPython],
     coverage: false,
@@ -164,6 +179,7 @@ export const suites = [
   {
     name: 'redis',
     about: 'the Redis protocol with real client libraries, and beside a real Redis',
+    part: 'integrations',
     directory: 'redis/',
     needs: [debian('redis-server')],
     releaseNeeds: [
@@ -188,6 +204,7 @@ export const suites = [
   {
     name: 'generators',
     about: 'clients in TypeScript, Go and Java that are generated from the OpenAPI document',
+    part: 'integrations',
     directory: 'generators/',
     releaseNeeds: [
       npmPackages('holdfast-generators/npm', 'test/generators/typescript/packages.json'),
@@ -200,6 +217,7 @@ export const suites = [
   {
     name: 'proxies',
     about: 'nodes behind nginx and HAProxy',
+    part: 'faults',
     directory: 'proxies/',
     needs: [debian('nginx'), debian('openssl')],
     releaseNeeds: [debian('haproxy'), oldestPython],
@@ -207,6 +225,7 @@ export const suites = [
   {
     name: 'monitoring',
     about: 'the alerts and the dashboard, checked by promtool, and a real Prometheus that watches a failing cluster',
+    part: 'cluster',
     directory: 'monitoring/',
     needs: [linux, debian('prometheus', 'promtool')],
     hoursMax: 1,
@@ -215,18 +234,21 @@ export const suites = [
   {
     name: 'console',
     about: 'the console in Chromium',
+    part: 'cluster',
     directory: 'console/',
     needs: [chromium],
   },
   {
     name: 'repo',
     about: 'the files in git, and the GitHub Actions workflows',
+    part: 'core',
     directory: 'repo/',
     needs: [debian('git'), conda('holdfast-actionlint', 'actionlint', ['actionlint'])],
   },
   {
     name: 'deploy',
     about: 'the Helm chart and the Kubernetes manifests, also under real controllers, and the Compose file',
+    part: 'install',
     directory: 'install/',
     needs: [helm, debian('jq')],
     releaseNeeds: [
@@ -243,6 +265,7 @@ export const suites = [
   {
     name: 'debian',
     about: 'the Debian package and the container image on a clean Debian',
+    part: 'install',
     directory: 'install/debian/',
     usesRegistry: true,
     hoursMax: 2,
@@ -261,6 +284,7 @@ export const suites = [
   {
     name: 'sim',
     about: 'the simulator with fixed seeds, its checks, and its scripted histories',
+    part: 'core',
     directory: 'sim/',
     suffix: 'slow',
     env: reducedCounts,
@@ -269,6 +293,7 @@ export const suites = [
   {
     name: 'slow-unit',
     about: 'in-process tests that take several seconds each',
+    part: 'core',
     directory: '',
     suffix: 'slow',
     env: reducedCounts,
@@ -276,12 +301,14 @@ export const suites = [
   {
     name: 'full-counts',
     about: 'the property tests that CI shortens, with their full run counts',
+    part: 'core',
     repeats: { calling: /\brunCount\(/ },
     coverage: false,
   },
   {
     name: 'newest-node',
     about: 'the HTTP, TLS, peer link, Lua and client tests on Node.js 26',
+    part: 'core',
     repeats: {
       prefixes: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
       // These test only our own logic, on top of the transports that the others cover.
@@ -303,6 +330,7 @@ export const suites = [
   {
     name: 'members',
     about: 'hosts in network namespaces that are added, lost and removed under load',
+    part: 'cluster',
     program: 'test/chaos/members/main.js',
     needs: namespaces,
     coverage: false,
@@ -310,6 +338,7 @@ export const suites = [
   {
     name: 'secure-guide',
     about: 'the guide to securing a cluster, on three hosts in network namespaces and with Prometheus',
+    part: 'cluster',
     program: 'test/docs/secure-guide/main.js',
     needs: [...namespaces, debian('prometheus')],
     phase: 'deadlines',
@@ -318,6 +347,7 @@ export const suites = [
   {
     name: 'explore',
     about: 'every interleaving of small clusters',
+    part: 'search',
     program: 'test/explore/main.js',
     args: ['--seconds', '12'],
     phase: 'deadlines',
@@ -326,6 +356,7 @@ export const suites = [
   {
     name: 'hunt',
     about: 'the simulator, the properties, the explorer and chaos with fresh seeds, for a given time',
+    part: 'search',
     program: 'test/hunt/main.js',
     args: ['--minutes', '8'],
     needs: [...namespaces, ...[debian('python3'), postgresql, debian('redis-server')].map(optional)],
@@ -335,6 +366,7 @@ export const suites = [
   {
     name: 'mutants',
     about: 'deliberate bugs, each of which a test must catch',
+    part: 'mutants',
     program: 'test/mutants/main.js',
     phase: 'deadlines',
     hoursMax: 2,
@@ -344,6 +376,7 @@ export const suites = [
   {
     name: 'fuzz-disk',
     about: 'a flipped bit at every byte of small logs and states',
+    part: 'search',
     program: 'test/storage/fuzz-disk.js',
     phase: 'deadlines',
     hoursMax: 2,

@@ -12,6 +12,8 @@ t.test('a mistake in the arguments gets a message of one line', async (t) => {
     ['unit', '--grep', 'x'],
     ['unit', file],
     ['unit', '--jobs', 'many'],
+    ['release', '--part', 'typo'],
+    ['long', '--part', 'core'],
   ])
     t.match(npmTest(...args), { status: 2, stderr: /^.*See npm test -- --help\.\n$/ }, args.join(' '))
 })

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
 
-t.test('actionlint accepts the GitHub Actions workflow', async (t) => {
+t.test('actionlint accepts the GitHub Actions workflows', async (t) => {
   const actionlint = join(root, 'node_modules/.cache/holdfast-actionlint/bin/actionlint')
-  const { status, stdout } = spawnSync(actionlint, ['.github/workflows/ci.yml'], { cwd: root, encoding: 'utf8' })
+  const { status, stdout } = spawnSync(actionlint, { cwd: root, encoding: 'utf8' })
   t.same({ status, stdout }, { status: 0, stdout: '' })
 })

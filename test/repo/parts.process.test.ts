@@ -1,0 +1,45 @@
+// Checks that the parts of the release tier contain every test, and that each can run on its own machine.
+import t from 'tap'
+import { join } from 'node:path'
+import { root } from '../support/compiled.ts'
+import { read } from './sources.ts'
+
+interface Group {
+  readonly name: string
+  readonly part?: string
+  readonly files?: readonly string[]
+  readonly needs?: readonly object[]
+}
+
+const { allGroups, groupsOf, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
+const { parts, suites } = await import(join(root, 'scripts/test/suites.mjs'))
+const groups: readonly Group[] = allGroups().filter(({ part }: Group) => part !== undefined)
+
+t.test('the parts contain every test file, and none is empty', async (t) => {
+  t.strictSame(new Set(groups.flatMap(({ files = [] }) => files.map(sourceOf))), new Set(testsIn('test')))
+  t.strictSame(new Set(groups.map(({ part }) => part)), new Set(parts))
+})
+
+t.test('the runner rejects a suite without a known part', async (t) => {
+  for (const part of [undefined, 'typo']) {
+    suites.unshift({ name: 'new', program: 'test/new/main.js', part })
+    t.throws(allGroups, { message: /The suite new is in no part/ })
+    suites.shift()
+  }
+})
+
+t.test('a suite that repeats files installs what they need', async (t) => {
+  const incomplete = groups.filter(({ files = [], needs = [] }) => {
+    const owners: readonly Group[] = groupsOf(files.map(sourceOf))
+    return owners.flatMap((owner) => owner.needs ?? []).some((need) => !needs.includes(need))
+  })
+  t.strictSame(
+    incomplete.map(({ name }) => name),
+    [],
+  )
+})
+
+t.test('the workflow runs every part', async (t) => {
+  const [, listed = ''] = /^ +part: \[(.*)\]$/m.exec(read('.github/workflows/ci.yml')) ?? []
+  t.strictSame(listed.split(', '), parts)
+})
