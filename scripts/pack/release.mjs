@@ -18,7 +18,13 @@ import { findRuntime } from './debian/runtime.mjs'
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const defaultDirectory = join(root, 'build/release')
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-const names = ['server', 'client', 'wheel', 'chart', 'debian']
+const names = ['server', 'client', 'wheel', 'sdist', 'chart', 'debian']
+/** pip cannot build a source distribution, so this program calls the build backend's standard hook (PEP 517). */
+const buildSdist = `
+import os, sys
+from flit_core.buildapi import build_sdist
+os.chdir("clients/python")
+build_sdist(sys.argv[1])`
 
 const command = new Command('npm run pack:release --')
   .addOption(new Option('--only <artifacts...>', 'build only these artifacts').choices(names))
@@ -64,6 +70,11 @@ function describeArtifacts({ node, ...others }) {
       prefix: `holdfast_client-${version}-`,
       build: ['python3', '-m', 'pip', 'wheel', '--quiet', '--no-deps', './clients/python', '--wheel-dir'],
       check: () => requireProgram('Python 3.10 or later with pip', 'python3', '-m', 'pip', '--version'),
+    },
+    sdist: {
+      prefix: `holdfast_client-${version}.tar.gz`,
+      build: ['python3', '-c', buildSdist],
+      check: () => requireProgram('the Python package flit-core, 3.11 or later', 'python3', '-c', 'import flit_core'),
     },
     // Helm gives the archive the same name as the npm tarball of the server, so it gets a directory of its own.
     chart: {

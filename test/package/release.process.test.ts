@@ -22,7 +22,8 @@ t.test('it names every artifact that the machine cannot build, and builds nothin
   const directory = temporaryDirectory(t)
   t.match(release(directory, '--into', 'release'), {
     status: 1,
-    stderr: /wheel: .*Python.*\n.*chart: .*Helm.*\n.*debian: .*dpkg.*\n.*--only server client\n$/,
+    stderr:
+      /wheel: .*Python.*\n.*sdist: .*flit-core.*\n.*chart: .*Helm.*\n.*debian: .*dpkg.*\n.*--only server client\n$/,
   })
   t.same(readdirSync(directory), [])
 })

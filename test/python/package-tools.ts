@@ -9,7 +9,9 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { packageDirectory, pythons } from './python.ts'
 
 export const read = (file: string) => readFileSync(join(root, file), 'utf8')
-export const wheel = `holdfast_client-${JSON.parse(read('package.json')).version}-py3-none-any.whl`
+const { version } = JSON.parse(read('package.json'))
+export const wheel = `holdfast_client-${version}-py3-none-any.whl`
+export const sdist = `holdfast_client-${version}.tar.gz`
 
 export function packageTools(t: Test) {
   const directory = temporaryDirectory(t)
@@ -25,13 +27,13 @@ export function packageTools(t: Test) {
 
   const tool = (args: readonly string[], cwd = packageDirectory) => run(pythons.oldest, ['-m', ...args], { cwd })
 
-  /** Builds the wheel into `vendor`. */
-  function buildWheel(): Promise<string> {
-    const release = [join(root, 'scripts/pack/release.mjs'), '--only', 'wheel', '--into', 'vendor']
+  /** Builds these artifacts into `vendor`. */
+  function build(...artifacts: readonly string[]): Promise<string> {
+    const release = [join(root, 'scripts/pack/release.mjs'), '--only', ...artifacts, '--into', 'vendor']
     // pip reads this variable inverted: 0 makes it use the installed build backend instead of downloading one.
     const env = { PATH: dirname(pythons.oldest), PIP_NO_BUILD_ISOLATION: '0', PIP_NO_INDEX: '1' }
     return run(process.execPath, release, { env })
   }
 
-  return { directory, run, tool, buildWheel }
+  return { directory, run, tool, build }
 }

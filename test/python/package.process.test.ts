@@ -8,7 +8,7 @@ import { packageDirectory } from './python.ts'
 
 t.setTimeout(300_000)
 
-const { directory, tool, buildWheel } = packageTools(t)
+const { directory, tool, build } = packageTools(t)
 
 t.test('ruff accepts the source and its tests, and mypy the source', async (t) => {
   const sources = ['--config', 'pyproject.toml', '.', join(root, 'bench/peers/python'), join(root, 'test/drill/work')]
@@ -18,7 +18,7 @@ t.test('ruff accepts the source and its tests, and mypy the source', async (t) =
 })
 
 t.test('the wheel has the version of the release, and every file of the package', async (t) => {
-  t.match(await buildWheel(), `  ${wheel}\n`)
+  t.match(await build('wheel'), `  ${wheel}\n`)
   t.same(readdirSync(join(directory, 'vendor')).toSorted(), ['SHA256SUMS', wheel])
   const listing = await tool(['zipfile', '--list', join('vendor', wheel)], directory)
   const files = readdirSync(join(packageDirectory, 'src/holdfast')).filter((name) => name !== '__pycache__')
