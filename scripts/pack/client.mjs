@@ -10,23 +10,10 @@ process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
 
 const directory = 'build/client-package'
 
-const readme = `# Holdfast client
-
-The client of Holdfast, a distributed lock store, without the server.
-
-- \`import { LockClient } from 'holdfast-client'\`: locks, sessions, leader election and jobs
-- \`holdfast-client/guard\`: fencing token checks for PostgreSQL, Redis, files and HTTP services
-- \`holdfast-client/otel\`: spans and metrics for OpenTelemetry
-- \`holdfast run NAME -- COMMAND\`: the command line; see \`holdfast --help\`
-
-The package \`holdfast\` adds the server, the testing kit and the manual. Where the manual imports \`holdfast/client\` or
-\`holdfast/guard\`, import \`holdfast-client\` or \`holdfast-client/guard\` instead.
-`
-
 rmSync(directory, { recursive: true, force: true })
 await bundleClient(join(directory, 'build'))
 cpSync('LICENSE', join(directory, 'LICENSE'))
-writeFileSync(join(directory, 'README.md'), readme)
+cpSync('scripts/pack/client-readme.md', join(directory, 'README.md'))
 writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)
 const { status } = spawnSync('npm', ['pack', `./${directory}`, '--loglevel=warn', ...process.argv.slice(2)], {
   stdio: ['ignore', 'inherit', 'inherit'],
