@@ -1,0 +1,34 @@
+# The Python and Go clients have no dependencies, so only the tools of the Python tests are listed for them.
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule:
+      interval: weekly
+    # A compromised release is usually withdrawn within days.
+    cooldown:
+      default-days: 7
+    # The ranges of the peer and optional dependencies are wide on purpose.
+    versioning-strategy: increase-if-necessary
+    # A major update gets its own pull request, because it may need a newer Node.js.
+    groups:
+      production:
+        dependency-type: production
+        update-types: [minor, patch]
+      development:
+        dependency-type: development
+        update-types: [minor, patch]
+    ignore:
+      # The types must be those of the oldest supported Node.js.
+      - dependency-name: '@types/node'
+        update-types: ['version-update:semver-major']
+
+  - package-ecosystem: pip
+    directory: /clients/python/tests
+    schedule:
+      interval: monthly
+
+  - package-ecosystem: github-actions
+    directories: [/, /.github/actions/*]
+    schedule:
+      interval: monthly
