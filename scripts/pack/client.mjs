@@ -27,12 +27,12 @@ function manifest() {
     'build/src/$1/index.js',
   )
   const { exports, typesVersions, peerDependencies, peerDependenciesMeta, ...whole } = JSON.parse(text)
-  const { version, license, type, engines, preferUnplugged, bin, main, types } = whole
+  const { version, license, type, engines, preferUnplugged, bin, main, types, repository, homepage, bugs } = whole
   const { './testing': _kit, ...ours } = exports
   const { testing: _types, ...untilTypeScript5 } = typesVersions['*']
   return {
     ...{ name: 'holdfast-client', version, description: 'The client of Holdfast, a replicated lock store', license },
     ...{ type, engines, preferUnplugged, bin, main, types, exports: ours, typesVersions: { '*': untilTypeScript5 } },
-    ...{ peerDependencies, peerDependenciesMeta },
+    ...{ peerDependencies, peerDependenciesMeta, repository, homepage, bugs },
   }
 }
