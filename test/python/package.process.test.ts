@@ -1,7 +1,7 @@
 // Lints the Python package, and builds its wheel. package.release.test.ts installs the wheel.
 import t from 'tap'
 import { readdirSync } from 'node:fs'
-import { join } from 'node:path'
+import { extname, join } from 'node:path'
 import { root } from '../support/compiled.ts'
 import { packageTools, wheel } from './package-tools.ts'
 import { packageDirectory } from './python.ts'
@@ -21,6 +21,7 @@ t.test('the wheel has the version of the release, and every file of the package'
   t.match(await build('wheel'), `  ${wheel}\n`)
   t.same(readdirSync(join(directory, 'vendor')).toSorted(), ['SHA256SUMS', wheel])
   const listing = await tool(['zipfile', '--list', join('vendor', wheel)], directory)
-  const files = readdirSync(join(packageDirectory, 'src/holdfast')).filter((name) => name !== '__pycache__')
+  const paths = readdirSync(join(packageDirectory, 'src/holdfast'), { recursive: true, encoding: 'utf8' })
+  const files = paths.filter((path) => extname(path) !== '' && !path.includes('__pycache__'))
   t.same(listing.match(/(?<=^holdfast\/)\S+/gm)?.toSorted(), files.toSorted())
 })

@@ -5,10 +5,10 @@ import threading
 
 import pytest
 
-from holdfast._idle_threads import IdleTimer
-from holdfast._leftover import Leftover
 from holdfast._partitions import PartitionRequest
 from holdfast._states import ProtocolState
+from holdfast._tracking.idle_threads import IdleTimer
+from holdfast._tracking.leftover import Leftover
 from support.waiting import until
 
 

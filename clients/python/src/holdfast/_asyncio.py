@@ -22,7 +22,6 @@ from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy, logger
 from ._inspection import LockInfo, lock_info, read_call
-from ._leftover import BlockWork, Leftover
 from ._options import (
     HoldOptions,
     LockOptions,
@@ -37,6 +36,7 @@ from ._options import (
     wait_seconds,
 )
 from ._request import Request
+from ._tracking.leftover import BlockWork, Leftover
 from ._transport import Json
 from ._worker import Worker, WorkRequest, current_work
 

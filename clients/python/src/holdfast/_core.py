@@ -33,8 +33,8 @@ from ._request import Request
 from ._routing import Router
 from ._schedule import Scheduler, begin_drains
 from ._settings import Credentials, FilePath, parse_endpoints
-from ._submissions import record_submissions, trace_context, unrecorded_threads
 from ._thread_cache import ThreadCache
+from ._tracking.submissions import record_submissions, trace_context, unrecorded_threads
 from ._transport import Call, Json, Transport
 from ._worker import close_all, current_work
 

@@ -13,11 +13,11 @@ from dataclasses import dataclass, field
 from ._activity import open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger, rejection
-from ._idle_threads import IdleTimer
 from ._lease import deadline_in, effective_ttl, safety_margin
-from ._leftover import BlockWork, Leftover
 from ._outcomes import cause_of
 from ._states import ProtocolState
+from ._tracking.idle_threads import IdleTimer
+from ._tracking.leftover import BlockWork, Leftover
 from ._transport import Call, Json, Response, Transport
 from ._worker import Worker, WorkRequest
 

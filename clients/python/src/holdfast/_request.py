@@ -17,11 +17,11 @@ from ._activity import Activity, open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from ._lease import Lease
-from ._leftover import BlockWork, Leftover
 from ._outcomes import DONE, is_clean_exit, run_outcome
 from ._protocol import LockProtocol, MultiLockProtocol, tokens_in
 from ._states import CallerState, ProtocolState, transition
 from ._thread_cache import ThreadCache
+from ._tracking.leftover import BlockWork, Leftover
 from ._transport import Json, Transport, lock_path
 
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.

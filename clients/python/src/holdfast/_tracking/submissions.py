@@ -2,7 +2,7 @@
 
 Python does not record which task started a function in another thread. So the first `AsyncClient` wraps the calls that
 start one: `submit` of the two standard executors, its counterparts in AnyIO and `multiprocessing`, and `Thread.start`.
-`_leftover` decides which of them a lock must wait for.
+`leftover` decides which of them a lock must wait for.
 """
 
 import concurrent.futures
@@ -22,7 +22,7 @@ from dataclasses import dataclass
 from types import BuiltinFunctionType, FunctionType, MethodType
 from typing import Any
 
-from ._errors import logger
+from .._errors import logger
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,8 @@ import traceback
 from collections.abc import Collection
 from types import FrameType
 
-from ._clock import now
-from ._submissions import Work
+from .._clock import now
+from .submissions import Work
 
 
 class IdleTimer:

@@ -1,7 +1,7 @@
 """Decides which work in other threads and processes must end before the lock of an asyncio block passes on.
 
 Canceling `await asyncio.to_thread(...)` ends the await but not the function. When a block ends, the client therefore
-selects from the unfinished jobs and threads that `_submissions` has recorded. Later submissions never count.
+selects from the unfinished jobs and threads that `submissions` has recorded. Later submissions never count.
 
     selection       what waits for it                             for how long
     users           a block that other code has canceled          until the deadline
@@ -18,9 +18,9 @@ import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ._clock import now
-from ._errors import logger
-from ._submissions import Job, Submission, Work, calling_work, enter_block, is_unfinished, leave_block, unfinished_work
+from .._clock import now
+from .._errors import logger
+from .submissions import Job, Submission, Work, calling_work, enter_block, is_unfinished, leave_block, unfinished_work
 
 _CHECK_INTERVAL = 0.05
 _WARN_AFTER = 1.0
