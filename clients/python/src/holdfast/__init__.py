@@ -25,6 +25,7 @@ from ._errors import (
 )
 from ._inspection import Holder, LockInfo, Waiter
 from ._options import HoldOptions, LockOptions, PartitionOptions, RunOptions, ScheduleOptions
+from ._uninterrupted import uninterrupted
 
 __version__ = "0.9.0"
 
@@ -58,4 +59,5 @@ __all__ = [
     "Unavailable",
     "Waiter",
     "now",
+    "uninterrupted",
 ]
