@@ -1,9 +1,10 @@
-// Runs the recipes for FastAPI and for Gunicorn with Django, under the current releases of those frameworks.
+// Runs the recipes for Django and FastAPI beside their sites, under the current releases of those frameworks. Programs that
+// schedule in their web workers must keep working too.
 import t from 'tap'
 import type { Test } from 'tap'
 import { spawn } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { startPostgres } from '../guards-real/postgres-server.ts'
 import { pythonEnvironment, pythons } from '../python/python.ts'
 import { holdfast, RunningProcess } from '../support/processes/command-line.ts'
@@ -13,6 +14,7 @@ import { freePort, ProcessCluster, until } from '../support/processes/process-cl
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { executedOnce, Ledger } from './ledger.ts'
 import { recipe } from './recipes.ts'
+import { signalTwice } from './signals.ts'
 import { dailyAt, inSeconds, minutesAgo, passingOf } from './times.ts'
 
 t.setTimeout(600_000)
@@ -22,46 +24,58 @@ t.jobs = 3
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const run = minutesAgo(1)
 
-interface Application {
-  readonly job: string
-  readonly heading: string
-  /** The name under which the recipe is saved. */
-  readonly file: string
-  readonly command: readonly string[]
-  readonly env?: Readonly<Record<string, string>>
-}
-
-/** Starts a server, and waits until it is executing the run. */
-async function serve(t: Test, { job, heading, file, command, env }: Application) {
+/** Creates the directory of an application whose run is due, and lasts until the ledger lets it finish. */
+function createApplication(t: Test, job: string, variables: Readonly<Record<string, string>> = {}) {
   const ledger = new Ledger(temporaryDirectory(t))
-  const source = recipe({ heading, language: 'python' }, { '"report", "30 2 * * *"': `"${job}", "${dailyAt(run)}"` })
-  writeFileSync(join(ledger.directory, file), source)
   ledger.holdRuns()
-  const child = spawn(pythons.newest, ['-m', ...command], {
-    cwd: ledger.directory,
-    env: {
-      ...process.env,
-      ...pythonEnvironment,
-      ...env,
-      HOME: ledger.directory,
-      HOLDFAST_ENDPOINTS: url,
-      REPLICA: job,
-    },
-  })
-  // SIGKILL would leave the server's workers behind.
-  endWithTest(child, 'SIGTERM')
-  t.teardown(() => child.kill('SIGTERM'))
-  const server = new RunningProcess(child)
-  await ledger.awaitRun('started', run)
-  return { server, ledger }
+  const env = {
+    ...process.env,
+    ...pythonEnvironment,
+    ...variables,
+    HOME: ledger.directory,
+    HOLDFAST_ENDPOINTS: url,
+    REPLICA: job,
+    JOB: job,
+    CRON: dailyAt(run),
+  }
+  const start = (...command: readonly string[]): RunningProcess => {
+    const child = spawn(pythons.newest, ['-m', ...command], { cwd: ledger.directory, env })
+    // SIGKILL would leave a server's workers behind.
+    const signal = command.includes('scheduler') ? 'SIGKILL' : 'SIGTERM'
+    endWithTest(child, signal)
+    t.teardown(() => child.kill(signal))
+    return new RunningProcess(child)
+  }
+  const saveRecipe = ({ heading, file }: { heading: string; file: string }): void => {
+    const source = recipe({ heading, language: 'python' }, { '"report", "30 2 * * *"': `"${job}", "${dailyAt(run)}"` })
+    mkdirSync(dirname(join(ledger.directory, file)), { recursive: true })
+    writeFileSync(join(ledger.directory, file), source)
+  }
+  return { ledger, start, saveRecipe }
 }
 
-async function serveDjango(t: Test, job: string, flags: readonly string[]) {
+async function createDjango(t: Test, job: string) {
   const postgres = await startPostgres(t)
-  const command = ['gunicorn', '--bind', `127.0.0.1:${await freePort()}`, ...flags, 'reports:application']
-  const env = { DATABASE_PORT: new URL(postgres.url).port }
-  const served = await serve(t, { job, heading: 'Gunicorn and Django', file: 'gunicorn.conf.py', command, env })
-  return { ...served, postgres }
+  const variables = { DJANGO_SETTINGS_MODULE: 'reports.settings', DATABASE_PORT: new URL(postgres.url).port }
+  const { ledger, start, saveRecipe } = createApplication(t, job, variables)
+  saveRecipe({ heading: 'Django', file: 'reports/management/commands/scheduler.py' })
+  return {
+    ledger,
+    postgres,
+    startScheduler: () => start('django', 'scheduler'),
+    startSite: (port: number, flags: readonly string[] = []) =>
+      start('gunicorn', '--bind', `127.0.0.1:${port}`, ...flags, 'django.core.wsgi:get_wsgi_application()'),
+  }
+}
+
+async function createFastApi(t: Test, job: string) {
+  const { ledger, start, saveRecipe } = createApplication(t, job)
+  saveRecipe({ heading: 'asyncio', file: 'scheduler.py' })
+  return {
+    ledger,
+    startScheduler: () => start('scheduler'),
+    startSite: (port: number) => start('uvicorn', '--port', String(port), 'fastapi_site:app'),
+  }
 }
 
 /** Waits until this many runs have ended, and returns the state of each. */
@@ -73,12 +87,42 @@ function outcomesOf(job: string, count: number): Promise<readonly string[]> {
   })
 }
 
+for (const [framework, create] of Object.entries({ Django: createDjango, FastAPI: createFastApi }))
+  t.test(`a ${framework} site responds and restarts while its scheduler drains`, { timeout }, async (t) => {
+    const { ledger, startScheduler, startSite } = await create(t, framework)
+    const port = await freePort()
+    const responds = async (): Promise<boolean> => {
+      const response = await call(`http://127.0.0.1:${port}/`, { method: 'GET' }).catch(() => null)
+      return response?.status === 200
+    }
+    const scheduler = startScheduler()
+    const site = startSite(port)
+    await ledger.awaitRun('started', run)
+    await until('the site responds', responds)
+
+    signalTwice(scheduler)
+    t.ok(await responds())
+    site.signal('SIGTERM')
+    await site.ended
+    startSite(port)
+    await until('the new site responds', responds)
+    t.same(ledger.runs(), [`started ${run}`], 'the run is still in progress')
+
+    ledger.letRunsFinish()
+    t.match(await scheduler.ended, { code: 0 })
+    t.same(await outcomesOf(framework, 1), ['done'])
+    t.same(ledger.runs(), executedOnce(run))
+    t.notMatch(scheduler.err, /Traceback/)
+  })
+
 for (const { event, signal, flags } of [
   { event: 'shutdown', signal: 'SIGTERM', flags: ['--workers', '2', '--threads', '2'] },
   { event: 'reload', signal: 'SIGHUP', flags: ['--preload'] },
 ] as const)
   t.test(`a run outlasts Gunicorn's default timeouts of 30 seconds in a ${event}`, { timeout }, async (t) => {
-    const { server, ledger } = await serveDjango(t, event, flags)
+    const { ledger, startSite } = await createDjango(t, event)
+    const server = startSite(await freePort(), ['--config', 'scheduling_hooks.py', ...flags])
+    await ledger.awaitRun('started', run)
     server.signal(signal)
     await passingOf(inSeconds(35))
     ledger.letRunsFinish()
@@ -90,7 +134,9 @@ for (const { event, signal, flags } of [
   })
 
 t.test('a Django job does not fail after its database has restarted', { timeout }, async (t) => {
-  const { ledger, postgres } = await serveDjango(t, 'restart', [])
+  const { ledger, postgres, startScheduler } = await createDjango(t, 'restart')
+  startScheduler()
+  await ledger.awaitRun('started', run)
   ledger.letRunsFinish()
   await outcomesOf('restart', 1)
   await postgres.process.stop()
@@ -102,8 +148,9 @@ t.test('a Django job does not fail after its database has restarted', { timeout 
 for (const workers of ['1', '2'])
   t.test(`a run finishes while Uvicorn shuts down with --workers ${workers}`, { timeout }, async (t) => {
     const job = `fastapi-${workers}`
-    const command = ['uvicorn', '--port', String(await freePort()), '--workers', workers, 'main:app']
-    const { server, ledger } = await serve(t, { job, heading: 'FastAPI', file: 'main.py', command })
+    const { ledger, start } = createApplication(t, job)
+    const server = start('uvicorn', '--port', String(await freePort()), '--workers', workers, 'scheduling_lifespan:app')
+    await ledger.awaitRun('started', run)
     const allWorkersLog = (text: string) =>
       until(`all workers log "${text}"`, async () => server.err.split(text).length > Number(workers))
     await allWorkersLog('Application startup complete')

@@ -11,6 +11,7 @@ import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Client } from './clients.ts'
 import { Ledger } from './ledger.ts'
+import { signalTwice } from './signals.ts'
 
 const pollMs = 200
 
@@ -102,16 +103,18 @@ export class Service {
     await until('the replicas share all partitions', isBalanced, pollMs)
   }
 
-  /** Sends SIGTERM, unless the replica has had it. */
+  /** Begins the drain of a replica that is executing a run. The signal arrives twice. */
   signal(replica: Replica): void {
-    if (replica.state === 'stopping') return
     replica.state = 'stopping'
-    for (const each of replica.processes) each.signal('SIGTERM')
+    signalTwice(...replica.processes)
   }
 
-  /** Signals the replicas, and waits for their orderly exits. */
+  /** Signals those of the replicas that are not yet stopping, and waits for the orderly exits of all. */
   async stop(...replicas: readonly Replica[]): Promise<void> {
-    for (const replica of replicas) this.signal(replica)
+    for (const replica of replicas.filter(({ state }) => state === 'running')) {
+      replica.state = 'stopping'
+      for (const each of replica.processes) each.signal('SIGTERM')
+    }
     for (const { pid, ended } of replicas.flatMap(({ processes }) => processes)) {
       await deathOf([pid])
       const { code, signal } = await ended

@@ -1,4 +1,4 @@
-"""The work of the asyncio and FastAPI recipes. ../ledger.ts describes what it records."""
+"""The work of the asyncio recipe. ../ledger.ts describes what it records."""
 
 import asyncio
 import os
@@ -19,10 +19,8 @@ async def report(lock: holdfast.AsyncLock) -> None:
         record("finished", lock.run)
 
 
-async def consume(lock: holdfast.AsyncLock) -> None:
+async def process_batch(lock: holdfast.AsyncLock) -> None:
     record("took", lock.partition)
-    try:
-        await asyncio.Event().wait()
-    finally:
-        await asyncio.sleep(0.2)
-        record("left", lock.partition)
+    await lock.lost.wait()
+    await asyncio.sleep(0.2)
+    record("left", lock.partition)

@@ -3,7 +3,15 @@ import { once } from 'node:events'
 import { appendFileSync, existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 
+export const pool = {
+  hasEnded: false,
+  async end() {
+    this.hasEnded = true
+  },
+}
+
 function record(event, subject) {
+  if (pool.hasEnded) throw new Error('the pool was closed before the work had ended')
   appendFileSync('ledger', `${process.env.REPLICA} ${event} ${subject}\n`)
 }
 

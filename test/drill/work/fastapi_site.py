@@ -1,0 +1,10 @@
+"""The site beside the asyncio recipe."""
+
+from fastapi import FastAPI
+
+app = FastAPI()
+
+
+@app.get("/")
+def home() -> dict[str, str]:
+    return {}
