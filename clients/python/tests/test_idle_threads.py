@@ -1,5 +1,6 @@
 """Which threads a partition takes for idle."""
 
+import functools
 import queue
 import threading
 
@@ -17,14 +18,33 @@ def tasks():
     return queue.Queue()
 
 
-@pytest.fixture
-def writer(tasks):
-    def write():
+def traced(function):
+    @functools.wraps(function)
+    def call(*args):
+        return function(*args)
+
+    return call
+
+
+@pytest.fixture(params=["plain", "traced thread", "traced target", "traced subclass"])
+def writer(request, tasks):
+    def write(*_):
         while task := tasks.get():
             task()
             tasks.task_done()
 
-    thread = threading.Thread(target=write, daemon=True)
+    class Writer(threading.Thread):
+        run = write
+
+    thread = {
+        "plain": threading.Thread(target=write),
+        "traced thread": threading.Thread(target=functools.partial(write)),
+        "traced target": threading.Thread(target=traced(write)),
+        "traced subclass": Writer(),
+    }[request.param]
+    if request.param != "plain":
+        thread.run = traced(thread.run)
+    thread.daemon = True
     thread.start()
     wait_for_reader(tasks)
     yield thread

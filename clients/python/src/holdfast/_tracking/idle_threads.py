@@ -6,6 +6,7 @@ because connection pools are queues too.
 """
 
 import gc
+import inspect
 import queue
 import sys
 import threading
@@ -39,10 +40,20 @@ def _wait_for_task(thread: threading.Thread) -> FrameType | None:
     if innermost is None:
         return None
     match [frame for frame, _ in traceback.walk_stack(innermost) if frame.f_globals is not vars(threading)]:
-        case [call, _thread_function] if call.f_globals is vars(queue) and call.f_code.co_name == "get":
-            return call
+        case [call, caller, *outer] if call.f_globals is vars(queue) and call.f_code.co_name == "get":
+            return call if not outer or _is_thread_function(caller, thread) else None
         case _:
             return None
+
+
+def _is_thread_function(frame: FrameType, thread: threading.Thread) -> bool:
+    """Recognizes it below the wrappers that tracers such as Sentry put around `run` or around the target."""
+    parent = frame.f_back
+    if parent is not None and parent.f_globals is vars(threading) and parent.f_code.co_name == "run":
+        return True
+    target = getattr(thread, "_target", None)
+    function = target if inspect.isroutine(target) else type(thread).run
+    return frame.f_code is getattr(inspect.unwrap(function), "__code__", None)
 
 
 def _current_frames() -> dict[int, FrameType]:
