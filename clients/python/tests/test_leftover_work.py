@@ -24,6 +24,7 @@ from asgiref.sync import sync_to_async
 from starlette.concurrency import run_in_threadpool
 
 import holdfast
+from support.processes import PROGRAMS, run_python
 from support.steps import Step
 from support.waiting import until_async
 
@@ -566,3 +567,18 @@ async def test_a_handover_waits_for_the_job_of_an_earlier_call(async_client, clo
     await asyncio.wait([worker])
     assert waits
     assert not observer.is_held(locks[1])
+
+
+@pytest.mark.parametrize(
+    ("target", "replacement"),
+    [
+        ("ProcessPoolExecutor", "mock"),
+        ("ProcessPoolExecutor", "threads"),
+        ("ProcessPoolExecutor", "function"),
+        ("process.ProcessPoolExecutor", "mock"),
+        ("ThreadPoolExecutor", "mock"),
+    ],
+)
+def test_a_pool_that_is_mocked_around_the_first_client_does_not_affect_later_pools(url, target, replacement):
+    result = run_python(PROGRAMS / "mocked_pool.py", url, f"concurrent.futures.{target}", replacement)
+    assert (result.stdout, result.stderr) == ("True\n", "")

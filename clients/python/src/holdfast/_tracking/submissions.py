@@ -5,7 +5,6 @@ start one: `submit` of the two standard executors, its counterparts in AnyIO and
 `leftover` decides which of them a lock must wait for.
 """
 
-import concurrent.futures
 import contextlib
 import functools
 import importlib
@@ -171,8 +170,13 @@ def record_submissions() -> None:
     _wrap(threading.Thread, "start", _recording_start)
     # Once the main thread has ended, the executors accept no jobs, and their first import raises.
     with contextlib.suppress(RuntimeError):
-        _wrap(concurrent.futures.ThreadPoolExecutor, "submit", _recording_submit)
-        _wrap(concurrent.futures.ProcessPoolExecutor, "submit", _recording_submit)
+        # A test may have replaced the names in `concurrent.futures` with mocks.
+        from concurrent.futures.thread import ThreadPoolExecutor
+
+        _wrap(ThreadPoolExecutor, "submit", _recording_submit)
+        from concurrent.futures.process import ProcessPoolExecutor
+
+        _wrap(ProcessPoolExecutor, "submit", _recording_submit)
     _wrap_multiprocessing()
     try:
         _wrap_imap()
@@ -255,15 +259,12 @@ def _recording_start(start: Callable[..., None]) -> Callable[..., None]:
 
 
 def _recording_submit(submit: Callable[..., Future[Any]]) -> Callable[..., Future[Any]]:
-    # These pickle the function, so it cannot be wrapped. It cannot use the lock there either.
-    pickling = concurrent.futures.ProcessPoolExecutor, getattr(concurrent.futures, "InterpreterPoolExecutor", ())
-
     def submit_recorded(
         pool: object, function: Callable[..., object], /, *args: object, **kwargs: object
     ) -> Future[Any]:
         job = Job(function)
         try:
-            if not isinstance(pool, pickling):
+            if not _pickles_functions(pool):
                 function = functools.partial(job.run, function)
             with unrecorded_threads():
                 future = submit(pool, function, *args, **kwargs)
@@ -407,6 +408,12 @@ def _recording_terminate(terminate: Callable[[Any], None]) -> Callable[[Any], No
                 threading.Thread(target=finish_jobs, name="holdfast terminated pool", daemon=True).start()
 
     return terminate_recorded
+
+
+def _pickles_functions(executor: object) -> bool:
+    """The function of such an executor cannot be wrapped. It cannot use the lock there either."""
+    modules = "concurrent.futures.process", "concurrent.futures.interpreter"
+    return any(base.__module__ in modules for base in type(executor).__mro__)
 
 
 def _is_thread_pool(pool: object) -> bool:
