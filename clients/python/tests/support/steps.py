@@ -14,6 +14,11 @@ class Step:
         self._began.touch()
         until(self._may_end.exists)
 
+    def command(self) -> list[str | Path]:
+        """The same work as a program. It also ends with its parent."""
+        script = 'touch "$0"; while [ ! -e "$1" ] && kill -0 $PPID; do sleep 0.05; done'
+        return ["sh", "-c", script, self._began, self._may_end]
+
     async def started(self) -> None:
         await until_async(self._began.exists)
 
