@@ -69,6 +69,7 @@ def test_work_that_never_raises_gets_a_new_thread_after_the_maximum_age(repeat, 
 
 def test_garbage_is_collected_after_eight_threads_at_most_once_a_minute_and_only_if_enabled(clock, monkeypatch):
     gc = mock.Mock()
+    gc.get_threshold.return_value = (700, 10, 10)
     monkeypatch.setattr("holdfast._work_threads.gc", gc)
     collector = GarbageCollector()
 
@@ -82,6 +83,9 @@ def test_garbage_is_collected_after_eight_threads_at_most_once_a_minute_and_only
     assert collections_after(1) == 2
     clock.advance(61)
     gc.isenabled.return_value = False
+    assert collections_after(100) == 2
+    gc.isenabled.return_value = True
+    gc.get_threshold.return_value = (0, 10, 10)
     assert collections_after(100) == 2
 
 

@@ -43,7 +43,8 @@ class GarbageCollector:
     def count_replaced_thread(self) -> None:
         self._replaced_threads += 1
         is_too_soon = now() - self._collected_at < _COLLECTION_INTERVAL_MIN
-        if self._replaced_threads >= _THREADS_PER_COLLECTION and not is_too_soon and gc.isenabled():
+        is_enabled = gc.isenabled() and gc.get_threshold()[0] != 0
+        if self._replaced_threads >= _THREADS_PER_COLLECTION and not is_too_soon and is_enabled:
             self._replaced_threads = 0
             self._collected_at = now()
             gc.collect()
