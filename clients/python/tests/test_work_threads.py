@@ -118,6 +118,19 @@ def test_django_work_leaves_no_connection_open(repeat, django_db, fails):
     assert all(connection.closed for connection in connections)
 
 
+def test_interrupted_django_work_leaves_no_connection_open(client, name, django_db):
+    connections = []
+
+    def work(lock):
+        django_db.connection.ensure_connection()
+        connections.append(django_db.connection.connection)
+        lock.lost.wait()
+
+    with client.partitions(name, 1, work):
+        until(lambda: connections)
+    assert connections[0].closed
+
+
 def test_django_work_that_catches_its_errors_survives_a_restart_of_the_database(repeat, django_db, postgres):
     results = queue.SimpleQueue()
     has_restarted = threading.Event()

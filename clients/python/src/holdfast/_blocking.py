@@ -335,3 +335,6 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
 def _finish(request: Request, error: BaseException | None) -> None:
     request.finish(error)
     request.wait_for(request.has_release_result, request.release_timeout())
+    work = current_work.get()
+    if work is not None and work is not request and (request.loss is not None or request.is_closing):
+        work.has_interrupted_inner_lock = True

@@ -2,8 +2,9 @@
 
 Libraries keep resources such as database connections for each thread, and often free them only when garbage is
 collected. So a job or partition keeps its thread from one call to the next. Such a resource can also break while it is
-idle, and would then fail every later call. So a call that has failed is the last one in its thread. Work that catches
-its errors never fails, so a thread is also replaced once it has reached a maximum age.
+idle, and would then fail every later call. It can also hold the open transaction of a call that stopped halfway, which
+the next call would commit. So a call that has raised or was interrupted is the last one in its thread. Work that
+catches its errors never fails, so a thread is also replaced once it has reached a maximum age.
 """
 
 from __future__ import annotations
@@ -113,9 +114,9 @@ class WorkThreads:
             return None
         if request.is_taken:
             _close_django_connections()
-        has_failed = request.is_taken and request.is_failure(error)
+        may_be_incomplete = error is not None or request.was_interrupted() or request.has_interrupted_inner_lock
         # The thread must be idle before `end_work`, which can launch the next call.
-        inbox = None if has_failed else self._become_idle(request.name, retire_at)
+        inbox = None if request.is_taken and may_be_incomplete else self._become_idle(request.name, retire_at)
         self._worker.end_work(request, error)
         return inbox
 

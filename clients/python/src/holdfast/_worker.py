@@ -32,6 +32,8 @@ class WorkRequest(Request):
     # Whether the interface has passed the request to `end_work`.
     has_returned = False
     is_loss_reported = False
+    # Whether blocking work was told to stop by a further lock that it had acquired.
+    has_interrupted_inner_lock = False
 
     def has_work_ended(self) -> bool:
         """Whether the work has returned, and so has any thread that it left behind."""
