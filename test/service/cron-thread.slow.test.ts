@@ -67,17 +67,20 @@ t.test('a question is not evaluated after three seconds, or when its caller has 
   t.same(kinds, ['ok', 'ok', 'ok', 'ok', 'overloaded', 'overloaded'])
 })
 
-t.test('a slow expression is interrupted and logged, and the same thread answers another identity', async (t) => {
+t.test('a slow expression is interrupted and logged, and a new thread answers another identity', async (t) => {
   const { cron, started } = threadOf(t)
   const warnings = t.capture(log, 'warn')
   // Daylight saving time skips all of these times.
   const slow = { ...question, cron: '* * 2 * 3 SUNL', timeZone: 'Europe/Berlin', now: Date.parse('2027-01-01') }
-  const replicas = Array.from({ length: 5 }, () => cron.ask(slow, { identity: 'ann', isWaiting: () => true }))
-  t.hasProp(await cron.ask(question, { identity: 'bob', isWaiting: () => true }), 'response')
+  const askSlow = () => cron.ask(slow, { identity: 'ann', isWaiting: () => true })
+  const first = askSlow()
+  const bystander = cron.ask(question, { identity: 'bob', isWaiting: () => true })
+  const replicas = [first, ...Array.from({ length: 4 }, askSlow)]
+  t.hasProp(await bystander, 'response')
   for (const answer of await Promise.all(replicas))
     t.match(answer, { problem: { code: 'overloaded', detail: /took more than 1000 ms/ } })
   t.match(warnings.args()[0], [{ job: 'report', cron: slow.cron, identity: 'ann' }, /took too long/])
-  t.equal(started.length, 1)
+  t.equal(started.length, 2)
 })
 
 t.test('calls fail with 503 if no thread can be started', async (t) => {

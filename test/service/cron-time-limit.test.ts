@@ -1,28 +1,17 @@
 // Tests the cooldowns after a slow cron expression, in virtual time.
 import t from 'tap'
-import { CronTimeLimit, computeWithin } from '../../src/service/workers/cron-time-limit.ts'
-import { answer } from '../../src/service/workers/next-run.ts'
+import { Cooldowns, TimeBudget, tickMs } from '../../src/service/workers/cron-time-limit.ts'
 
 function createThread() {
-  const host = { now: 0, cpuMs: 0, isSlow: true, stalls: 0 }
-  const limit = new CronTimeLimit({
-    now: () => host.now,
-    cpuMs: () => host.cpuMs,
-    answerWithin: (question, limitMs) => {
-      if (host.stalls > 0) host.stalls--
-      else if (host.isSlow) host.cpuMs += limitMs
-      else return answer(question)
-      host.now += limitMs
-      return null
-    },
-  })
+  const host = { now: 0, isSlow: true }
+  const cooldowns = new Cooldowns(() => host.now)
   const ask = (lane: string, cron = '@daily'): string => {
-    const result = limit.evaluate({
-      lane,
-      question: { job: 'report', cron, now: 0, history: { runs: [], isPartial: false } },
-    })
-    if (result.wasInterrupted) return 'interrupted'
-    return 'problem' in result.answer ? result.answer.problem.code : 'answered'
+    const task = { lane, question: { job: 'report', cron, now: 0, history: { runs: [], isPartial: false } } }
+    const rejection = cooldowns.rejectionOf(task)
+    if (rejection !== null && 'problem' in rejection) return rejection.problem.code
+    if (host.isSlow) cooldowns.start(task)
+    else cooldowns.reset(task)
+    return host.isSlow ? 'interrupted' : 'answered'
   }
   return { host, ask }
 }
@@ -51,21 +40,13 @@ t.test('a slow schedule costs its own lane a second, and other lanes nothing', a
   t.same([ask('ann', '@hourly'), ask('ann')], ['answered', 'overloaded'])
 })
 
-t.test('a question gets one more attempt only if the process had no CPU time', async (t) => {
-  const { host, ask } = createThread()
-  t.same([ask('ann'), host.now], ['interrupted', 1000])
-  host.isSlow = false
-  host.stalls = 1
-  t.equal(ask('bob'), 'answered')
-  host.stalls = 2
-  t.equal(ask('bob'), 'interrupted')
-})
-
-t.test('an error of the computation is not mistaken for the time limit', async (t) => {
-  t.throws(() => computeWithin(() => JSON.parse('{'), 60_000), SyntaxError)
-})
-
-t.test('a computation is interrupted at the time limit', async (t) => {
-  const block = () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8000)
-  t.equal(computeWithin(block, 1), null)
+t.test('a question gets one second, or two if the process had no CPU time', async (t) => {
+  const limitMsAt = (cpuShare: number): number => {
+    let elapsedMs = 0
+    const budget = new TimeBudget(() => elapsedMs * cpuShare)
+    do elapsedMs += tickMs
+    while (budget.tick() && elapsedMs < 60_000)
+    return elapsedMs
+  }
+  t.same([1, 0.1, 0].map(limitMsAt), [1000, 2000, 2000])
 })

@@ -2,14 +2,17 @@
 // with the first one after it has failed.
 //
 // Questions wait here rather than in the thread, so that lanes can take turns. Each identity has one lane for its running
-// schedulers and one for its new ones, whose expressions take the most time. The thread limits the time of each
-// question (cron-time-limit.ts).
+// schedulers and one for its new ones, whose expressions take the most time.
+//
+// A question that exceeds its time (cron-time-limit.ts) ends the thread, and with it the cache. The timeout of `node:vm`
+// would keep both, but it starts another thread for each call, and aborts the process if it cannot.
 import { Worker } from 'node:worker_threads'
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import { Fifo } from '../../lockfsm/collections/fifo.ts'
 import type { Log } from '../../telemetry/log.ts'
 import { waitedTooLong } from '../core/time-slice.ts'
-import type { CronResult, CronTask } from './cron-time-limit.ts'
+import { Cooldowns, TimeBudget, tickMs } from './cron-time-limit.ts'
+import type { CronTask } from './cron-time-limit.ts'
 import type { Answer, Asker, CronEvaluator, Question } from './next-run.ts'
 
 /** Enough to keep the thread busy while the event loop is. */
@@ -44,11 +47,16 @@ export class CronThread implements CronEvaluator {
   /** The lane whose turn is next comes first. No lane is empty. */
   readonly #lanes = new Map<string, Fifo<Ticket>>()
   readonly #sent: Ticket[] = []
+  readonly #cooldowns: Cooldowns
   #worker: Worker | null = null
+  #workerState: 'starting' | 'ready' | 'interrupted' = 'starting'
+  /** Times the first of the sent questions. */
+  #ticker: NodeJS.Timeout | undefined
   #isClosed = false
 
   constructor({ log, start = startWorker, now = () => performance.now() }: CronThreadDeps) {
     this.#deps = { log, start, now }
+    this.#cooldowns = new Cooldowns(now)
   }
 
   ask(question: Question, asker: Asker): Promise<Answer> {
@@ -71,7 +79,7 @@ export class CronThread implements CronEvaluator {
       const ticket = this.#takeNext()
       if (ticket === undefined) return
       const isOverdue = this.#deps.now() - ticket.since >= noLeaderAfterMs
-      if (isOverdue || this.#isClosed || !ticket.asker.isWaiting()) ticket.resolve({ problem: waitedTooLong })
+      if (isOverdue || !ticket.asker.isWaiting()) ticket.resolve({ problem: waitedTooLong })
       else this.#post(ticket)
     }
   }
@@ -88,10 +96,13 @@ export class CronThread implements CronEvaluator {
   }
 
   #post(ticket: Ticket): void {
+    const rejection = this.#isClosed ? { problem: waitedTooLong } : this.#cooldowns.rejectionOf(ticket.task)
+    if (rejection !== null) return ticket.resolve(rejection)
     this.#sent.push(ticket)
     try {
       this.#worker ??= this.#start()
-      this.#worker.postMessage(ticket.task)
+      this.#worker.postMessage(ticket.task.question)
+      if (this.#sent.length === 1) this.#timeFirst()
     } catch (error) {
       this.#fail(error)
     }
@@ -99,35 +110,65 @@ export class CronThread implements CronEvaluator {
 
   #start(): Worker {
     const worker = this.#deps.start()
+    this.#workerState = 'starting'
     let failure: unknown
-    worker.on('message', (result: CronResult | Error) => {
-      const ticket = this.#sent.shift()
-      if (ticket !== undefined) this.#settle(ticket, result)
+    worker.on('message', (message: 'ready' | Answer | Error) => {
+      if (this.#workerState === 'interrupted') return
+      if (message === 'ready') this.#workerState = 'ready'
+      else this.#settleFirst(message)
+      this.#timeFirst()
       this.#send()
     })
     worker.on('error', (error) => (failure = error))
     worker.on('exit', () => {
-      this.#fail(failure)
+      if (this.#workerState === 'interrupted') this.#resumeAfterInterruption()
+      else this.#fail(failure)
       this.#send()
     })
     worker.unref()
     return worker
   }
 
-  #settle(ticket: Ticket, result: CronResult | Error): void {
+  #settleFirst(result: Answer | Error): void {
+    const ticket = this.#sent.shift()
+    if (ticket === undefined) return
     if (result instanceof Error) return ticket.reject(result)
-    if (result.wasInterrupted) {
-      const { job, cron, timeZone } = ticket.task.question
-      this.#deps.log.warn(
-        { job, cron, timeZone, identity: ticket.asker.identity },
-        'a cron expression took too long to evaluate, so its calls are rejected for a while; check the expression and the CPU load',
-      )
-    }
-    ticket.resolve(result.answer)
+    this.#cooldowns.reset(ticket.task)
+    ticket.resolve(result)
+  }
+
+  #timeFirst(): void {
+    clearInterval(this.#ticker)
+    if (this.#workerState !== 'ready' || this.#sent.length === 0) return
+    const budget = new TimeBudget(() => process.cpuUsage().user / 1000)
+    this.#ticker = setInterval(() => {
+      if (!budget.tick()) this.#interrupt()
+    }, tickMs).unref()
+  }
+
+  #interrupt(): void {
+    clearInterval(this.#ticker)
+    this.#workerState = 'interrupted'
+    void this.#worker?.terminate()
+  }
+
+  /** Rejects the slow question, and passes those behind it to a new thread. */
+  #resumeAfterInterruption(): void {
+    this.#worker = null
+    const [slow, ...others] = this.#sent.splice(0)
+    if (slow === undefined) return
+    const { job, cron, timeZone } = slow.task.question
+    this.#deps.log.warn(
+      { job, cron, timeZone, identity: slow.asker.identity },
+      'a cron expression took too long to evaluate, so its calls are rejected for a while; check the expression and the CPU load',
+    )
+    slow.resolve(this.#cooldowns.start(slow.task))
+    for (const ticket of others) this.#post(ticket)
   }
 
   #fail(err: unknown): void {
     this.#worker = null
+    clearInterval(this.#ticker)
     if (!this.#isClosed)
       this.#deps.log.error(
         { err },

@@ -4,33 +4,18 @@
 // Such a question is interrupted. Its scheduler will retry, so its schedule gets a cooldown that doubles each time. Its
 // lane gets a short one, so that other lanes keep a share of the thread even if each question has a new expression.
 // The rejection is never permanent, because a node that is starved of CPU time can interrupt a good expression.
-import { Script, createContext } from 'node:vm'
 import type { Answer, Question } from './next-run.ts'
 import { RecentMap } from './recent-map.ts'
 import { scheduleKeyOf } from './schedule-cache.ts'
 
 const questionMaxMs = 1000
+export const tickMs = 100
 const cooldownMaxMs = 10 * 60_000
 const cooldownsMax = 1000
 
-/** A message to the thread. */
 export interface CronTask {
   readonly question: Question
   readonly lane: string
-}
-
-/** A message from the thread. */
-export interface CronResult {
-  readonly answer: Answer
-  readonly wasInterrupted: boolean
-}
-
-export interface CronTimeLimitDeps {
-  /** Returns null if the time has run out. */
-  readonly answerWithin: (question: Question, limitMs: number) => Answer | null
-  readonly now: () => number
-  /** The CPU time that the process has used. */
-  readonly cpuMs: () => number
 }
 
 interface Cooldown {
@@ -52,60 +37,62 @@ const slowLane: Answer = {
   },
 }
 
-export class CronTimeLimit {
-  readonly #deps: CronTimeLimitDeps
+export class Cooldowns {
+  readonly #now: () => number
   readonly #lanes = new RecentMap<Cooldown>(cooldownsMax)
-  /** The keys include the lane, so that one identity cannot cause a cooldown for another. */
   readonly #schedules = new RecentMap<Cooldown>(cooldownsMax)
 
-  constructor(deps: CronTimeLimitDeps) {
-    this.#deps = deps
+  constructor(now: () => number) {
+    this.#now = now
   }
 
-  evaluate({ question, lane }: CronTask): CronResult {
-    const { cron, timeZone = 'UTC' } = question
-    const key = `${lane} ${scheduleKeyOf({ cron, timeZone })}`
-    const cooldown = this.#schedules.get(key)
-    if (this.#isActive(cooldown)) return { answer: slowSchedule, wasInterrupted: false }
-    if (this.#isActive(this.#lanes.get(lane))) return { answer: slowLane, wasInterrupted: false }
+  /** Returns null if the task may be evaluated. */
+  rejectionOf(task: CronTask): Answer | null {
+    const cooldown = this.#schedules.get(keyOf(task))
+    if (this.#isActive(cooldown)) return slowSchedule
+    return this.#isActive(this.#lanes.get(task.lane)) ? slowLane : null
+  }
 
-    const answer = this.#answer(question)
-    if (answer !== null) {
-      this.#schedules.delete(key)
-      return { answer, wasInterrupted: false }
-    }
-    const since = this.#deps.now()
-    const durationMs = Math.min(cooldownMaxMs, 2 * (cooldown?.durationMs ?? questionMaxMs))
+  /** Starts the cooldowns after an interruption, and returns the task's rejection. */
+  start(task: CronTask): Answer {
+    const key = keyOf(task)
+    const since = this.#now()
+    const durationMs = Math.min(cooldownMaxMs, 2 * (this.#schedules.get(key)?.durationMs ?? questionMaxMs))
     this.#schedules.set(key, { since, durationMs })
-    this.#lanes.set(lane, { since, durationMs: questionMaxMs })
-    return { answer: slowSchedule, wasInterrupted: true }
+    this.#lanes.set(task.lane, { since, durationMs: questionMaxMs })
+    return slowSchedule
   }
 
-  /** A question gets a second attempt if the process was paused or waited for a CPU during most of the first. */
-  #answer(question: Question): Answer | null {
-    const { answerWithin, cpuMs } = this.#deps
-    const cpuBeforeMs = cpuMs()
-    const answer = answerWithin(question, questionMaxMs)
-    if (answer !== null) return answer
-    const wasStarved = cpuMs() - cpuBeforeMs < questionMaxMs / 2
-    return wasStarved ? answerWithin(question, questionMaxMs) : null
+  reset(task: CronTask): void {
+    this.#schedules.delete(keyOf(task))
   }
 
   #isActive(cooldown: Cooldown | undefined): boolean {
-    return cooldown !== undefined && this.#deps.now() < cooldown.since + cooldown.durationMs
+    return cooldown !== undefined && this.#now() < cooldown.since + cooldown.durationMs
   }
 }
 
-const context = createContext()
-const script = new Script('compute()')
+/** The key includes the lane, so that one identity cannot cause a cooldown for another. */
+function keyOf({ lane, question: { cron, timeZone = 'UTC' } }: CronTask): string {
+  return `${lane} ${scheduleKeyOf({ cron, timeZone })}`
+}
 
-/** Interrupts `compute` at the limit, and then returns null. Ending the thread instead would lose its cache. */
-export function computeWithin<Result>(compute: () => Result, limitMs: number): Result | null {
-  context['compute'] = compute
-  try {
-    return script.runInContext(context, { timeout: limitMs })
-  } catch (error) {
-    if (Object(error).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT') return null
-    throw error
+/** The time of one question. It is counted in ticks of a timer, so that a pause of the event loop costs only one tick. */
+export class TimeBudget {
+  readonly #cpuMs: () => number
+  readonly #cpuBeforeMs: number
+  #usedMs = 0
+
+  /** `cpuMs` returns the CPU time that the process has used. */
+  constructor(cpuMs: () => number) {
+    this.#cpuMs = cpuMs
+    this.#cpuBeforeMs = cpuMs()
+  }
+
+  /** Returns whether time remains. The limit doubles if the process has mostly waited for a CPU. */
+  tick(): boolean {
+    this.#usedMs += tickMs
+    const wasStarved = this.#cpuMs() - this.#cpuBeforeMs < questionMaxMs / 2
+    return this.#usedMs < (wasStarved ? 2 * questionMaxMs : questionMaxMs)
   }
 }
