@@ -110,7 +110,7 @@ const partitions: Row = {
   // The worker keeps the lock while it restarts the work.
   'work throws': cell('kept', 'onError failure', 'again'),
   // A partition never runs twice in one worker.
-  'work hangs': cell('revoked', 'signal lock_lost revoked', 'onError lock_lost revoked'),
+  'work hangs': cell('revoked', 'signal lock_lost revoked', 'onError lock_lost revoked', outlives),
 }
 
 /** The command is told by signals, and the caller by the exit code. */

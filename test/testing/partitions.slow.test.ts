@@ -79,6 +79,25 @@ for (const how of ['stop', 'close', 'signal'] as const) {
   })
 }
 
+for (const isClosed of [false, true])
+  t.test(
+    `in an outage, only work that still runs gets an overlap warning${isClosed ? ' after close' : ''}`,
+    async (t) => {
+      const { cluster, troubles, join } = await groupOf(t)
+      const { work, finish } = slowWork(0)
+      const worker = join('a', 2, { work })
+      await cluster.untilBalanced([worker])
+      cluster.partition([worker.client])
+      if (isClosed) void worker.client.close()
+      await cluster.advance(10_000)
+      t.match(
+        troubles.filter(({ kind }) => kind === 'work_outlives_lock'),
+        [{ lock: 'orders/partitions/1' }],
+      )
+      finish()
+    },
+  )
+
 t.test('a worker leaves the group before it releases its partitions', async (t) => {
   const { cluster, join } = await groupOf(t)
   const worker = join('a', 3, { work: ({ signal }) => new Promise((resolve) => (signal.onabort = resolve)) })

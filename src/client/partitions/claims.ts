@@ -4,6 +4,7 @@
 // returned. An outdated plan can only delay a partition or move it needlessly.
 import { partitionPrefixOf } from '../../base/partition-groups.ts'
 import type { Group } from '../../scheduling/partitions/group.ts'
+import { whenLost } from '../locks/lock.ts'
 import type { HeldSession } from '../locks/session.ts'
 import { channels, trace } from '../shared/channels.ts'
 import { HoldfastError } from '../shared/errors.ts'
@@ -101,13 +102,15 @@ export class Claims {
     const { signal, partition } = claim
     const work = async (lock: ClientLock): Promise<void> => {
       claim.lock = lock
+      const lost = new Promise((resolve) => whenLost(lock, resolve))
       await trace(
         channels.partition,
         () => ({ group, partition, token: lock.token }),
         () => workload.run(claim, lock),
       )
       // Leave the group before releasing partitions, or the other workers would first rebalance with this one included.
-      await this.#leaving
+      // After a loss, `withLock` would report this wait as work that has not stopped.
+      await Promise.race([this.#leaving, lost])
     }
     try {
       await session.withLock(partitionPrefixOf(group) + claim.name, ({ lock }) => work(lock), {

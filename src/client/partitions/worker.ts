@@ -46,6 +46,7 @@ export class RunningWorker implements PartitionWorker {
     this.#group = groupOf(name, list)
     this.#workload = new Workload({
       environment: context.environment,
+      options: context.options,
       work,
       policy: retryPolicyOf(options),
       report: this.#report,

@@ -11,8 +11,9 @@ import {
   trialMs,
 } from '../../scheduling/partitions/health.ts'
 import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
-import type { Environment } from '../locks/context.ts'
+import type { ClientContext } from '../locks/context.ts'
 import { whenLost } from '../locks/lock.ts'
+import { scheduleOverlapWarning } from '../locks/with-lock.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Timer } from '../shared/clock.ts'
 import type { PartitionWork } from '../shared/partition-types.ts'
@@ -24,8 +25,7 @@ import type { ClientLock } from '../shared/types.ts'
 /** Work counts as hung if it is still running this long after the loss of its lock. */
 const hungAfterMs = 500
 
-export interface WorkloadDeps {
-  readonly environment: Environment
+export interface WorkloadDeps extends Pick<ClientContext, 'environment' | 'options'> {
   readonly work: PartitionWork
   readonly policy: RetryPolicy
   readonly report: (error: unknown, partition: number | string) => void
@@ -95,17 +95,20 @@ export class Workload implements Health {
     const { environment, onChange } = this.#deps
     const { name } = task
     let watchdog: Timer | null = null
+    let warning: Timer | null = null
     const running = this.#keepWorking(task, lock).then(() => {
       this.#running.delete(name)
       this.hung.delete(name)
       watchdog?.cancel()
+      warning?.cancel()
       if (watchdog !== null) onChange()
     })
     this.#running.set(name, running)
     return new Promise((resolve) => {
       void running.then(resolve)
-      whenLost(lock, () => {
+      whenLost(lock, (loss) => {
         if (this.#running.get(name) !== running) return
+        warning = scheduleOverlapWarning(this.#deps, lock.name, loss)
         watchdog = environment.setTimer(hungAfterMs, () => {
           this.hung.add(name)
           onChange()
