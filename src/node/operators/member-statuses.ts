@@ -81,7 +81,7 @@ export class MemberStatuses {
 
   /** Asks the members whether the cluster keeps its quorum without `member`. */
   checkStop(member: NodeId, done: (check: StopCheck, statuses: Statuses) => void): void {
-    this.collect((statuses) => {
+    this.#collectFresh((statuses) => {
       const availabilityOf = (voter: NodeId) => statuses.get(voter) ?? this.#assumedAvailability(voter)
       const { core, causeOf } = this.#deps
       done(checkStop({ member, voters: core.raft.voters, availabilityOf, causeOf }), statuses)
@@ -111,6 +111,12 @@ export class MemberStatuses {
   stop(): void {
     this.#isStopped = true
     this.#finish()
+  }
+
+  /** Waits for the next round, because a member may have ended since it reported to the one in flight. */
+  #collectFresh(done: (statuses: Statuses) => void): void {
+    if (this.#round === null) this.collect(done)
+    else this.#round.callers.push(() => this.collect(done))
   }
 
   /** An older release would drop the link on receiving an unknown frame. */

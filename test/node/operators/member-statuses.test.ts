@@ -61,6 +61,17 @@ t.test('concurrent callers share one round of requests', async (t) => {
   t.same(results, ['n1,n2,n3', 'n1,n2,n3'])
 })
 
+t.test('stop checks share the next round, because a voter may have ended since its report', async (t) => {
+  const { statuses, results, collect, report, host } = setUp()
+  collect()
+  report(n2, 1)
+  for (const member of [self, n3]) statuses.checkStop(member, (_, all) => results.push([...all.keys()].join()))
+  report(n3, 1)
+  report(n3, 2)
+  statuses.turn(host.now() + 500)
+  t.same(results, ['n1,n2,n3', 'n1,n3', 'n1,n3'])
+})
+
 t.test('a member that runs an older release is not asked', async (t) => {
   const { sent, results, collect, report } = setUp({ versionOfN3: 4 })
   collect()
