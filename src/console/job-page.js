@@ -59,8 +59,8 @@ function scheduleCard({ dueAt, overdue, requested, expression, previousExpressio
       'What to check': overdue
         ? 'No run has begun since. Its schedulers may be down, or an earlier run may hang.'
         : null,
-      Schedule: expressionText(expression),
-      'Earlier schedule': expressionText(previousExpression),
+      'Last announced schedule': expressionText(expression),
+      'Also announced': expressionText(previousExpression),
       'Requested by an operator': requested.length === 0 ? 'No runs' : html`${names}`,
     })}
   <//>`

@@ -50,7 +50,7 @@ t.test(
       await call(`${url}/v1/jobs/fresh/schedule`, { body })
     }
     await visit(page, { place: 'job?name=fresh', heading: 'fresh' })
-    await page.getByText('Earlier schedule').waitFor()
+    await page.getByText('Also announced').waitFor()
     const shown = ['<b>daily</b> (<i>UTC</i>)', '30 2 * * * (<i>UTC</i>)', 'No runs']
     t.same([await page.getByRole('definition').allInnerTexts(), await findings(page)], [shown, []])
     await visit(page, { place: 'jobs', heading: 'Jobs' })
