@@ -5,6 +5,8 @@
 #
 # The script must work with Bash 3.2, which macOS ships. There, `set -u` rejects the expansion of an empty array.
 set -euo pipefail
+# With this variable, `cd` can choose another directory, and prints its path.
+unset CDPATH
 
 usage() {
   cat <<'TEXT'
@@ -56,7 +58,18 @@ canonical_path() {
   else say "$(cd "$(dirname "$1")" 2>/dev/null && pwd -P || dirname "$1")/$(basename "$1")"; fi
 }
 
-root=$(canonical_path "$(dirname "${BASH_SOURCE[0]}")")
+# Prints the file behind any symbolic links. Older releases of macOS lack `readlink -f`.
+follow_links() {
+  local path=$1 target
+  while [[ -L $path ]]; do
+    target=$(readlink "$path")
+    [[ $target == /* ]] || target=$(dirname "$path")/$target
+    path=$target
+  done
+  say "$path"
+}
+
+root=$(cd -P "$(dirname "$(follow_links "${BASH_SOURCE[0]}")")" && pwd)
 main=$root/build/src/main.js
 dir=${HOLDFAST_FOLDER:-$root/.holdfast}
 [[ $dir == /* ]] || dir=$PWD/$dir

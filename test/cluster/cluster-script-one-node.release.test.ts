@@ -1,13 +1,14 @@
 // Tests `cluster.sh` with a single node. cluster-script.release.test.ts has the commands that need several.
-import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import t from 'tap'
 import { call, callCluster, lockUrl, tokenIn } from '../support/processes/http-client.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { prepareScript } from './cluster-script.ts'
+import { prepareScript, script } from './cluster-script.ts'
 
-const { elsewhere, folder, peerBase, url, run, pids, status } = await prepareScript(t)
+const { elsewhere, folder, environment, peerBase, url, run, pids, status } = await prepareScript(t)
 
 t.test('up starts a node, and prints how to take a lock', async (t) => {
   const { code, out, err } = await run('up', '1')
@@ -27,6 +28,18 @@ t.test('up starts a node, and prints how to take a lock', async (t) => {
   t.equal(five.code, 1)
   t.match(five.err, /wipe to delete it/)
   t.notMatch(out, /Redis|redis-cli/)
+})
+
+t.test('down stops the node through symbolic links, and with CDPATH', { timeout: 120_000 }, async (t) => {
+  mkdirSync(join(elsewhere, 'bin'))
+  symlinkSync(dirname(script), join(elsewhere, 'checkout'))
+  symlinkSync('../checkout/cluster.sh', join(elsewhere, 'bin/relative'))
+  symlinkSync(join(elsewhere, 'bin/relative'), join(elsewhere, 'absolute'))
+  for (const path of ['./absolute', 'checkout/cluster.sh']) {
+    execFileSync('bash', [path, 'down'], { cwd: elsewhere, env: { ...environment, CDPATH: elsewhere } })
+    await t.rejects(call(`${url(1)}/readyz`, { method: 'GET' }), path)
+    t.equal((await run('up')).code, 0)
+  }
 })
 
 t.test('restart does not stop the only node', async (t) => {
