@@ -82,7 +82,8 @@ class Gate {
   rejection(): GuardError {
     const why =
       `the guarded transaction for ${this.#fence.resource} has ended, so this statement was not sent: ` +
-      'await every statement before the work returns or throws, and do not keep its connection, or a wrapper of it, for later use'
+      'await every statement before the work returns or throws, and create a wrapper such as drizzle(client) ' +
+      'inside each transaction instead of keeping the wrapper or its connection'
     return new GuardError('transaction_ended', why, { details: this.#fence })
   }
 }
