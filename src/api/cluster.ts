@@ -207,6 +207,7 @@ export const ClusterView = Type.Object({
       ),
     ),
   ),
+  preferredLeaders: Type.Optional(Type.Array(Type.String(), { description: "this node's `--preferred-leaders`" })),
   access: NodeAccess,
   configErrors: Type.Array(ConfigError, {
     description: 'configuration that this node could not reload, so that the previous content is still in use',

@@ -44,6 +44,7 @@ export function ClusterPage({ cluster: live, caller }) {
           ${cluster.totals.waiting === 0 ? empty(noWaiters) : html`<${ContendedLocks} />`}
         <//>
         ${definitionList({
+          'Preferred leaders': cluster.preferredLeaders?.join(', ') || null,
           Term: number(cluster.term),
           'Commit index': number(cluster.commitIndex),
           'Cluster version': cluster.version,

@@ -27,13 +27,21 @@ t.test('transfer-leader says that the preferred node will take leadership back, 
   t.match(await holdfast(t, ['transfer-leader', 'n1'], environment), { code: 0, err: /^$/ })
 })
 
+t.test('status shows the list', async (t) => {
+  t.match(await holdfast(t, ['status'], environment), { code: 0, err: 'n1, n2, n3: --preferred-leaders is n1,n9' })
+})
+
 t.test('a rolling restart changes the list, and a holder keeps its lock', async (t) => {
   for (const node of cluster.nodes) {
     t.match(await holdfast(t, ['can-stop', node.id, '--wait', '1m'], environment), { code: 0 })
     t.equal(await node.stop(), 0)
     node.start({ 'preferred-leaders': 'n3' })
     await node.ready()
-    t.match(await holdfast(t, ['status'], environment), { code: 0 }, 'different lists are no failure')
+    t.match(
+      await holdfast(t, ['status'], environment),
+      { code: 0, err: `${node.id}: --preferred-leaders is n3` },
+      'different lists are no failure',
+    )
   }
   await untilLeads('n3')
   t.notOk(lock.signal.aborted)

@@ -10,7 +10,7 @@ t.setTimeout(600_000)
 
 const browser = await launch()
 t.teardown(() => browser.close())
-const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+const { url } = (await ProcessCluster.start(t, 1, { 'preferred-leaders': 'n1' })).node('n1')
 
 t.test('every page shows an empty state for an empty cluster', async (t) => {
   const page = await open(t, browser, url)
@@ -30,6 +30,12 @@ t.test('every page shows an empty state for an empty cluster', async (t) => {
     await t.resolves(page.getByText(text).waitFor(), text)
   }
   t.same(await findings(page), [])
+})
+
+t.test('the overview shows the preferred leaders', async (t) => {
+  const page = await open(t, browser, url)
+  await page.goto(`${url}/#/`)
+  t.equal(await page.locator('dt:text-is("Preferred leaders") + dd').innerText(), 'n1')
 })
 
 t.test('the lock page shows the holder, the waiters with their reasons, and recent events', async (t) => {

@@ -50,6 +50,7 @@ export function addStatus(program: Command): void {
     const differences = differenceRemarks(configs)
     const leader = leaderOf(nodes)
     output.result({ leader, nodes, pauses }, () => statusLines(nodes))
+    for (const remark of preferenceRemarks(nodes)) output.remark(remark)
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
     for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
@@ -99,6 +100,16 @@ function memoryText(node: NodeStatus | undefined): string | null {
   if (node?.kind !== 'answered' || node.view.memory === undefined) return null
   const { usedBytes, limitBytes } = node.view.memory
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
+}
+
+/** Names the nodes, because each has its own list, and those before 0.9.0 do not report it. */
+function preferenceRemarks(nodes: readonly NodeStatus[]): readonly string[] {
+  const lists = nodes.flatMap((node) => {
+    if (node.kind === 'silent') return []
+    const { self, preferredLeaders = [] } = node.view
+    return preferredLeaders.length === 0 ? [] : [[self, `--preferred-leaders is ${preferredLeaders.join()}`] as const]
+  })
+  return groupByMessage(lists).map(printable)
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {

@@ -310,6 +310,7 @@ export const isClusterView = acceptingApiType<Static<typeof api.ClusterView>>()(
         }),
       ),
     ),
+    preferredLeaders: orAbsent(listOf(isString)),
     access: orAbsent(shapeOf({ mode: isString, digest: orNull(isString) })),
     configErrors: orAbsent(listOf(shapeOf({ source: isString, detail: isString }))),
     upgrade: orAbsent(orNull(shapeOf({ to: isCount, finalizedInMs: orNull(isCount), waitingFor: orNull(isString) }))),

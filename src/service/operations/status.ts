@@ -135,6 +135,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
     upgrade: upgradeView(backend, version),
     quarantine:
       replica?.hasState === true ? viewQuarantine(replica.table, (name) => auth.permissions.on('read', name)) : null,
+    preferredLeaders: setup.preferredLeaders ?? [],
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
     configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
     totals: totalsView(replica),
