@@ -15,12 +15,19 @@ const release040: ReleaseInfo = { release: '0.4.0', maxVersion: asClusterVersion
 /** It also stands for 0.6.0, which has the same cluster versions. */
 const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion(7) }
 const release070: ReleaseInfo = { release: '0.7.0', maxVersion: asClusterVersion(8) }
+const release080: ReleaseInfo = { release: '0.8.0', maxVersion: asClusterVersion(9) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 
 /** A release that supports the newest cluster version would be simulated exactly like the newest release. */
-const earlierReleases = [firstRelease, previousRelease, release030, release040, release050, release070].filter(
-  ({ maxVersion }) => maxVersion < newestClusterVersion,
-)
+const earlierReleases = [
+  firstRelease,
+  previousRelease,
+  release030,
+  release040,
+  release050,
+  release070,
+  release080,
+].filter(({ maxVersion }) => maxVersion < newestClusterVersion)
 
 /** A simulation with mixed releases uses one of these sets besides the newest release. */
 const earlierSets = [...earlierReleases.map((release) => [release]), earlierReleases]
