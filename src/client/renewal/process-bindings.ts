@@ -3,6 +3,7 @@
 import dns from 'node:dns'
 import net from 'node:net'
 import tls from 'node:tls'
+import { isDeepStrictEqual } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
 import { systemClock, systemTimers } from '../shared/clock.ts'
@@ -74,11 +75,16 @@ export function networkSettings({ usesDefaultTrust }: { readonly usesDefaultTrus
 }
 
 export function useNetworkSettings(settings: NetworkSettings): void {
-  const trust: typeof tls & TrustFunctions = tls
   tls.DEFAULT_MIN_VERSION = settings.minVersion
   tls.DEFAULT_MAX_VERSION = settings.maxVersion
   tls.DEFAULT_CIPHERS = settings.ciphers
   dns.setDefaultResultOrder(settings.addressOrder)
   net.setDefaultAutoSelectFamily(settings.triesAllAddresses)
-  if (settings.caCertificates !== null) trust.setDefaultCACertificates?.(settings.caCertificates)
+  if (settings.caCertificates !== null) useCaCertificates(settings.caCertificates)
+}
+
+/** Node.js cannot list the CAs of OpenSSL's store, and setting any list drops them. So only a changed list is set. */
+function useCaCertificates(wanted: readonly string[]): void {
+  const trust: typeof tls & TrustFunctions = tls
+  if (!isDeepStrictEqual(wanted, trust.getCACertificates?.('default'))) trust.setDefaultCACertificates?.(wanted)
 }

@@ -22,7 +22,7 @@ t.test('another thread can use the TLS versions, CAs and address order that this
   t.equal(settings.minVersion, 'TLSv1.3')
 })
 
-t.test('per-thread CA certificates are copied only if TLS is used', async (t) => {
+t.test('per-thread CA certificates are copied only if TLS is used and they differ', async (t) => {
   const { getCACertificates, setDefaultCACertificates } = Object(tls)
   t.teardown(() => Object.assign(tls, { getCACertificates, setDefaultCACertificates }))
   const used: unknown[] = []
@@ -33,5 +33,7 @@ t.test('per-thread CA certificates are copied only if TLS is used', async (t) =>
   useNetworkSettings(networkSettings({ usesDefaultTrust: false }))
   t.same(used, [])
   useNetworkSettings(networkSettings({ usesDefaultTrust: true }))
-  t.same(used, [['the default ones']])
+  t.same(used, [], "setting the same list would drop OpenSSL's store")
+  useNetworkSettings({ ...networkSettings({ usesDefaultTrust: true }), caCertificates: ['its own'] })
+  t.same(used, [['its own']])
 })
