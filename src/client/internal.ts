@@ -57,3 +57,5 @@ export type {
   Trouble,
 } from './shared/types.ts'
 export { firstHolders, Subscription } from './watching/subscription.ts'
+export { Credentials, resolveCredentials } from './shared/credentials.ts'
+export { adviceIn } from './calls/gateway-advice.ts'

@@ -1,7 +1,7 @@
 // The server side of a test cluster: bootstraps the members, finds and replaces the leader, and calls the HTTP API to
 // look up or end a lock's grant.
 import type { Holder } from './held-leases.ts'
-import { Credentials, noCredentials } from '../client/shared/credentials.ts'
+import { Credentials, resolveCredentials } from '../client/shared/credentials.ts'
 import { exchangeInProcess } from './in-process-http.ts'
 import { asNodeId } from '../base/ids.ts'
 import type { NodeId } from '../base/ids.ts'
@@ -132,9 +132,8 @@ export class Members {
 
   /** Sends a request to the leader and retries until a leader responds. Virtual time advances meanwhile. */
   async request({ method, url, payload }: ApiRequest): Promise<ApiResponse> {
-    const key = this.keyring === undefined ? null : { text: this.keyring.ownKey, file: null }
     const deps = {
-      credentials: new Credentials({ ...noCredentials, key }),
+      credentials: new Credentials(resolveCredentials({ endpoints: [], key: this.keyring?.ownKey }, {})),
       memberAt: (endpoint: string) => this.at(endpoint),
       noteActivity: () => this.#time.noteActivity(),
     }

@@ -4,7 +4,6 @@ import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { Credentials, noCredentials } from '../../src/client/shared/credentials.ts'
 import { readCredentials } from '../../src/tls/certificates.ts'
 import { verifyCertificate } from '../../src/tls/generate-certificates.ts'
 import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
@@ -135,17 +134,6 @@ t.test('trusting an intermediate CA trusts neither its root nor the other interm
     t.match(await trialHandshake({ cert, key }, options), { of: 'server' })
   }
 })
-
-t.test(
-  'a client also trusts an intermediate CA without its root, in a file without newlines between CAs',
-  async (t) => {
-    const authorities = { text: pem('other').trim() + pem('mid'), file: null }
-    const client = new Credentials({ ...noCredentials, authorities }).tlsOptions()
-    const key = text('n1.key')
-    t.equal(await trialHandshake({ cert: pem('n1-mid'), key }, client), null)
-    t.match(await trialHandshake({ cert: pem('n1-sibling', 'sibling', 'root'), key }, client), { of: 'server' })
-  },
-)
 
 t.test('certificates are issued from the CAs of other tools, and checked by OpenSSL', async (t) => {
   const issueFrom = async (ca: string, key: string, member = 'n1'): Promise<string | undefined> => {

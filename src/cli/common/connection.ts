@@ -2,17 +2,19 @@
 // ends. This file also reads paginated lists.
 import type { Command } from 'commander'
 import {
+  Credentials,
   describeLackOf,
   isHoldfastError,
   LockClient,
   Operations,
   processEnvironment,
+  resolveCredentials,
   resolveOptions,
   showsLackOf,
   singleThreadEnvironment,
 } from '../../client/internal.ts'
 import type { ClientOptions, Environment, FeatureName, ReadOptions, Trouble } from '../../client/internal.ts'
-import { parseHeaderLines, resolveHeaders } from '../../client/shared/extra-headers.ts'
+import { parseHeaderLines } from '../../client/shared/extra-headers.ts'
 import type { ExitReason } from './exit-codes.ts'
 import { Failure, failureOf } from './failures.ts'
 import { withConnection } from './flags.ts'
@@ -70,6 +72,7 @@ export interface Expectation<Result> {
 export class Cluster implements AsyncDisposable {
   readonly flags: ConnectionFlags
   readonly output: Output
+  #credentials: Credentials | null = null
   #environment: Environment | null = null
   #operations: Operations | null = null
   #client: LockClient | null = null
@@ -82,7 +85,7 @@ export class Cluster implements AsyncDisposable {
 
   /** Sends requests to single nodes, without retries. */
   get environment(): Environment {
-    return (this.#environment ??= processEnvironment(this.#connectionOptions()))
+    return (this.#environment ??= processEnvironment(this.#loadCredentials()))
   }
 
   /** The calls of the API, with retries and failover. They renew no lock. */
@@ -99,7 +102,7 @@ export class Cluster implements AsyncDisposable {
    */
   openClient(options: Pick<ClientOptions, 'ttlMs' | 'owner' | 'onTrouble'>): LockClient {
     this.output.queueStderr()
-    this.#client ??= new LockClient(this.#clientOptions(options), singleThreadEnvironment(this.#connectionOptions()))
+    this.#client ??= new LockClient(this.#clientOptions(options), singleThreadEnvironment(this.#loadCredentials()))
     return this.#client
   }
 
@@ -108,7 +111,9 @@ export class Cluster implements AsyncDisposable {
    * new client would see, and to leave the route of a later change alone: a hint may lead to another cluster.
    */
   openSeparately(endpoints = this.flags.endpoints): Cluster {
-    return new Cluster({ ...this.flags, endpoints })
+    const separate = new Cluster({ ...this.flags, endpoints })
+    separate.#credentials = this.#loadCredentials()
+    return separate
   }
 
   async get<Result>(path: string, expected: Expectation<Result>, options?: ReadOptions): Promise<Result> {
@@ -143,15 +148,19 @@ export class Cluster implements AsyncDisposable {
       if (trouble.kind === 'paused') this.output.remark(printable(trouble.message))
       options.onTrouble?.(trouble)
     }
-    return { ...this.#connectionOptions(), timeoutMs: this.flags.timeout, ...options, onTrouble }
+    return { endpoints: this.flags.endpoints, timeoutMs: this.flags.timeout, ...options, onTrouble }
   }
 
-  #connectionOptions(): Pick<ClientOptions, 'endpoints' | 'headers'> {
-    const { endpoints, header } = this.flags
-    if (header === undefined) return { endpoints }
-    // The flag adds to the variable, which has the secret headers.
-    const secret = resolveHeaders(undefined, process.env)
-    return { endpoints, headers: { ...secret, ...parseHeaderLines('--header', header) } }
+  /** All parts share the credentials, so that a pipe is read once, and a warning is printed once. */
+  #loadCredentials(): Credentials {
+    if (this.#credentials !== null) return this.#credentials
+    const { endpoints, header = [] } = this.flags
+    const sources = resolveCredentials({ endpoints })
+    // The flag adds to the variables, which have the secret headers.
+    const headers = { ...sources.headers, ...parseHeaderLines('--header', header) }
+    const warn = (message: string): void => this.output.remark(`warning: ${printable(message)}`)
+    this.#credentials = new Credentials({ ...sources, headers }, { warn })
+    return this.#credentials
   }
 }
 
@@ -159,7 +168,7 @@ async function checkResponse<Result>(call: Promise<unknown>, expected: Expectati
   const { check, otherwise = 'unreachable', feature } = expected
   const response = await call.catch((cause: unknown) => {
     if (feature === undefined || !showsLackOf(feature, cause)) throw cause
-    throw new Failure('refused', describeLackOf(feature), { cause })
+    throw new Failure('refused', describeLackOf(feature, cause), { cause })
   })
   if (check(response)) return response
   throw new Failure(otherwise, 'the response did not come from a Holdfast node. Check --endpoints')

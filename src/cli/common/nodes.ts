@@ -1,6 +1,7 @@
 // Queries each node for its own view of the cluster, and checks that the nodes accept the caller and form one cluster.
 import { setTimeout as sleep } from 'node:timers/promises'
 import {
+  adviceIn,
   ExchangeError,
   features,
   isClusterView,
@@ -11,6 +12,7 @@ import {
   shapeOf,
 } from '../../client/internal.ts'
 import type { ClusterStatus, Environment, Pause } from '../../client/internal.ts'
+import { isBehindGateway } from '../../client/shared/endpoint-list.ts'
 import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'
@@ -30,6 +32,7 @@ export async function queryNodes(
 ): Promise<readonly NodeStatus[]> {
   const query = (url: string): Promise<NodeStatus> => queryNode(environment, url, options.timeoutMs)
   const first = await Promise.all(options.endpoints.map(query))
+  if (isBehindGateway(options.endpoints)) return queryThroughGateway(first, query)
   const answered = new Set(first.flatMap((node) => (node.kind === 'answered' ? [node.view.self] : [])))
   const urls = new Set<string>(options.endpoints)
   const others = first.flatMap((node) => {
@@ -48,7 +51,7 @@ export async function queryNodes(
   )
   const unidentified = first.filter((node) => isDown(node) && !known.includes(node.url))
   const areMembers = unidentified.length <= second.filter(isDown).length
-  const views = first.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const views = viewsOf(first)
   return [
     ...first.filter((node) => !areMembers || !unidentified.includes(node)),
     ...second.map((node) => asUnreachable(node, views) ?? node),
@@ -78,6 +81,41 @@ function asUnreachable(node: NodeStatus, views: readonly ClusterStatus[]): NodeS
   return null
 }
 
+/**
+ * A gateway chooses the node, so it is asked repeatedly for the views of the other members. Those that it never chooses
+ * are described by whether a responding node is connected to them.
+ */
+async function queryThroughGateway(
+  first: readonly NodeStatus[],
+  query: (url: string) => Promise<NodeStatus>,
+): Promise<readonly NodeStatus[]> {
+  const gateway = first.find((node) => node.kind === 'answered')
+  if (gateway === undefined) return first
+  const { members } = gateway.view
+  const nodes = [...first]
+  const isMissing = (id: string): boolean => viewsOf(nodes).every(({ self }) => self !== id)
+  const isConnected = (id: string): boolean =>
+    viewsOf(nodes).some((view) => view.members.some((member) => member.id === id && member.reachable))
+  for (let left = 2 * members.length; left > 0 && members.some(({ id }) => isMissing(id) && isConnected(id)); left--) {
+    const node = await query(gateway.url)
+    if (node.kind === 'silent') break
+    if (isMissing(node.view.self)) nodes.push(node)
+  }
+  for (const { id, httpUrl: url } of members)
+    if (url !== null && isMissing(id))
+      nodes.push({ kind: 'silent', url, why: isConnected(id) ? 'behind gateway' : reasons.refused })
+  return nodes
+}
+
+function viewsOf(nodes: readonly NodeStatus[]): readonly ClusterStatus[] {
+  return nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+}
+
+/** Includes the message only if it says what to change at a gateway. */
+function asForeign(url: string, message = ''): NodeStatus {
+  return { kind: 'silent', url, why: reasons.bad_answer, ...(adviceIn(message) !== '' && { detail: message }) }
+}
+
 function isDown(node: NodeStatus): boolean {
   return node.kind === 'silent' && (node.why === reasons.refused || node.why === reasons.silent)
 }
@@ -92,11 +130,12 @@ async function queryNode(environment: Environment, url: string, timeoutMs: numbe
     if (detail !== undefined && code === 'overloaded') return { kind: 'silent', url, why: code, detail }
     // This request needs no leader, so the code comes only from a node that serves no clients.
     if (detail !== undefined && code === 'no_leader') return { kind: 'silent', url, why: 'no access file', detail }
-    return isClusterView(body) ? { kind: 'answered', url, view: body } : { kind: 'silent', url, why: 'not Holdfast' }
+    return isClusterView(body) ? { kind: 'answered', url, view: body } : asForeign(url, detail)
   } catch (error) {
     if (!(error instanceof ExchangeError)) throw error
     // Include the details of a TLS error: the node is running, and a bare "down" would suggest that it has crashed.
     if (isTlsFailure(error)) return { kind: 'silent', url, why: 'no TLS link', detail: error.message }
+    if (error.kind === 'bad_answer') return asForeign(url, error.message)
     return { kind: 'silent', url, why: reasons[error.kind] }
   }
 }

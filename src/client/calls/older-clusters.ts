@@ -1,5 +1,6 @@
 // What older clusters lack, and how the client and the CLI handle it. The client does not ask for a cluster's version,
 // which changes while it runs. It sends a request, and this table says which rejection means that the cluster is too old.
+import { adviceIn } from './gateway-advice.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Clock, Instant } from '../shared/clock.ts'
 import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
@@ -84,11 +85,13 @@ export function showsLackOf(feature: FeatureName, error: unknown): boolean {
   return error.code === 'invalid_request' ? fields.includes(error.details.field ?? '') : codes.includes(error.code)
 }
 
-export function describeLackOf(feature: FeatureName): string {
+/** A gateway that changes paths causes the same error as an older node, so any advice on that in `cause` is kept. */
+export function describeLackOf(feature: FeatureName, cause?: unknown): string {
   const { needs, name = feature }: Feature = features[feature]
+  const advice = cause instanceof Error ? adviceIn(cause.message) : ''
   return 'version' in needs
-    ? `${name} needs cluster version ${needs.version}: upgrade every node, then finalize the upgrade`
-    : `${name} needs release ${needs.release} or later: upgrade every node`
+    ? `${name} needs cluster version ${needs.version}: upgrade every node, then finalize the upgrade${advice}`
+    : `${name} needs release ${needs.release} or later: upgrade every node${advice}`
 }
 
 /** Returns an error handler, which rethrows the error with an explanation if the cluster lacks the feature. */
@@ -97,7 +100,7 @@ export function explainLackOf(field: HandledBy<'explain'>): (cause: unknown) => 
     if (!isHoldfastError(cause) || !showsLackOf(field, cause)) throw cause
     const { keepsCode }: Feature = features[field]
     const { code, details } = keepsCode ? cause : ({ code: 'invalid_request', details: { field } } as const)
-    throw new HoldfastError(code, `${code}: ${describeLackOf(field)}`, { details, cause })
+    throw new HoldfastError(code, `${code}: ${describeLackOf(field, cause)}`, { details, cause })
   }
 }
 

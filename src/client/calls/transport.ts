@@ -14,9 +14,9 @@ import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { Addresses, avoidNodeOf, wasEstablished } from './connections.ts'
 import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
-import type { CredentialSources } from '../shared/credentials.ts'
-import { Credentials } from '../shared/credentials.ts'
+import type { Credentials } from '../shared/credentials.ts'
 import { clientApiVersion, describeNetworkError, ExchangeError, exchangeOverHttp } from './exchange.ts'
+import { isCertificateAlert } from './gateway-advice.ts'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
@@ -49,7 +49,7 @@ export class Transport {
   #connection: MuxConnection | null = null
   /** The same, and the replaced ones that have not been retired. */
   readonly #connections = new Set<MuxConnection>()
-  /** The access key with which the connection was opened. */
+  /** The access key, or the extra `Authorization` header, with which the connection was opened. */
   #key: string | null = null
   /** When an upgrade last failed; null unless the transport has fallen back to plain HTTP. */
   #fellBackAt: Instant | null = null
@@ -65,12 +65,12 @@ export class Transport {
   exchange(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
     const { credentials } = this.#address
     if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld())
-    const key = credentials.key()
+    const key = credentials.identity()
     // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
     // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
-    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
+    this.#send(request, credentials.hasIdentityFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
   }
 
   #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
@@ -232,7 +232,7 @@ export class Transport {
     })
     upgrade.on('error', (error: Error) => {
       if (!isOpening) return
-      if (wasEstablished(upgrade.socket)) return decline()
+      if (wasEstablished(upgrade.socket) && !isCertificateAlert(error)) return decline()
       isOpening = false
       refuseUnsentCalls(connection, error)
       connection.retire()
@@ -241,14 +241,15 @@ export class Transport {
   }
 
   #requestUpgrade(): ClientRequest {
-    const { send, hostname, port, agent, hostHeader } = this.#address
+    const { send, hostname, port, agent, hostHeader, credentials } = this.#address
+    const key = credentials.key()
     const headers = {
       host: hostHeader,
       connection: 'Upgrade',
       upgrade: 'holdfast-calls',
       'holdfast-api': clientApiVersion,
-      ...(this.#key !== null && { authorization: `Bearer ${this.#key}` }),
-      ...this.#address.credentials.extraHeaders(),
+      ...(key !== null && { authorization: `Bearer ${key}` }),
+      ...credentials.extraHeaders(),
     }
     const request = send({ hostname, port, agent, path: '/v1/calls', headers })
     request.end()
@@ -277,14 +278,14 @@ export function keyWithheld(): ExchangeError {
 }
 
 /**
- * If a node rejects the key and the key file now has another one, reports a stale connection to cause an immediate
+ * If a node rejects the key and its file now has another one, reports a stale connection to cause an immediate
  * retry.
  */
 export function retryOnKeyRotation(callbacks: ExchangeCallbacks, credentials: Credentials): ExchangeCallbacks {
-  const sent = credentials.key(Infinity)
+  const sent = credentials.identity(Infinity)
   return {
     response: (response) => {
-      if (response.status !== 401 || credentials.key(0) === sent) callbacks.response(response)
+      if (response.status !== 401 || credentials.identity(0) === sent) callbacks.response(response)
       else callbacks.fail(new ExchangeError('lost', 'the key has changed', { mayBeDone: false, wasStale: true }))
     },
     fail: (error) => callbacks.fail(error),
@@ -296,8 +297,8 @@ export interface TransportDeps extends Time {
   readonly addresses: Pick<Addresses, 'of' | 'close'>
 }
 
-export function systemTransportDeps(credentials?: CredentialSources): TransportDeps {
-  return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, new Credentials(credentials)) }
+export function systemTransportDeps(credentials?: Credentials): TransportDeps {
+  return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, credentials) }
 }
 
 /** The transports of one thread, one for each endpoint. */

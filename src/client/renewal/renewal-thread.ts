@@ -18,15 +18,16 @@ import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './le
 import { endProcess, networkSettings, renewingProcess } from './process-bindings.ts'
 import type { NetworkSettings } from './process-bindings.ts'
 import { workerText } from './worker-text.ts'
-import { noCredentials } from '../shared/credentials.ts'
+import { Credentials } from '../shared/credentials.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
 
 interface ThreadOptions extends RenewalOptions {
-  readonly credentials: CredentialSources
+  readonly credentials: Credentials
 }
 
 /** The `workerData` of the thread. */
-export interface WorkerData extends ThreadOptions {
+export interface WorkerData extends RenewalOptions {
+  readonly credentials: CredentialSources
   readonly port: MessagePort
   /** The number of messages that the thread has read, in shared memory. */
   readonly progress: Int32Array
@@ -34,7 +35,7 @@ export interface WorkerData extends ThreadOptions {
   readonly network: NetworkSettings
 }
 
-export function workerLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
+export function workerLeaseManager(renewal: RenewalOptions, credentials = new Credentials()): LeaseManager {
   const sources = threadPrograms()
   const failedToStart = (error: unknown): void => {
     sources.shift()
@@ -61,7 +62,7 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = noCred
 }
 
 /** Starts no thread. The renewals still have connections of their own, so that waiting calls cannot delay them. */
-export function thisThreadLeaseManager(renewal: RenewalOptions, credentials = noCredentials): LeaseManager {
+export function thisThreadLeaseManager(renewal: RenewalOptions, credentials = new Credentials()): LeaseManager {
   return leaseManagerOf((events) => connectToThisThread({ credentials, ...renewal }, events))
 }
 
@@ -164,9 +165,17 @@ function connectToThread(
   const { port1, port2 } = new MessageChannel()
   const progress = new Int32Array(new SharedArrayBuffer(4))
   const isSecure = options.endpoints.some((endpoint) => endpoint.startsWith('https:'))
-  const network = networkSettings({ usesDefaultTrust: isSecure && options.credentials.authorities === null })
+  const credentials = options.credentials.sources()
+  const network = networkSettings({ usesDefaultTrust: isSecure && credentials.authorities === null })
   const slots = new HoldSlots()
-  const worker = startThread(source, { ...options, port: port2, progress, slotMemory: slots.memory, network })
+  const worker = startThread(source, {
+    ...options,
+    credentials,
+    port: port2,
+    progress,
+    slotMemory: slots.memory,
+    network,
+  })
   const post = (message: ToRenewer): void => {
     const text = slots.encode(message, systemClock.now())
     if (text !== null) port1.postMessage(text)
@@ -197,6 +206,12 @@ function connectToThread(
   // Wait for a message instead of `online`, which fires before the thread has loaded its modules. Loading can fail if
   // they are inside an archive or a deployment has replaced them.
   worker.once('message', () => (hasStarted = true))
+  // The thread cannot print, so this one rereads a changed file and warns if it is invalid.
+  worker.on('message', (message) => {
+    if (message === 'file changed') options.credentials.reload()
+  })
+  // A listener for messages keeps the process alive again.
+  worker.unref()
   worker.on('error', (error) =>
     hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
   )

@@ -6,6 +6,7 @@
 import { parentPort, receiveMessageOnPort, workerData } from 'node:worker_threads'
 import { monotonicMs, setTimeout } from '../../base/real-timers.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
+import { Credentials } from '../shared/credentials.ts'
 import { announcedTime, HoldSlots } from './hold-slots.ts'
 import type { ToRenewer } from './messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
@@ -17,7 +18,8 @@ useNetworkSettings(network)
 const slots = new HoldSlots(slotMemory)
 /** Messages that have left the port or their slot, and that the renewer has not read yet. */
 const arrived: ToRenewer[] = []
-const exchanges = new Transports(systemTransportDeps(credentials))
+const reloads = { warn: () => {}, onChange: () => parentPort?.postMessage('file changed') }
+const exchanges = new Transports(systemTransportDeps(new Credentials(credentials, reloads)))
 const bindings = renewingProcess(exchanges)
 const renewer = new Renewer(options, {
   ...bindings,

@@ -1,77 +1,113 @@
-// The client's access key and trusted CA certificates. Both may come from files that are rotated while the process
-// runs, as Kubernetes does with tokens, so each thread rereads them itself. No error message contains a key.
-import { readFileSync, statSync } from 'node:fs'
-import { resolve } from 'node:path'
+// The client's access key, extra headers, trusted CAs and client certificate. All may come from files that are rotated
+// while the process runs, as Kubernetes does with tokens, so each thread rereads them itself. No message contains a secret.
 import type { ConnectionOptions } from 'node:tls'
-import { monotonicMs } from '../../base/real-timers.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
-import { resolveHeaders } from './extra-headers.ts'
+import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
 import type { ExtraHeaders } from './extra-headers.ts'
+import { parseAuthorities, parseClientCertificate } from './pem.ts'
+import type { ClientCertificate } from './pem.ts'
+import { fileSource, inlineSource, invalidSource, Reloading } from './reloading.ts'
+import type { ParseContext, ReloadListener, Sources } from './reloading.ts'
+import { warn } from './report.ts'
 import type { ClientOptions } from './types.ts'
 
 const rereadMs = 1000
 
-export type CredentialOptions = Pick<ClientOptions, 'endpoints' | 'key' | 'keyFile' | 'caFile' | 'headers'>
-
-/** The initial value, and the file from which it can be reloaded. */
-interface Source {
-  readonly text: string
-  readonly file: string | null
-}
+export type CredentialOptions = Pick<
+  ClientOptions,
+  'endpoints' | 'key' | 'keyFile' | 'caFile' | 'clientCertFile' | 'clientKeyFile' | 'headers'
+>
 
 /** The credentials as plain data, which can be passed to the renewal thread. */
 export interface CredentialSources {
-  /** The configured endpoints, as origins. */
+  /** The configured endpoints. */
   readonly endpoints: readonly string[]
-  readonly key: Source | null
-  readonly authorities: Source | null
-  /** Absent if there are none. */
-  readonly headers?: ExtraHeaders
+  readonly key: Sources | null
+  readonly authorities: Sources | null
+  readonly clientCertificate: Sources | null
+  readonly headersFile: Sources | null
+  /** The headers that never change. They override those of the file. */
+  readonly headers: ExtraHeaders
 }
 
-export const noCredentials: CredentialSources = { endpoints: [], key: null, authorities: null }
+export const noCredentials: CredentialSources = {
+  endpoints: [],
+  key: null,
+  authorities: null,
+  clientCertificate: null,
+  headersFile: null,
+  headers: {},
+}
+
+type Variables = Readonly<Record<string, string | undefined>>
+
+interface Setting {
+  readonly name: string
+  readonly value: unknown
+}
 
 /** Takes the credentials from the options, or else from environment variables. Throws `invalid_option`. */
-export function resolveCredentials(options: CredentialOptions, variables = process.env): CredentialSources {
-  const given = (name: string, value: unknown): Setting | null => (value === undefined ? null : { name, value })
-  // Treat an empty variable as unset, because Docker Compose passes unset variables as empty strings.
-  const variable = (name: string): Setting | null => given(name, variables[name]?.trim() || undefined)
-  const [key, keyFile] =
-    options.key === undefined && options.keyFile === undefined
-      ? [variable('HOLDFAST_KEY'), variable('HOLDFAST_KEY_FILE')]
-      : [given('key', options.key), given('keyFile', options.keyFile)]
-  if (key !== null && keyFile !== null) throw invalid(key.name, `cannot be given together with ${keyFile.name}`)
-  const caFile = given('caFile', options.caFile) ?? variable('HOLDFAST_CA_FILE')
-  const headers = resolveHeaders(options.headers, variables)
-  if ('authorization' in headers && (key ?? keyFile) !== null)
-    throw invalid('headers', 'the client sets Authorization itself, because it has a key')
+export function resolveCredentials(options: CredentialOptions, variables: Variables = process.env): CredentialSources {
+  const caFile = given('caFile', options.caFile) ?? variable(variables, 'HOLDFAST_CA_FILE')
+  const endpoints = options.endpoints.map(parseEndpoint)
+  const clientCertificate = clientCertificateSources(options, variables)
+  if (clientCertificate !== null && !endpoints.some((endpoint) => endpoint.startsWith('https:')))
+    throw invalid(clientCertificate[0].setting, 'has no effect, because no endpoint starts with https://')
   return {
-    endpoints: options.endpoints.map(parseEndpoint),
-    key: key === null ? keyFile && sourceIn(keyFile, keys) : sourceOfKey(key),
-    authorities: caFile && sourceIn(caFile, certificates),
-    ...(Object.keys(headers).length > 0 && { headers }),
+    endpoints,
+    key: keySources(options, variables),
+    authorities: caFile && [fileSource(caFile.name, caFile.value)],
+    clientCertificate,
+    ...headerSources(options, variables),
   }
 }
 
 export function hasKeyFile({ key }: Pick<CredentialSources, 'key'>): boolean {
-  return key !== null && key.file !== null
+  return key !== null && key[0].file !== null
 }
 
 export class Credentials {
   readonly #endpoints: readonly string[]
-  readonly #key: ReloadingText | null
-  readonly #caCertificates: ReloadingText | null
-  readonly #headers: ExtraHeaders | undefined
-  /** Whether the key comes from a file and may therefore change. */
-  readonly hasKeyFile: boolean
+  readonly #key: Reloading<string> | null
+  readonly #authorities: Reloading<string> | null
+  readonly #clientCertificate: Reloading<ClientCertificate> | null
+  readonly #fixedHeaders: ExtraHeaders
+  readonly #headers: Reloading<ExtraHeaders> | null
+  readonly #hasSecret: boolean
+  /** Whether `identity` may come from a file, and may therefore change. */
+  readonly hasIdentityFile: boolean
+  readonly hasTlsFiles: boolean
 
-  constructor({ endpoints, key, authorities, headers }: CredentialSources = noCredentials) {
-    this.#headers = headers
+  /** Throws `invalid_option` if a text is invalid. */
+  constructor(sources = noCredentials, listener: ReloadListener = { warn }) {
+    const { endpoints, key, authorities, clientCertificate, headersFile, headers } = sources
     this.#endpoints = endpoints
-    this.#key = key && new ReloadingText(key, keys)
-    this.#caCertificates = authorities && new ReloadingText(authorities, certificates)
-    this.hasKeyFile = hasKeyFile({ key })
+    this.#key = key && new Reloading(key, parseKey, listener)
+    this.#authorities = authorities && new Reloading(authorities, parseAuthorities, listener)
+    this.#clientCertificate = clientCertificate && new Reloading(clientCertificate, parseClientCertificate, listener)
+    this.#checkAuthorization('headers', headers)
+    this.#fixedHeaders = headers
+    this.#headers = headersFile && new Reloading(headersFile, (current) => this.#parseHeadersFile(current), listener)
+    this.#hasSecret = key !== null || headersFile !== null || Object.keys(headers).length > 0
+    this.hasIdentityFile = hasKeyFile(sources) || headersFile !== null
+    this.hasTlsFiles = authorities !== null || clientCertificate !== null
+  }
+
+  /** The last good values, with which another thread can start even while a file is missing. */
+  sources(): CredentialSources {
+    return {
+      endpoints: this.#endpoints,
+      key: this.#key?.sources() ?? null,
+      authorities: this.#authorities?.sources() ?? null,
+      clientCertificate: this.#clientCertificate?.sources() ?? null,
+      headersFile: this.#headers?.sources() ?? null,
+      headers: this.#fixedHeaders,
+    }
+  }
+
+  reload(): void {
+    for (const value of [this.#key, this.#authorities, this.#clientCertificate, this.#headers]) value?.read(0)
   }
 
   /** Returns the key, or null if there is none. The key file is reread if the last read is older than `ageMaxMs`. */
@@ -79,12 +115,13 @@ export class Credentials {
     return this.#key?.read(ageMaxMs) ?? null
   }
 
-  extraHeaders(): ExtraHeaders | undefined {
-    return this.#headers
+  extraHeaders(ageMaxMs = rereadMs): ExtraHeaders {
+    return this.#headers?.read(ageMaxMs) ?? this.#fixedHeaders
   }
 
-  get #hasSecret(): boolean {
-    return this.#key !== null || this.#headers !== undefined
+  /** What identifies the client to a node: its key, or else an extra `Authorization` header. */
+  identity(ageMaxMs = rereadMs): string | null {
+    return this.key(ageMaxMs) ?? this.extraHeaders(ageMaxMs)['authorization'] ?? null
   }
 
   /**
@@ -98,79 +135,84 @@ export class Credentials {
   /**
    * The TLS options for a new connection. With a secret, certificates are verified even if the process has disabled that.
    */
-  tlsOptions(): Pick<ConnectionOptions, 'ca' | 'allowPartialTrustChain' | 'rejectUnauthorized'> {
-    // OpenSSL reads only certificates that start a line, which they do not after `cat` of a file without a final newline.
-    const ca = this.#caCertificates?.read(0).replaceAll('-----BEGIN', '\n-----BEGIN')
+  tlsOptions(): Pick<ConnectionOptions, 'ca' | 'allowPartialTrustChain' | 'cert' | 'key' | 'rejectUnauthorized'> {
+    const ca = this.#authorities?.read(0)
     return {
       // An intermediate CA in the file is trusted without its root, as it is by the nodes.
       ...(ca !== undefined && { ca, allowPartialTrustChain: true }),
+      ...this.#clientCertificate?.read(0),
       ...(this.#hasSecret && { rejectUnauthorized: true }),
     }
   }
-}
 
-interface Setting {
-  readonly name: string
-  readonly value: unknown
-}
-
-interface Content {
-  readonly what: string
-  readonly form: RegExp
-}
-
-const keys: Content = {
-  what: 'one access key (hf_..) or one JWT',
-  form: /^(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$/,
-}
-const certificates: Content = { what: 'certificates in PEM', form: /-----END (?:TRUSTED )?CERTIFICATE-----/ }
-
-/** A value that is reloaded from its file. While the file is missing or invalid, the last valid value is kept. */
-class ReloadingText {
-  readonly #file: string | null
-  readonly #content: Content
-  #text: string
-  #readAt = -Infinity
-
-  constructor({ text, file }: Source, content: Content) {
-    this.#text = text
-    this.#file = file
-    this.#content = content
+  #parseHeadersFile([source]: Sources): ExtraHeaders {
+    const headers = parseHeaderText(source.setting, source.text)
+    if (Object.keys(headers).length === 0) throw invalidSource(source, 'contains no header')
+    this.#checkAuthorization(source.setting, headers)
+    return { ...headers, ...this.#fixedHeaders }
   }
 
-  read(ageMaxMs: number): string {
-    if (this.#file === null || monotonicMs() - this.#readAt < ageMaxMs) return this.#text
-    this.#readAt = monotonicMs()
-    const found = textIn(this.#file, this.#content)
-    if (typeof found === 'string') this.#text = found
-    return this.#text
+  #checkAuthorization(setting: string, headers: ExtraHeaders): void {
+    if (this.#key !== null && 'authorization' in headers)
+      throw invalid(setting, 'the client sets Authorization itself, because it has a key')
   }
 }
 
-function sourceOfKey({ name, value }: Setting): Source {
-  const text = typeof value === 'string' ? value.trim() : ''
-  if (!keys.form.test(text)) throw invalid(name, `must be ${keys.what}, and nothing else`)
-  return { text, file: null }
+function given(name: string, value: unknown): Setting | null {
+  return value === undefined ? null : { name, value }
 }
 
-function sourceIn({ name, value }: Setting, content: Content): Source {
-  if (typeof value !== 'string' || /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/.test(value))
-    throw invalid(name, 'must be the name of a file, not its content')
-  // Resolve the path now, because the process may change its working directory.
-  const file = resolve(value)
-  const text = textIn(file, content)
-  if (typeof text !== 'string') throw invalid(name, `${value} ${text.why}`)
-  // Do not reload a pipe, such as `<(command)`, which can be read only once.
-  return { text, file: statSync(file, { throwIfNoEntry: false })?.isFile() === false ? null : file }
+/** Treats an empty variable as unset, because Docker Compose passes unset variables as empty strings. */
+function variable(variables: Variables, name: string): Setting | null {
+  return given(name, variables[name]?.trim() || undefined)
 }
 
-function textIn(file: string, { what, form }: Content): string | { readonly why: string } {
-  try {
-    const bytes = readFileSync(file)
-    // PowerShell writes UTF-16. `trim` also removes the byte order mark.
-    const text = bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8').trim()
-    return form.test(text) ? text : { why: `must contain ${what}` }
-  } catch (error) {
-    return { why: `cannot be read (${error instanceof Error && 'code' in error ? String(error.code) : String(error)})` }
+const keyDescription = 'one access key (hf_..) or one JWT'
+const keyForm = /^(?:hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$/
+const cutOffKey = /^hf_[0-9a-f]{1,12}(?:_[0-9a-f]{0,63})?$/
+
+function keySources(options: CredentialOptions, variables: Variables): Sources | null {
+  const [key, file] =
+    options.key === undefined && options.keyFile === undefined
+      ? [variable(variables, 'HOLDFAST_KEY'), variable(variables, 'HOLDFAST_KEY_FILE')]
+      : [given('key', options.key), given('keyFile', options.keyFile)]
+  if (key === null) return file && [fileSource(file.name, file.value)]
+  if (file !== null) throw invalid(key.name, `cannot be given together with ${file.name}`)
+  if (typeof key.value !== 'string' || !keyForm.test(key.value.trim()))
+    throw invalid(key.name, `must be ${keyDescription}, and nothing else`)
+  return [inlineSource(key.name, key.value)]
+}
+
+function parseKey([source]: Sources, { isReload }: ParseContext): string {
+  const key = source.text.trim()
+  if (!keyForm.test(key)) throw invalidSource(source, `must contain ${keyDescription}`)
+  if (isReload && cutOffKey.test(key)) throw invalidSource(source, 'ends in the middle of a key')
+  return key
+}
+
+function clientCertificateSources(options: CredentialOptions, variables: Variables): Sources | null {
+  const [certificate, key] =
+    options.clientCertFile === undefined && options.clientKeyFile === undefined
+      ? [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
+      : [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
+  if (certificate === null) {
+    if (key !== null) throw invalid(key.name, 'needs its certificate in clientCertFile (HOLDFAST_CLIENT_CERT_FILE)')
+    return null
   }
+  const source = fileSource(certificate.name, certificate.value)
+  // The path may be a misplaced key in base64.
+  return key === null ? [source] : [source, fileSource(key.name, key.value, { isPathSecret: true })]
+}
+
+function headerSources(
+  options: CredentialOptions,
+  variables: Variables,
+): Pick<CredentialSources, 'headers' | 'headersFile'> {
+  if (options.headers !== undefined) return { headers: checkHeadersOption(options.headers), headersFile: null }
+  const lines = variables['HOLDFAST_HEADERS']?.trim() ?? ''
+  const file = variable(variables, 'HOLDFAST_HEADERS_FILE')
+  if (file === null) return { headers: parseHeaderText('HOLDFAST_HEADERS', lines), headersFile: null }
+  if (lines !== '') throw invalid('HOLDFAST_HEADERS', `cannot be given together with ${file.name}`)
+  // The path may be a misplaced header.
+  return { headers: {}, headersFile: [fileSource(file.name, file.value, { isPathSecret: true })] }
 }

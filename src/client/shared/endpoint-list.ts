@@ -1,5 +1,5 @@
-// Parses node addresses from the `endpoints` option, HOLDFAST_ENDPOINTS and `--endpoints`. The parsers return origins
-// in the form of `new URL(..).origin`, and throw an `invalid_option` that names the cause.
+// Parses node addresses from the `endpoints` option, HOLDFAST_ENDPOINTS and `--endpoints`. The parsers return each
+// as `new URL(..).origin` followed by its path prefix, if any, and throw an `invalid_option` that names the cause.
 import { invalid, mustBe } from './errors.ts'
 
 const example = 'http://10.0.0.1:7100'
@@ -16,13 +16,14 @@ export function parseEndpointList(text: string): readonly string[] {
   const schemes = new Set(entries.flatMap((entry) => /^https?:\/\//i.exec(entry)?.[0].toLowerCase() ?? []))
   const [scheme = 'http://'] = schemes
   for (const entry of entries) checkSpelling(entry)
-  const origins = entries.map((entry) => {
+  const endpoints = entries.map((entry) => {
     if (entry.includes('://')) return parseEndpoint(entry)
     if (schemes.size > 1) throw malformed(entry, 'needs a scheme, because the list has both http:// and https://')
     if (!hasPort(entry) && entries.some(hasPort)) throw malformed(entry, 'has no port; give every address its own port')
-    return originOrThrow(`${scheme}${entry}`, entry)
+    if (!hasPort(entry) && /\/./.test(entry)) throw malformed(entry, 'must start with http:// or https://')
+    return normalize(`${scheme}${entry}`, entry)
   })
-  return [...new Set(origins)]
+  return [...new Set(endpoints)]
 }
 
 /** Parses the `endpoints` option, in which every entry needs its scheme. */
@@ -39,7 +40,7 @@ export function parseEndpoint(endpoint: unknown): string {
   if (/[\s,;]/.test(entry)) throw malformed(entry, 'contains a separator; put each address into an element of its own')
   checkSpelling(entry)
   if (!/^https?:\/\//i.test(entry)) throw malformed(entry, 'must start with http:// or https://')
-  return originOrThrow(entry, entry)
+  return normalize(entry, entry)
 }
 
 /** The origin of a URL; null if it is not HTTP, or has more than an origin. Never throws. */
@@ -48,6 +49,16 @@ export function originOf(text: string): string | null {
   const { protocol, username, password, pathname, search, hash, hostname, origin } = new URL(text)
   if (protocol !== 'http:' && protocol !== 'https:') return null
   return hostname === '' || `${username}${password}${search}${hash}` !== '' || pathname !== '/' ? null : origin
+}
+
+/** The path prefix of a parsed endpoint, such as `/locks`; empty if it has none. */
+export function prefixOf(endpoint: string): string {
+  return endpoint.replace(/^https?:\/\/[^/]*/, '').replace(/\/$/, '')
+}
+
+/** A path prefix shows that the client is behind a gateway, which it must not leave for an advertised address. */
+export function isBehindGateway(endpoints: readonly string[]): boolean {
+  return endpoints.some((endpoint) => prefixOf(endpoint) !== '')
 }
 
 /** Typing mistakes that the URL parser would accept as a host name, or reject without an explanation. */
@@ -69,18 +80,31 @@ function checkNoPassword(text: string): void {
     throw invalid('endpoints', 'an address cannot have a user name or password; pass a key in HOLDFAST_KEY')
 }
 
+function normalize(url: string, entry: string): string {
+  // The path is not left to the URL parser, which would silently resolve `..` and encode other characters.
+  const [, address = url, path = ''] = /^(\w+:\/\/[^/?#]+)(.*)$/.exec(url) ?? []
+  return originOf(url) === null ? originOrThrow(address, entry) + prefixOrThrow(path, entry) : originOrThrow(url, entry)
+}
+
+function prefixOrThrow(path: string, entry: string): string {
+  const prefix = path.replace(/\/$/, '')
+  if (/[?#]/.test(prefix)) throw malformed(entry, 'has a query or fragment; write only the scheme, host, port and path')
+  if (!/^(?:\/[\w.~%:+-]+)*$/.test(prefix) || /\/\.\.?(?:\/|$)/.test(prefix))
+    throw malformed(entry, 'has an invalid path prefix; write one like https://gateway.example/locks')
+  if (prefix.endsWith('/v1')) throw malformed(entry, 'ends in the API version, which the client adds; remove /v1')
+  return prefix
+}
+
 function originOrThrow(url: string, entry: string): string {
   const origin = originOf(url)
   if (origin !== null && /^(?:[\w.-]+|\[.*\])$/.test(new URL(origin).hostname)) return origin
-  if (/:\/\/[^/?#]+\/?[/?#]./.test(url))
-    throw malformed(entry, 'has a path or query; write only the scheme, host and port')
   if (/:\/\/(?:[\w.-]+|\[.*\]):./.test(url))
     throw malformed(entry, 'has an invalid port; it must be a number up to 65535')
   throw malformed(entry, `has no valid host; write an address like ${example}`)
 }
 
 function hasPort(entry: string): boolean {
-  return /:\d+\/?$/.test(entry)
+  return /^(?:\w+:\/\/)?[^/]*:\d+(?:\/|$)/.test(entry)
 }
 
 function malformed(entry: string, why: string): Error {

@@ -1,12 +1,9 @@
 // Validates the extra headers that a client sends for a gateway. Their values are secrets, so no error contains one. An
 // invalid name is not quoted either, because it may be a misplaced value.
-import { readFileSync } from 'node:fs'
 import { invalid } from './errors.ts'
 
 /** The names are in lower case. */
 export type ExtraHeaders = Readonly<Record<string, string>>
-
-type Variables = Readonly<Record<string, string | undefined>>
 
 const token = /^[\w!#$%&'*+.^`|~-]+$/
 const ownNames = /^(?:host|content-(?:length|type)|connection|upgrade|(?:transfer|accept)-encoding|holdfast-.*)$/
@@ -16,43 +13,24 @@ export function parseHeaderLines(setting: string, lines: readonly string[]): Ext
   const pairs = lines.map((line): [string, string] => {
     const colon = line.indexOf(':')
     if (colon === -1) throw invalid(setting, "must give each header as 'Name: value'")
-    return [line.slice(0, colon), line.slice(colon + 1)]
+    return [line.slice(0, colon), line.slice(colon + 1).trimStart()]
   })
   return checkPairs(setting, pairs)
 }
 
-/** Returns the headers of the option, or else those of the environment variables. Throws `invalid_option`. */
-export function resolveHeaders(option: unknown, variables: Variables): ExtraHeaders {
-  if (option === undefined) return headersOfVariables(variables)
+/** Parses a file or a variable, in which empty lines and lines that start with `#` are ignored. */
+export function parseHeaderText(setting: string, text: string): ExtraHeaders {
+  const lines = text.split('\n').map((line) => line.trim())
+  const headerLines = lines.filter((line) => line !== '' && !line.startsWith('#'))
+  return parseHeaderLines(setting, headerLines)
+}
+
+/** Throws `invalid_option`. */
+export function checkHeadersOption(option: unknown): ExtraHeaders {
   // A Map or a Headers object has no entries of its own, and would silently send nothing.
   if (typeof option !== 'object' || option === null || Symbol.iterator in option)
     throw invalid('headers', 'must be a plain object with a string for each name')
   return checkPairs('headers', Object.entries(option))
-}
-
-function headersOfVariables(variables: Variables): ExtraHeaders {
-  const inline = linesOf(variables['HOLDFAST_HEADERS'] ?? '')
-  const file = variables['HOLDFAST_HEADERS_FILE']?.trim() ?? ''
-  if (file === '') return parseHeaderLines('HOLDFAST_HEADERS', inline)
-  if (inline.length > 0) throw invalid('HOLDFAST_HEADERS', 'cannot be given together with HOLDFAST_HEADERS_FILE')
-  const lines = linesOf(readHeadersFile(file))
-  if (lines.length === 0) throw invalid('HOLDFAST_HEADERS_FILE', 'the file contains no header')
-  return parseHeaderLines('HOLDFAST_HEADERS_FILE', lines)
-}
-
-/** The error omits the file's name, which may be a misplaced header. */
-function readHeadersFile(file: string): string {
-  try {
-    return readFileSync(file, 'utf8')
-  } catch (error) {
-    const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error'
-    throw invalid('HOLDFAST_HEADERS_FILE', `the file cannot be read (${code})`)
-  }
-}
-
-function linesOf(text: string): readonly string[] {
-  const lines = text.split('\n').map((line) => line.trim())
-  return lines.filter(Boolean)
 }
 
 function checkPairs(setting: string, pairs: readonly (readonly [string, unknown])[]): ExtraHeaders {

@@ -133,6 +133,8 @@ const checkedCalls = {
     key: checkedWhereUsed,
     keyFile: checkedWhereUsed,
     caFile: checkedWhereUsed,
+    clientCertFile: checkedWhereUsed,
+    clientKeyFile: checkedWhereUsed,
     headers: checkedWhereUsed,
     followLeader: checkedWhereUsed,
   } satisfies Checks<ClientOptions>,

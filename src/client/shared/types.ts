@@ -30,7 +30,7 @@ export type OnLost = 'abort' | 'exit' | 'kill'
 export interface ClientOptions extends HoldingOptions {
   /**
    * The URLs of the nodes, such as `http://10.0.0.1:7100`. One is enough, but list all so that the client can fail
-   * over.
+   * over. The URL of a gateway may have a path prefix.
    */
   readonly endpoints: readonly string[]
   /** An access key or a JWT, for a cluster that requires authentication. Default: HOLDFAST_KEY. */
@@ -45,6 +45,13 @@ export interface ClientOptions extends HoldingOptions {
    * HOLDFAST_CA_FILE, or else Node's CAs.
    */
   readonly caFile?: string | undefined
+  /**
+   * A PEM file with a client certificate for a gateway, followed by its intermediate CAs. It is reloaded when it
+   * changes. Default: HOLDFAST_CLIENT_CERT_FILE.
+   */
+  readonly clientCertFile?: string | undefined
+  /** A PEM file with its private key, unless that is in the same file. Default: HOLDFAST_CLIENT_KEY_FILE. */
+  readonly clientKeyFile?: string | undefined
   /** Extra HTTP headers for a gateway. Their values are protected like the key. Default: HOLDFAST_HEADERS. */
   readonly headers?: Readonly<Record<string, string>> | undefined
   /** A label that other clients see as the `owner` of this client's locks. Default: the host name and process ID. */
@@ -55,7 +62,7 @@ export interface ClientOptions extends HoldingOptions {
   readonly onLost?: OnLost | undefined
   /** The timeout of a call, including all retries. An acquire gets `waitMs` in addition. Default: 15,000. */
   readonly timeoutMs?: number | undefined
-  /** Whether to send calls directly to the leader once a response has named it. Default: true. */
+  /** Whether to send calls directly to the leader once a response has named it. Default: true. A path prefix disables it. */
   readonly followLeader?: boolean | undefined
   /** Called on problems that may be temporary, such as an outage, and on recovery. Default: a process warning. */
   readonly onTrouble?: ((trouble: Trouble) => void) | undefined

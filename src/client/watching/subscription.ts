@@ -3,6 +3,7 @@
 // cluster rejects it.
 //
 // Nodes of release 0.1.0 have no event stream. There a single lock is polled, and each change is reported as a reset.
+import { adviceIn } from '../calls/gateway-advice.ts'
 import type { Holder } from '../shared/status-types.ts'
 import { LineError, LineReader } from '../../base/line-reader.ts'
 import { isHolder } from '../calls/responses.ts'
@@ -104,7 +105,7 @@ export class Subscription implements AsyncIterable<Batch> {
     } catch (error) {
       if (!isHoldfastError(error) || !showsLackOf('events', error)) throw error
       if (typeof watched === 'string') return this.#poll(watched)
-      const message = `not_found: these nodes send no events, and ${describeLackOf('events')}, or watch a single lock`
+      const message = `not_found: these nodes send no events, and ${describeLackOf('events')}, or watch a single lock${adviceIn(error.message)}`
       throw new HoldfastError('not_found', message, { details: error.details })
     }
   }

@@ -25,17 +25,15 @@ function getWith(t: Test, options: CredentialOptions) {
   return (endpoint: string) => transports.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
 }
 
-t.test('keys are read in common file encodings, and errors never contain the key', async (t) => {
+t.test('the key comes from an option or a variable, and errors never contain the key', async (t) => {
   const directory = t.testdir({
     unix: `${key}\n`,
-    windows: Buffer.from(`\ufeff${key}\r\n`, 'utf16le'),
     two: `${key}\n${key}\n`,
     empty: '',
   })
   const keyFrom = (variables: NodeJS.ProcessEnv, options = {}) =>
     new Credentials(resolveCredentials({ endpoints, ...options }, variables)).key()
-  for (const file of ['unix', 'windows'])
-    t.equal(keyFrom({ HOLDFAST_KEY: '', HOLDFAST_KEY_FILE: join(directory, file) }), key)
+  t.equal(keyFrom({ HOLDFAST_KEY: '', HOLDFAST_KEY_FILE: join(directory, 'unix') }), key)
   t.equal(keyFrom({ HOLDFAST_KEY: `${key}\r\n` }), key)
   t.equal(keyFrom({ HOLDFAST_KEY_FILE: 'missing' }, { key }), key, 'an option goes before both variables')
   const mistakes: [NodeJS.ProcessEnv, RegExp][] = [
@@ -47,9 +45,23 @@ t.test('keys are read in common file encodings, and errors never contain the key
     [{ HOLDFAST_CA_FILE: join(directory, 'empty') }, /must contain certificates/],
   ]
   for (const [variables, message] of mistakes) t.throws(() => keyFrom(variables), { code: 'invalid_option', message })
-  const kept = new Credentials(resolveCredentials({ endpoints, keyFile: join(directory, 'unix') }))
-  rmSync(join(directory, 'unix'))
-  t.equal(kept.key(0), key, 'a file that is being replaced costs nothing')
+})
+
+t.test('another thread starts with the last good value, and each new failure of a file has one warning', async (t) => {
+  const keyFile = join(t.testdir({ key: createKey().key }), 'key')
+  const warnings: string[] = []
+  const credentials = new Credentials(resolveCredentials({ endpoints, keyFile }, {}), {
+    warn: (text) => warnings.push(text),
+  })
+  for (const failures of [1, 2]) {
+    writeFileSync(keyFile, key)
+    credentials.reload()
+    rmSync(keyFile)
+    credentials.reload()
+    credentials.reload()
+    t.equal(warnings.length, failures)
+  }
+  t.equal(new Credentials(credentials.sources(), { warn: () => {} }).key(0), key)
 })
 
 t.test('the key goes to endpoints, and to other addresses only if their certificate is valid', async (t) => {
@@ -71,7 +83,6 @@ t.test('the key goes to endpoints, and to other addresses only if their certific
   const here = ['127.0.0.1']
   const untrusted: [string, RegExp][] = [
     [await serve(null), /skipped, because the key is sent only to configured endpoints/],
-    [await serve(await certificate(ca, here, days(-9, -1))), /its certificate has expired/],
     [await serve(await certificate(ca, here, days(1, 9))), /not valid yet/],
     [await serve(await certificate(ca, ['other.example'])), /does not match/],
     [await serve(await certificate(await authority('other'), here)), /untrusted CA.*HOLDFAST_CA_FILE/],

@@ -31,7 +31,10 @@ t.test('a malformed list is rejected with its cause', async (t) => {
     'https:/a:7100': 'has a malformed scheme',
     'https//a:7100': 'has a malformed scheme',
     'ftp://a': 'must start with http:// or https://',
-    'http://a:7100/v1': 'has a path',
+    'http://a:7100/v1': 'remove /v1',
+    'http://a/locks?b': 'has a query',
+    'http://a//locks': 'invalid path prefix',
+    'a/locks': 'must start with http',
     'a:71000': 'has an invalid port',
     'a:http': 'has an invalid port',
     '::1:7100': 'an IPv6 address',
@@ -53,38 +56,42 @@ t.test('the endpoints option is an array, in which every address has its scheme'
   t.throws(() => parseEndpointArray([undefined]), { message: 'must be an array of strings' })
 })
 
-t.test('any text is rejected or parsed to origins, and a list with https:// never defaults to http://', async (t) => {
-  const parts = [
-    'https://',
-    'http://',
-    'a',
-    'b.c',
-    '7100',
-    ':',
-    ':1',
-    ',',
-    ';',
-    ' ',
-    '\n',
-    '/',
-    '\\',
-    '[::1]',
-    '=',
-    '%',
-    '?',
-  ]
-  fc.assert(
-    fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 8 }), (chosen) => {
-      const list = `https://a:1,${chosen.join('')}`
-      try {
-        return parseEndpointList(list).every(
-          (origin) => new URL(origin).origin === origin && (origin.startsWith('https:') || list.includes('http://')),
-        )
-      } catch (error) {
-        return isHoldfastError(error) && error.code === 'invalid_option'
-      }
-    }),
-    { numRuns: 2000 },
-  )
-  t.pass()
-})
+t.test(
+  'any text is rejected or parsed to normalized URLs, and a list with https:// never defaults to http://',
+  async (t) => {
+    const parts = [
+      'https://',
+      'http://',
+      'a',
+      'b.c',
+      '7100',
+      ':',
+      ':1',
+      ',',
+      ';',
+      ' ',
+      '\n',
+      '/',
+      '\\',
+      '[::1]',
+      '=',
+      '%',
+      '?',
+    ]
+    fc.assert(
+      fc.property(fc.array(fc.constantFrom(...parts), { maxLength: 8 }), (chosen) => {
+        const list = `https://a:1,${chosen.join('')}`
+        try {
+          return parseEndpointList(list).every(
+            (url) =>
+              new URL(url).href.replace(/\/$/, '') === url && (url.startsWith('https:') || list.includes('http://')),
+          )
+        } catch (error) {
+          return isHoldfastError(error) && error.code === 'invalid_option'
+        }
+      }),
+      { numRuns: 2000 },
+    )
+    t.pass()
+  },
+)

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
-import { holdfast } from '../../support/processes/command-line.ts'
+import { holdfast, start } from '../../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../../support/processes/process-cluster.ts'
 import { startHeaderGateway } from '../../support/proxies/header-gateway.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
@@ -56,6 +56,19 @@ t.test('the headers can come from a file, which the CLI also keeps from its comm
   t.ok(gateway.seen.has('acquire file'))
 })
 
+t.test('the CLI follows its headers file beside the flag, and warns while the file is invalid', async (t) => {
+  const gateway = await startHeaderGateway(t, url)
+  const file = join(temporaryDirectory(t), 'headers')
+  writeFileSync(file, 'X-Gateway-Key: first')
+  const env = { HOLDFAST_ENDPOINTS: gateway.url, HOLDFAST_HEADERS_FILE: file }
+  const schedule = start(t, ['schedule', 'rotated', '*/2 * * * * *', '--header', 'X-Other: 1', '--', 'true'], env)
+  await until('the first value is sent', async () => gateway.seen.has('acquire first'))
+  writeFileSync(file, 'X-Gateway')
+  await schedule.waitForError(/warning: HOLDFAST_HEADERS_FILE.*stays in use/)
+  writeFileSync(file, 'X-Gateway-Key: second')
+  await t.resolves(until('the second value is sent', async () => gateway.seen.has('acquire second')))
+})
+
 t.test('an unusable headers file is rejected without being quoted, unless the option overrides it', async (t) => {
   const malformed = join(temporaryDirectory(t), 'headers')
   writeFileSync(malformed, 'secret')
@@ -65,7 +78,10 @@ t.test('an unusable headers file is rejected without being quoted, unless the op
     [{ HOLDFAST_HEADERS_FILE: malformed }, 'must give each header'],
     [{ HOLDFAST_HEADERS_FILE: malformed, HOLDFAST_HEADERS: 'X: secret' }, 'cannot be given together'],
   ] as const) {
-    t.throws(() => resolveCredentials({ endpoints: [url] }, variables), new RegExp(`^(?!.*secret).*${message}`))
+    t.throws(
+      () => new Credentials(resolveCredentials({ endpoints: [url] }, variables)),
+      new RegExp(`^(?!.*secret).*${message}`),
+    )
     t.same(resolveCredentials({ endpoints: [url], headers: { X: '1' } }, variables).headers, { x: '1' })
   }
 })

@@ -24,6 +24,8 @@ const samples: Record<OptionName, unknown> = {
   key: 'malformed',
   keyFile: '/missing',
   caFile: '/missing',
+  clientCertFile: '/missing',
+  clientKeyFile: '/missing',
   headers: { Host: 'a' },
   followLeader: false,
   onTrouble: note('onTrouble'),
@@ -242,7 +244,7 @@ async function verdictOf(call: CallName, name: string, sample: unknown): Promise
 const singleLock = ['mode', 'limit', 'permits', 'once', 'maxAttempts', 'keep']
 const notForRuns = ['mode', 'limit', 'permits']
 const rejected: Partial<Record<CallName, readonly string[]>> = {
-  LockClient: ['key', 'keyFile', 'caFile', 'headers'],
+  LockClient: ['key', 'keyFile', 'caFile', 'clientCertFile', 'clientKeyFile', 'headers'],
   acquireAll: singleLock,
   withLocks: singleLock,
   'session.acquireAll': singleLock,

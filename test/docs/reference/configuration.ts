@@ -3,16 +3,22 @@ import { options } from '../../../src/server/flags.ts'
 import { code, page, prose, sentence, table } from './markdown.ts'
 
 const clientVariables = [
-  ['HOLDFAST_ENDPOINTS', 'endpoints', 'The URLs of the nodes, separated by commas.'],
+  ['HOLDFAST_ENDPOINTS', 'endpoints', 'The URLs of the nodes or gateways, separated by commas.'],
   ['HOLDFAST_KEY', 'key', 'An access key or a JWT.'],
   ['HOLDFAST_KEY_FILE', 'keyFile', 'A file with the access key or JWT. Set either this or `HOLDFAST_KEY`.'],
   ['HOLDFAST_CA_FILE', 'caFile', 'A PEM file with the CA certificates to trust for `https://` endpoints.'],
+  [
+    'HOLDFAST_CLIENT_CERT_FILE',
+    'clientCertFile',
+    'A PEM file with a [client certificate](../operations/proxies.md#client-certificates) for a gateway.',
+  ],
+  ['HOLDFAST_CLIENT_KEY_FILE', 'clientKeyFile', 'Its private key, unless that is in the same file.'],
   [
     'HOLDFAST_HEADERS',
     'headers',
     '[Extra headers](../operations/proxies.md#extra-headers) for a gateway, one `Name: value` in each line.',
   ],
-  ['HOLDFAST_HEADERS_FILE', 'headers', 'A file with those lines, read once. Set either this or `HOLDFAST_HEADERS`.'],
+  ['HOLDFAST_HEADERS_FILE', 'headers', 'A file with those lines. Set either this or `HOLDFAST_HEADERS`.'],
 ] as const
 
 export function configurationPage(): string {
@@ -32,7 +38,7 @@ export function configurationPage(): string {
       ]),
     ),
     '## Client environment variables',
-    `The Node.js client and the CLI read these variables. A [client option](node-api.md#interface-clientoptions) or a flag takes
+    `All clients read these variables, and [reload the files](../guides/writing-a-client.md#credential-files). A [client option](node-api.md#interface-clientoptions) or a flag takes
 precedence, and an empty variable counts as unset.`,
     table(
       ['Environment variable', 'Client option', 'Description'],

@@ -121,5 +121,5 @@ class SimAgent extends Agent {
 
 function addressOf(endpoint: string, agent: Agent): Address {
   const { hostname, port, host } = new URL(endpoint)
-  return { send: request, agent, hostname, port, hostHeader: host, credentials: new Credentials() }
+  return { send: request, agent, hostname, port, hostHeader: host, prefix: '', credentials: new Credentials() }
 }
