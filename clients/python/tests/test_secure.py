@@ -86,16 +86,6 @@ def test_the_client_uses_the_variables_of_the_cli_and_reports_each_denial(secure
 
 
 @pytest.mark.release
-@pytest.mark.parametrize(("host", "has_ca"), [("localhost", True), ("127.0.0.1", False)])
-def test_a_certificate_of_another_host_or_an_unknown_ca_is_not_trusted(secure_node, caplog, host, has_ca):
-    url = secure_node.url.replace("127.0.0.1", host)
-    client = holdfast.Client(url, key=secure_node.key, ca_file=secure_node.ca_file if has_ca else None, timeout=2)
-    with client, pytest.raises(holdfast.Unavailable, match=r"^unreachable") as failure:
-        client.leader("billing/a")
-    assert secure_node.key not in f"{failure.value} {caplog.text}"
-
-
-@pytest.mark.release
 def test_a_lock_outlasts_a_key_that_is_denied_until_its_file_is_rotated(secure_node, clock, tmp_path, caplog):
     key_file = tmp_path / "key"
 

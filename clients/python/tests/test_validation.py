@@ -37,7 +37,7 @@ def generator(_lock):
         ({"endpoints": "127.0.0.1:99999"}, "^invalid endpoint"),
         ({"endpoints": "http://ann:secret@127.0.0.1:1"}, "^an endpoint cannot have a user name(?!.*secret)"),
         ({"key": "Bearer secret"}, "^key .* must be one access key(?!.*secret)"),
-        ({"ca_file": "missing.pem"}, "^ca_file .* cannot read .*missing.pem"),
+        ({"ca_file": "missing.pem"}, "^cannot read .*missing.pem in ca_file"),
     ],
 )
 def test_invalid_settings_are_rejected(url, monkeypatch, options, message):

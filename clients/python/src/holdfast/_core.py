@@ -16,6 +16,7 @@ from ._clock import Duration, now, seconds
 from ._connections import Cancellation
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
+from ._files import FilePath
 from ._options import (
     HoldOptions,
     PartitionOptions,
@@ -32,7 +33,7 @@ from ._partitions import PartitionWorker
 from ._request import Request
 from ._routing import Router
 from ._schedule import Scheduler, begin_drains
-from ._settings import Credentials, FilePath, parse_endpoints
+from ._settings import Credentials, parse_endpoints
 from ._thread_cache import ThreadCache
 from ._tracking.submissions import record_submissions, trace_context, unrecorded_threads
 from ._transport import Call, Json, Transport
@@ -84,6 +85,8 @@ class BaseClient:
         key: str | None = None,
         key_file: FilePath | None = None,
         ca_file: FilePath | None = None,
+        client_cert_file: FilePath | None = None,
+        client_key_file: FilePath | None = None,
         headers: Mapping[str, str] | None = None,
         owner: str | None = None,
         ttl: Duration = 30,
@@ -95,10 +98,12 @@ class BaseClient:
         """Creates a client. It connects when it is first used.
 
         Args:
-            endpoints: The URLs of all nodes. Default: HOLDFAST_ENDPOINTS.
+            endpoints: The URLs of all nodes, or of a gateway with any path prefix. Default: HOLDFAST_ENDPOINTS.
             key: An access key or JWT. Default: HOLDFAST_KEY.
             key_file: A file with the key, which may be replaced at any time. Default: HOLDFAST_KEY_FILE.
             ca_file: A PEM file with the only CAs to trust. Default: HOLDFAST_CA_FILE, or else the system's CAs.
+            client_cert_file: A PEM file with a client certificate for a gateway. Default: HOLDFAST_CLIENT_CERT_FILE.
+            client_key_file: Its private key, unless that is in the same file. Default: HOLDFAST_CLIENT_KEY_FILE.
             headers: Extra HTTP headers for a gateway. Their values are never logged. Default: HOLDFAST_HEADERS.
             owner: The name under which operators see this client. Default: the host name and process ID.
             ttl: How long a lock outlives a crashed holder, unless the call gives its own `ttl`.
@@ -108,7 +113,15 @@ class BaseClient:
             delegates_work: Whether an asyncio block may hand work to the threads of tasks that it did not start.
         """
         self._endpoints = parse_endpoints(endpoints)
-        self._credentials = Credentials(key=key, key_file=key_file, ca_file=ca_file, headers=headers)
+        self._credentials = Credentials(
+            self._endpoints,
+            key=key,
+            key_file=key_file,
+            ca_file=ca_file,
+            client_cert_file=client_cert_file,
+            client_key_file=client_key_file,
+            headers=headers,
+        )
         self._follow_members = follow_members
         self._follow_leader = follow_leader
         self._delegates_work = delegates_work

@@ -38,6 +38,7 @@ class Connection:
         self.address = address
         self.opened_at = now()
         self.was_idle = False
+        self._prefix = endpoint.prefix
         self._host = endpoint.authority.removesuffix(":443" if endpoint.scheme == "https" else ":80")
 
     def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
@@ -46,7 +47,7 @@ class Connection:
         if content:
             fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
         head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-        self.socket.sendall(f"{method} {path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+        self.socket.sendall(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
 
     def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
         """Returns the whole response, or None if it has not begun to arrive within `wait`."""

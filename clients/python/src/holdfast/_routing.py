@@ -29,8 +29,10 @@ class Router:
     ) -> None:
         self._configured = endpoints
         self._credentials = credentials
-        self._follow_members = follow_members
-        self._follow_leader = follow_leader
+        # A path prefix shows that the client is behind a gateway, which it must not leave for an advertised address.
+        is_direct = not any(each.prefix for each in endpoints)
+        self._follow_members = follow_members and is_direct
+        self._follow_leader = follow_leader and is_direct
         # A learned address gets the key only after its certificate has been checked.
         self._needs_tls = bool(credentials.headers()) or all(each.scheme == "https" for each in endpoints)
         self._mutex = threading.RLock()
@@ -144,6 +146,7 @@ class Router:
 def _parse_advertised(url: str) -> Endpoint | None:
     """Parses an address that every response repeats. Returns None if the client cannot use it."""
     try:
-        return parse_endpoints(url)[0]
+        endpoint = parse_endpoints(url)[0]
     except ValueError:
         return None
+    return None if endpoint.prefix else endpoint

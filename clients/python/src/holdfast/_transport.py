@@ -21,6 +21,7 @@ from typing import Any, Literal
 
 from ._clock import backoff, now
 from ._connections import Cancellation, Pool
+from ._diagnosis import describe_error, describe_foreign, suspect_path
 from ._errors import LockLost, Unavailable, logger, rejection
 from ._http import CONTENT_BYTES_MAX, Connection, HttpResponse
 from ._lanes import Lane
@@ -45,8 +46,8 @@ _WARN_INTERVAL = 60.0
 # The pause after a 429 or 503 without `Retry-After`, and the longest one with it.
 _PAUSE_DEFAULT = 0.25
 _PAUSE_MAX = 30.0
-_ENCODED_SLASH = "a proxy or gateway may have {} the %2F in the lock's name; make it pass paths on unchanged"
 _NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
+_VAGUE_ERRORS = (TimeoutError, ConnectionResetError, BrokenPipeError, ssl.SSLEOFError)
 
 
 def lock_path(name: str) -> str:
@@ -210,8 +211,8 @@ class Transport:
         if self._warned_at is not None:
             self._warned_at = None
             logger.info("the cluster is available again")
-        if response.body.get("code") == "not_found" and "%2F" in call.path:
-            detail = f"the node does not know the path {call.path}: {_ENCODED_SLASH.format('decoded')}"
+        if response.body.get("code") == "not_found" and (suspicion := suspect_path(response.endpoint, call.path)):
+            detail = f"the node does not know the path {call.path}: {suspicion}"
             raise rejection(response.body | {"detail": detail})
         if response.status >= 400:
             raise rejection(response.body)
@@ -234,6 +235,7 @@ class _Exchange:
         # Why each endpoint has failed, and the error code for the whole call.
         self._causes: dict[Endpoint, str] = {}
         self._code = "unreachable"
+        self._specific_causes: dict[Endpoint, str] = {}
         self._denials: dict[Endpoint, Response] = {}
         # The endpoints that have accepted no connection since the first denial.
         self._unreachable: set[Endpoint] = set()
@@ -258,7 +260,7 @@ class _Exchange:
             return self._wait(self._send(pool, self._connect(pool, patience), poll), poll, patience)
         except _NETWORK_ERRORS as error:
             self._cancellation.check()
-            self._causes[pool.endpoint] = _describe(error)
+            self._record_cause(pool.endpoint, error)
         return self._late_response(patience) if is_hedge and self._open else None
 
     def settle(self, response: Response) -> bool:
@@ -299,11 +301,20 @@ class _Exchange:
         while len(self._open) > keep:
             self._open.pop().connection.close()
 
+    def _record_cause(self, endpoint: Endpoint, error: Exception) -> None:
+        """A timeout or a reset says little, so it does not replace a cause such as a rejected certificate."""
+        cause = describe_error(error)
+        if not isinstance(error, _VAGUE_ERRORS):
+            self._specific_causes[endpoint] = cause
+        elif endpoint in self._specific_causes:
+            cause = f"{self._specific_causes[endpoint]}, then {cause}"
+        self._causes[endpoint] = cause
+
     def _skip_outdated(self, response: Response) -> None:
         """Records a node that does not know the call. Raises once no endpoint is left that might."""
         detail = f"{self._call.path} needs Holdfast {self._call.since} or later on all nodes"
-        if "%2F" in self._call.path:
-            detail += f", or {_ENCODED_SLASH.format('decoded')}"
+        if suspicion := suspect_path(response.endpoint, self._call.path):
+            detail += f", or {suspicion}"
         self._causes[response.endpoint] = detail
         self._outdated.add(response.endpoint)
         if self._outdated >= self._transport.router.pools.keys():
@@ -376,7 +387,7 @@ class _Exchange:
                 self._recycle(attempt, reply, body={})
             else:
                 self._discard(attempt)
-            raise ValueError(_describe_foreign(reply.status, self._call.path))
+            raise ValueError(describe_foreign(reply, pool.endpoint, self._call.path))
         try:
             cluster = self._identify_cluster(attempt, reply, body)
         except ValueError:
@@ -443,11 +454,6 @@ def _parse(status: int, content: bytes, expect: Mapping[str, object]) -> Json | 
     return None
 
 
-def _describe_foreign(status: int, path: str) -> str:
-    hint = f": {_ENCODED_SLASH.format('rejected')}" if status in (400, 404) and "%2F" in path else ""
-    return f"the response with status {status} is not from a Holdfast node{hint}"
-
-
 def _pause(retry_after: str) -> float:
     """Converts the value of `Retry-After`, a number of seconds or a date, to the length of a pause."""
     with contextlib.suppress(ValueError, OverflowError):
@@ -465,9 +471,3 @@ def _is_outdated(call: Call, body: Json) -> bool:
 
 def _is_denial(body: Json) -> bool:
     return body.get("code") in ("unauthenticated", "forbidden")
-
-
-def _describe(error: Exception) -> str:
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return f"its certificate is not trusted: {error.verify_message}; check ca_file or HOLDFAST_CA_FILE"
-    return str(error)[:400] or type(error).__name__

@@ -47,7 +47,7 @@ def holdfast_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 @pytest.fixture
 def holdfast_client(holdfast_url: str) -> Iterator[Client]:
     """A client of the temporary node. It is closed after the test, which releases its locks."""
-    with Client(holdfast_url, key="") as client:
+    with Client(holdfast_url, key="", client_cert_file="") as client:
         yield client
 
 

@@ -1,0 +1,81 @@
+"""Reads the files of a client's credentials, and reloads them.
+
+While a file is missing or invalid, the last good value stays in use, with one warning.
+"""
+
+import codecs
+import os
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Generic, TypeVar
+
+from ._errors import logger
+
+FilePath = str | os.PathLike[str]
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Source:
+    """The content of a file at one moment."""
+
+    description: str
+    # None for a pipe, such as `<(command)`, which can be read only once.
+    path: Path | None = field(repr=False)
+    content: bytes = field(repr=False)
+
+    @staticmethod
+    def open(option: str, given: FilePath, *, hides_path: bool = False) -> "Source":
+        if re.search(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN", os.fspath(given)):
+            raise ValueError(f"{option} must be the name of a file, not its content")
+        path = Path(given).absolute()
+        source = Source(f"{'the file' if hides_path else path} in {option}", path, b"").reread()
+        return source if path.is_file() else replace(source, path=None)
+
+    def reread(self) -> "Source":
+        if self.path is None:
+            return self
+        try:
+            content = self.path.read_bytes()
+        except OSError as error:
+            # The original error quotes the path.
+            raise ValueError(f"cannot read {self}: {error.strerror}") from None
+        return self if content == self.content else replace(self, content=content)
+
+    @property
+    def text(self) -> str:
+        # PowerShell writes UTF-16, and files that were joined have byte order marks in the middle.
+        is_utf16 = self.content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
+        return self.content.decode("utf-16" if is_utf16 else "utf-8", errors="replace").replace("\ufeff", "")
+
+    def __str__(self) -> str:
+        return self.description
+
+
+class Reloading(Generic[T]):
+    """A value that follows its files. It has no mutex, which would make renewals wait for the reads of other calls.
+
+    `parse` raises ValueError for invalid content. Its second argument says whether there is a last good value, which is
+    better than one that looks half-written.
+    """
+
+    def __init__(self, sources: list[Source], parse: Callable[[list[Source], bool], T]) -> None:
+        self._parse = parse
+        self._last_good = (sources, parse(sources, False))
+        self._problem: str | None = None
+
+    def read(self) -> T:
+        sources, value = self._last_good
+        try:
+            current = [source.reread() for source in sources]
+            if current != sources:
+                value = self._parse(current, True)
+                self._last_good = (current, value)
+            self._problem = None
+        except ValueError as error:
+            if str(error) != self._problem:
+                self._problem = str(error)
+                logger.warning("%s; its previous content stays in use", str(error))
+        return value
