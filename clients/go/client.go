@@ -49,13 +49,13 @@ func New(config Config) (*Client, error) {
 }
 
 func newClient(config Config, now clock, network network) (*Client, error) {
-	config, defaultsErr := config.withDefaults()
+	config = config.withDefaults()
 	origins, endpointsErr := parseEndpoints(strings.Join(config.Endpoints, ","), config.TLS != nil)
 	running, endClose := context.WithCancelCause(context.Background())
 	key, keyErr := loadKey(running, config)
-	tlsConfig, tlsErr := loadTLS(config)
-	headers, headersErr := config.Headers.encode(config.hasKey())
-	if err := cmp.Or(defaultsErr, endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
+	tlsConfig, tlsErr := loadTLS(config, origins)
+	headers, headersErr := loadHeaders(config)
+	if err := cmp.Or(endpointsErr, keyErr, tlsErr, headersErr, inRange("Timeout", config.Timeout, time.Millisecond, day)); err != nil {
 		endClose(nil)
 		return nil, fmt.Errorf("holdfast: %w", err)
 	}
@@ -66,10 +66,10 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		log:     config.Logger,
 		now:     now,
 	}
-	router := newRouter(origins, config, now, func(origin string) *endpoint {
+	router := newRouter(origins, config, config.hasKey() || headers.hasSecret, now, func(origin string) *endpoint {
 		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })
 	})
-	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers, now: now, log: c.log}
+	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}
 	c.scheduling, c.beginDrain = context.WithCancel(context.Background())
 	c.open, c.beginClose = context.WithCancelCause(context.Background())
 	c.running, c.endClose = running, endClose

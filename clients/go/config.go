@@ -4,17 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode"
 )
@@ -22,8 +19,8 @@ import (
 // Config configures a [Client]. The zero value uses the HOLDFAST_* environment
 // variables.
 type Config struct {
-	// Endpoints are the URLs of all nodes, or the URL of a load balancer.
-	// The default is HOLDFAST_ENDPOINTS.
+	// Endpoints are the URLs of all nodes, or the URL of a gateway, which may
+	// have a path prefix. The default is HOLDFAST_ENDPOINTS.
 	Endpoints []string
 	// Key is an access key or a JWT. KeyFile names a file that contains one,
 	// and that may be replaced at any time. If both are empty, the defaults are
@@ -37,12 +34,18 @@ type Config struct {
 	// CAFile names a PEM file with the only CAs to trust, which may be replaced
 	// at any time. The default is HOLDFAST_CA_FILE, or else the system's CAs.
 	CAFile string
-	// TLS configures TLS, for example with a client certificate for a gateway. All
-	// endpoints must then use https. Its RootCAs, if any, replace CAFile.
+	// ClientCertFile names a PEM file with a client certificate for a gateway, followed
+	// by its intermediate CAs. ClientKeyFile has its private key, unless that is in the
+	// same file. Both may be replaced at any time. If both are empty, the defaults are
+	// HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE.
+	ClientCertFile, ClientKeyFile string
+	// TLS configures TLS in code. All endpoints must then use https. Its RootCAs, if
+	// any, replace CAFile, and its certificates replace ClientCertFile.
 	TLS *tls.Config `json:"-"`
 	// Headers are added to every request, for example to pass a gateway. If it is
 	// nil, the default is HOLDFAST_HEADERS, with one "Name: value" per line, or the
-	// file in that format which HOLDFAST_HEADERS_FILE names. [New] reads it once.
+	// file in that format which HOLDFAST_HEADERS_FILE names, and which may be
+	// replaced at any time.
 	Headers Headers
 	// Owner is the name under which operators see this client. The default is
 	// the host name and the process ID.
@@ -64,8 +67,10 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-func (c Config) withDefaults() (_ Config, err error) {
-	env := func(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+
+// withDefaults leaves the headers to loadHeaders.
+func (c Config) withDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{env("HOLDFAST_ENDPOINTS")}
 	}
@@ -75,20 +80,20 @@ func (c Config) withDefaults() (_ Config, err error) {
 	if c.TLS == nil || c.TLS.RootCAs == nil {
 		c.CAFile = cmp.Or(c.CAFile, env("HOLDFAST_CA_FILE"))
 	}
-	if c.Headers == nil {
-		c.Headers, err = headersFromEnvironment(env)
+	if c.ClientCertFile == "" && c.ClientKeyFile == "" && !hasCertificate(c.TLS) {
+		c.ClientCertFile, c.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
 	}
 	host, _ := os.Hostname() // The process ID alone is still a label.
 	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))
 	c.Timeout = cmp.Or(c.Timeout, 15*time.Second)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
-	return c, err
+	return c
 }
 
 func (c Config) hasKey() bool { return c.Key != "" || c.KeyFile != "" || c.KeyFunc != nil }
 
 // parseEndpoints parses URLs that are separated by commas, semicolons or
-// whitespace, as the CLI does.
+// whitespace, as the CLI does. Each result is an origin with its path prefix, if any.
 func parseEndpoints(list string, needsTLS bool) ([]string, error) {
 	if strings.Contains(list, "@") {
 		return nil, errors.New("an endpoint cannot have a user name or password: set Key or HOLDFAST_KEY")
@@ -100,9 +105,9 @@ func parseEndpoints(list string, needsTLS bool) ([]string, error) {
 	}
 	var origins []string
 	for entry := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) }) {
-		origin := parseOrigin(entry, scheme)
-		if origin == "" {
-			return nil, fmt.Errorf("invalid endpoint %.40q: write a scheme, host and port, like http://10.0.0.1:7100", entry)
+		origin, err := parseEndpoint(entry, scheme)
+		if err != nil {
+			return nil, fmt.Errorf("invalid endpoint %.80q: %w", entry, err)
 		}
 		if needsTLS && isCleartext(origin) {
 			return nil, fmt.Errorf("the endpoint %s would not use the TLS configuration: write https://", origin)
@@ -118,11 +123,37 @@ func parseEndpoints(list string, needsTLS bool) ([]string, error) {
 }
 
 var (
-	defaultPorts   = map[string]string{"http": "80", "https": "443"}
-	addressPattern = regexp.MustCompile(`^(?:(https?)://)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?/?$`)
-	keyPattern     = regexp.MustCompile(`^(hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$`)
-	secretPattern  = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN`)
+	defaultPorts      = map[string]string{"http": "80", "https": "443"}
+	addressPattern    = regexp.MustCompile(`^(?:(https?)://)?([\w.-]+|\[[\da-f:.]+\])(?::(\d+))?/?$`)
+	keyPattern        = regexp.MustCompile(`^(hf_\w+|[\w-]+\.[\w-]+\.[\w-]+)$`)
+	cutOffKeyPattern  = regexp.MustCompile(`^hf_[0-9a-f]{1,12}(_[0-9a-f]{0,63})?$`)
+	beforePathPattern = regexp.MustCompile(`^(\w+://)?[^/]*`)
+	prefixPattern     = regexp.MustCompile(`^(/[\w.~%:+-]+)*$`)
 )
+
+func parseEndpoint(entry, defaultScheme string) (string, error) {
+	address, prefix := cutPrefix(strings.TrimSuffix(entry, "/"))
+	origin := parseOrigin(address, defaultScheme)
+	hasDotSegment := strings.Contains(prefix+"/", "/./") || strings.Contains(prefix+"/", "/../")
+	if origin == "" || !prefixPattern.MatchString(prefix) || hasDotSegment {
+		return "", errors.New("write a URL like http://10.0.0.1:7100 or https://gateway.example/locks")
+	}
+	if strings.HasSuffix(prefix, "/v1") {
+		return "", errors.New("remove /v1, which the client adds itself")
+	}
+	return origin + prefix, nil
+}
+
+// cutPrefix splits an endpoint before its path prefix, which may be "".
+func cutPrefix(endpoint string) (address, prefix string) {
+	address = beforePathPattern.FindString(endpoint)
+	return address, endpoint[len(address):]
+}
+
+func hasPathPrefix(endpoint string) bool {
+	_, prefix := cutPrefix(endpoint)
+	return prefix != ""
+}
 
 // parseOrigin normalizes an address to the form scheme://host:port. It returns
 // "" if the address is invalid, or has neither a scheme nor a port.
@@ -150,8 +181,10 @@ func loadKey(running context.Context, config Config) (keySource, error) {
 		return nil, errors.New("KeyFunc cannot be combined with Key or KeyFile")
 	case config.KeyFunc != nil:
 		return (&keyFetcher{fetch: config.KeyFunc, running: running, log: config.Logger}).key, nil
+	case !config.hasKey():
+		return func(context.Context, time.Duration) (string, error) { return "", nil }, nil
 	case config.Key == "":
-		current, err := followFile("KeyFile (HOLDFAST_KEY_FILE)", config.KeyFile, parseKey, config.Logger)
+		current, err := followFiles(parseKeyFile, config.Logger, source{option: "KeyFile (HOLDFAST_KEY_FILE)", path: config.KeyFile})
 		return func(context.Context, time.Duration) (string, error) { return current(), nil }, err
 	case config.KeyFile != "":
 		return nil, errors.New("set either Key (HOLDFAST_KEY) or KeyFile (HOLDFAST_KEY_FILE), not both")
@@ -163,24 +196,6 @@ func loadKey(running context.Context, config Config) (keySource, error) {
 	return func(context.Context, time.Duration) (string, error) { return key, nil }, nil
 }
 
-// loadTLS returns a function that returns the configuration for a new connection.
-func loadTLS(config Config) (func() *tls.Config, error) {
-	base := cmp.Or(config.TLS.Clone(), new(tls.Config))
-	base.NextProtos = nil // A configuration that is shared with net/http may offer HTTP/2.
-	if config.CAFile == "" {
-		return base.Clone, nil
-	}
-	if base.RootCAs != nil {
-		return nil, errors.New("set either CAFile or TLS.RootCAs, not both")
-	}
-	rootCAs, err := followFile("CAFile (HOLDFAST_CA_FILE)", config.CAFile, parseCAs, config.Logger)
-	return func() *tls.Config {
-		current := base.Clone()
-		current.RootCAs = rootCAs()
-		return current
-	}, err
-}
-
 func parseKey(data []byte) (string, error) {
 	key := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
 	if !keyPattern.MatchString(key) {
@@ -189,57 +204,13 @@ func parseKey(data []byte) (string, error) {
 	return key, nil
 }
 
-func parseCAs(data []byte) (*x509.CertPool, error) {
-	pool := x509.NewCertPool()
-	if !pool.AppendCertsFromPEM(data) {
-		return nil, errors.New("it must contain PEM certificates")
-	}
-	return pool, nil
-}
-
-// followFile returns a function that reads the file's current value, which is
-// the zero value without a path. While the file is missing or invalid, the last
-// valid value stays in use.
-func followFile[T any](option, path string, parse func([]byte) (T, error), log *slog.Logger) (func() T, error) {
-	var current T
-	if path == "" {
-		return func() T { return current }, nil
-	}
-	if secretPattern.MatchString(path) {
-		return nil, fmt.Errorf("invalid %s: it must be the name of a file, not its content", option)
-	}
-	if absolute, err := filepath.Abs(path); err == nil {
-		path = absolute
-	}
-	load := func() (value T, err error) {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return value, err
-		}
-		return parse(data)
-	}
-	current, err := load()
+func parseKeyFile(files []source, isReload bool) (string, error) {
+	key, err := parseKey([]byte(files[0].text))
 	if err != nil {
-		return nil, fmt.Errorf("invalid %s: %w", option, err)
+		return "", files[0].invalid(err.Error())
 	}
-	// A pipe, such as the shell's <(command), can be read only once.
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return func() T { return current }, nil
+	if isReload && cutOffKeyPattern.MatchString(key) {
+		return "", files[0].invalid("it ends in the middle of a key")
 	}
-	// A mutex would make renewals wait for the reads of other calls.
-	var last atomic.Pointer[T]
-	var hasWarned atomic.Bool
-	last.Store(&current)
-	return func() T {
-		value, err := load()
-		hadWarned := hasWarned.Swap(err != nil)
-		if err == nil {
-			last.Store(&value)
-			return value
-		}
-		if !hadWarned {
-			log.Warn("holdfast: cannot reload a file, so its previous content stays in use", "file", path, "error", err)
-		}
-		return *last.Load()
-	}, nil
+	return key, nil
 }

@@ -13,7 +13,7 @@ import (
 
 // TestMain keeps the tests away from a cluster that the environment names.
 func TestMain(m *testing.M) {
-	for _, name := range []string{"ENDPOINTS", "KEY", "KEY_FILE", "CA_FILE", "HEADERS"} {
+	for _, name := range []string{"ENDPOINTS", "KEY", "KEY_FILE", "CA_FILE", "HEADERS", "HEADERS_FILE", "CLIENT_CERT_FILE", "CLIENT_KEY_FILE"} {
 		os.Setenv("HOLDFAST_"+name, "")
 	}
 	m.Run()
@@ -29,8 +29,8 @@ func TestEnvironment(t *testing.T) {
 	wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), "https://a:443 https://b:7100 https://[::1]:7100")
 	key, _ := c.transport.key(t.Context(), time.Second)
 	wantEqual(t, "key", key, "hf_key")
-	wantEqual(t, "headers", c.transport.headers, "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
-	config, _ := Config{KeyFile: "file"}.withDefaults()
+	wantEqual(t, "headers", c.transport.headers(), "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
+	config := Config{KeyFile: "file"}.withDefaults()
 	wantEqual(t, "key beside a configured file", config.Key, "")
 
 	t.Setenv("HOLDFAST_HEADERS", "secret")
@@ -54,6 +54,7 @@ func TestInvalidConfig(t *testing.T) {
 		"PEM certificates":          {Endpoints: endpoints, CAFile: "go.mod"},
 		"would not use the TLS":     {Endpoints: []string{"http://a"}, TLS: &tls.Config{}},
 		"either CAFile or":          {Endpoints: endpoints, CAFile: "file", TLS: &tls.Config{RootCAs: x509.NewCertPool()}},
+		"either ClientCertFile or":  {Endpoints: endpoints, ClientCertFile: "file", TLS: &tls.Config{Certificates: make([]tls.Certificate, 1)}},
 		"KeyFunc cannot":            {Endpoints: endpoints, Key: secret, KeyFunc: func(context.Context) (string, error) { return secret, nil }},
 		"an HTTP token":             {Endpoints: endpoints, Headers: Headers{"X-Token: " + secret: ""}},
 		"control character":         {Endpoints: endpoints, Headers: Headers{"X-Token": secret + "\r\nHost: b"}},

@@ -21,7 +21,7 @@ type network struct {
 
 // A dialer opens connections to one origin.
 type dialer struct {
-	origin    string
+	origin    string // with the path prefix of a gateway, if any
 	network   network
 	tlsConfig func() *tls.Config // returns a copy
 
@@ -31,7 +31,8 @@ type dialer struct {
 
 // connect tries each IP address until one accepts a connection.
 func (d *dialer) connect(ctx context.Context) (*conn, error) {
-	scheme, address, _ := strings.Cut(d.origin, "://")
+	origin, prefix := cutPrefix(d.origin)
+	scheme, address, _ := strings.Cut(origin, "://")
 	host, port, _ := net.SplitHostPort(address) // An origin always has a port.
 	ips, err := d.resolve(ctx, host)
 	if err != nil {
@@ -40,7 +41,7 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	// Some proxies do not match a host name that is followed by the default port.
-	c := &conn{host: strings.TrimSuffix(address, ":"+defaultPorts[scheme])}
+	c := &conn{host: strings.TrimSuffix(address, ":"+defaultPorts[scheme]), prefix: prefix}
 	first, count := d.first.Load(), uint32(len(ips))
 	for i := range count {
 		c.ipIndex = (first + i) % count
@@ -67,7 +68,7 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 		secure := tls.Client(c.socket, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			c.close()
-			return nil, err
+			return nil, explainTLS(err)
 		}
 		c.stream = secure
 	}
@@ -109,6 +110,7 @@ type conn struct {
 	socket net.Conn // closing it never blocks, unlike closing a TLS stream
 	reader *bufio.Reader
 	host   string // the Host header
+	prefix string // it precedes every path
 	route
 
 	isReusable bool // whether the last response was read to its end
@@ -139,7 +141,7 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 		}
 	}()
 
-	_, err = c.stream.Write(req.encode(c.host))
+	_, err = c.stream.Write(req.encode(c.host, c.prefix))
 	if err == nil {
 		sleep(ctx, req.readDelay)
 		_, err = c.reader.Peek(1)
@@ -147,7 +149,8 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 	if err != nil && c.isPooled {
 		return errStale
 	} else if err != nil {
-		return err
+		// With TLS 1.3, a server rejects the client's certificate only after the handshake.
+		return explainTLS(err)
 	}
 	for {
 		resp, err := http.ReadResponse(c.reader, nil) //nolint:bodyclose // Closing the body would wait for the end of a stream.
@@ -172,9 +175,9 @@ type request struct {
 }
 
 // encode needs no escaping, because all its parts are already escaped or validated.
-func (r request) encode(host string) []byte {
+func (r request) encode(host, prefix string) []byte {
 	b := make([]byte, 0, 256+len(r.path)+len(r.key)+len(r.headers)+len(r.body))
-	b = fmt.Appendf(b, "%s %s HTTP/1.1\r\nHost: %s\r\nHoldfast-Api: 7\r\n%s", r.method, r.path, host, r.headers)
+	b = fmt.Appendf(b, "%s %s%s HTTP/1.1\r\nHost: %s\r\nHoldfast-Api: 7\r\n%s", r.method, prefix, r.path, host, r.headers)
 	if r.cluster != "" {
 		b = fmt.Appendf(b, "Holdfast-Cluster: %s\r\n", r.cluster)
 	}

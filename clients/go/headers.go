@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -40,26 +39,52 @@ var (
 	reservedHeaders   = []string{"Host", "Connection", "Upgrade", "Content-Length", "Content-Type", "Transfer-Encoding", "Accept-Encoding"}
 )
 
-// headersFromEnvironment returns the default headers. No error contains the name of the
-// file, because the variable may have been set to the headers themselves.
-func headersFromEnvironment(env func(name string) string) (Headers, error) {
+// A headerSource provides the header lines that all requests have.
+type headerSource struct {
+	lines     func() string
+	hasSecret bool // whether any comes from the user
+}
+
+func loadHeaders(config Config) (headerSource, error) {
 	lines, path := env("HOLDFAST_HEADERS"), env("HOLDFAST_HEADERS_FILE")
-	if path == "" {
-		return parseHeaders("HOLDFAST_HEADERS", lines)
+	switch {
+	case config.Headers != nil:
+		return fixedHeaders(config.Headers, config.hasKey())
+	case path != "" && lines != "":
+		return headerSource{}, errors.New("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
+	case path != "":
+		parse := func(files []source, _ bool) (string, error) { return parseHeadersFile(files[0], config.hasKey()) }
+		current, err := followFiles(parse, config.Logger, source{option: "HOLDFAST_HEADERS_FILE", path: path, isPathSecret: true})
+		return headerSource{lines: current, hasSecret: true}, err
 	}
-	if lines != "" {
-		return nil, errors.New("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
-	}
-	content, err := os.ReadFile(path)
+	headers, err := parseHeaders("HOLDFAST_HEADERS", lines)
 	if err != nil {
-		// The error is an [os.PathError], whose cause omits the path.
-		return nil, fmt.Errorf("cannot read HOLDFAST_HEADERS_FILE: %w", errors.Unwrap(err))
+		return headerSource{}, err
 	}
-	lines = strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
-	if lines == "" {
-		return nil, errors.New("invalid HOLDFAST_HEADERS_FILE: the file contains no header")
+	return fixedHeaders(headers, config.hasKey())
+}
+
+func fixedHeaders(headers Headers, hasKey bool) (headerSource, error) {
+	lines, err := headers.encode(hasKey)
+	if err != nil {
+		return headerSource{}, fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): %w", err)
 	}
-	return parseHeaders("HOLDFAST_HEADERS_FILE", lines)
+	return headerSource{lines: func() string { return lines }, hasSecret: len(headers) > 0}, nil
+}
+
+func parseHeadersFile(file source, hasKey bool) (string, error) {
+	headers, err := parseHeaders(file.option, file.text)
+	if err != nil {
+		return "", err
+	}
+	if len(headers) == 0 {
+		return "", file.invalid("the file contains no header")
+	}
+	lines, err := headers.encode(hasKey)
+	if err != nil {
+		return "", file.invalid(err.Error())
+	}
+	return lines, nil
 }
 
 // parseHeaders parses the lines that an environment variable provides.
@@ -67,7 +92,7 @@ func parseHeaders(variable, lines string) (Headers, error) {
 	headers := Headers{}
 	for line := range strings.Lines(lines) {
 		line = strings.TrimSpace(line)
-		if line == "" {
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		name, value, ok := strings.Cut(line, ":")
@@ -86,15 +111,15 @@ func (h Headers) encode(hasKey bool) (string, error) {
 		switch canonical := http.CanonicalHeaderKey(name); {
 		case !headerNamePattern.MatchString(name):
 			// The name may be a whole line, with its value.
-			return "", errors.New("invalid Headers (HOLDFAST_HEADERS): a name must be an HTTP token, without spaces or a colon")
+			return "", errors.New("a name must be an HTTP token, without spaces or a colon")
 		case slices.Contains(reservedHeaders, canonical) || strings.HasPrefix(canonical, "Holdfast-"):
-			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the client sets %s itself", name)
+			return "", fmt.Errorf("the client sets %s itself", name)
 		case canonical == "Authorization" && hasKey:
-			return "", errors.New("invalid Headers (HOLDFAST_HEADERS): the client sends its key as Authorization, so a gateway needs another header")
+			return "", errors.New("the client sends its key as Authorization, so a gateway needs another header")
 		case strings.ContainsFunc(h[name], func(r rune) bool { return r < ' ' || r > '~' }):
-			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): the value of %s must be ASCII without control characters, such as line breaks", name)
+			return "", fmt.Errorf("the value of %s must be ASCII without control characters, such as line breaks", name)
 		case header[canonical] != nil:
-			return "", fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): %s is given twice", name)
+			return "", fmt.Errorf("%s is given twice", name)
 		}
 		header.Set(name, h[name])
 	}

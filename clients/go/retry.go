@@ -141,6 +141,10 @@ func (r *retrier) record(report report) (denial error) {
 	if errors.Is(report.err, errStale) {
 		return nil
 	}
+	report.misconfiguration = r.failures[report.endpoint.origin].misconfiguration
+	if isMisconfiguration(report.err) {
+		report.misconfiguration = report.err
+	}
 	r.failures[report.endpoint.origin] = report
 	r.warnOfOutage(r.began, r.failures)
 	if r.failures.outdated() >= r.endpoints {
@@ -233,7 +237,12 @@ func (f failures) outdated() (count int) {
 func (f failures) String() string {
 	var causes []string
 	for _, origin := range slices.Sorted(maps.Keys(f)) {
-		causes = append(causes, fmt.Sprintf("%s: %v", origin, f[origin].err))
+		failure := f[origin]
+		cause := failure.err.Error()
+		if failure.misconfiguration != nil && !isMisconfiguration(failure.err) {
+			cause = fmt.Sprintf("%v, then %s", failure.misconfiguration, cause)
+		}
+		causes = append(causes, origin+": "+cause)
 	}
 	return strings.Join(causes, "; ")
 }

@@ -37,12 +37,14 @@ type router struct {
 	membersHeader, leaderHeader string
 }
 
-func newRouter(origins []string, config Config, now clock, newEndpoint func(string) *endpoint) *router {
+func newRouter(origins []string, config Config, hasSecret bool, now clock, newEndpoint func(string) *endpoint) *router {
+	// A path prefix shows that the client is behind a gateway, which it must not leave for an advertised address.
+	isDirect := !slices.ContainsFunc(origins, hasPathPrefix)
 	r := &router{
 		configured:    origins,
-		followMembers: !config.IgnoreMembers,
+		followMembers: !config.IgnoreMembers && isDirect,
 		followLeader:  !config.IgnoreLeader,
-		needsTLS:      config.hasKey() || len(config.Headers) > 0 || !slices.ContainsFunc(origins, isCleartext),
+		needsTLS:      hasSecret || !slices.ContainsFunc(origins, isCleartext),
 		now:           now,
 		newEndpoint:   newEndpoint,
 		votes:         map[string]string{},

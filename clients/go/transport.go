@@ -112,7 +112,7 @@ type transport struct {
 	stalls      stallMeter
 	lag         *lagMeter
 	key         keySource
-	headers     string // encoded
+	headers     func() string // encoded
 	now         clock
 	log         *slog.Logger
 	warnings    rateLimit
@@ -137,6 +137,8 @@ type report struct {
 	isOpen     bool          // the attempt is late, and will report again
 	wasNew     bool          // it had a new connection, or failed to get one
 	retryAfter time.Duration // the pause that the response asks for
+	// misconfiguration is the latest such error of the call at this endpoint, or nil.
+	misconfiguration error
 }
 
 // isDefinite reports whether another attempt would end in the same way.
@@ -208,7 +210,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 // newRequest returns a request for a node of the cluster, or of the one in use if that is "".
 func (t *transport) newRequest(ctx context.Context, method, path, cluster string, patience time.Duration) (request, error) {
 	key, err := t.key(ctx, patience/2)
-	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: t.headers}, err
+	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: t.headers()}, err
 }
 
 // exchange sends a request, and interprets its response.
@@ -245,28 +247,27 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 		return report{resp: resp}
 	}
 	problem := parseProblem(raw.StatusCode, content)
-	if a.call.isForWorker && problem != nil && problem.Code == "not_found" {
-		return report{err: explainNotFound(req.path)}
+	if problem == nil {
+		// A gateway's 4xx says nothing about the lock.
+		return report{err: explainGateway(raw.StatusCode, content, conn.prefix, req.path), retryAfter: retryAfter(raw, false)}
 	}
-	return report{err: t.explain(ctx, req, raw.StatusCode, problem), retryAfter: retryAfter(raw, problem != nil)}
+	if a.call.isForWorker && problem.Code == "not_found" {
+		return report{err: explainNotFound(conn.prefix, req.path)}
+	}
+	return report{err: t.explain(ctx, req, conn.prefix, problem), retryAfter: retryAfter(raw, true)}
 }
 
-// explain returns the error for a response that is not a success. The problem is
-// nil unless it comes from a node.
-func (t *transport) explain(ctx context.Context, req request, status int, problem *APIError) error {
-	const slashAdvice = "the %2F that encodes a slash in the lock name: make it forward paths unchanged"
-	hasSlash := strings.Contains(req.path, "%2F")
-	switch {
-	case problem == nil && hasSlash && (status == http.StatusBadRequest || status == http.StatusNotFound):
-		return fmt.Errorf("the response with status %d is %w, and a proxy may have rejected %s", status, errGateway, slashAdvice)
-	case problem == nil:
-		// A gateway's 4xx says nothing about the lock.
-		return fmt.Errorf("the response with status %d is %w", status, errGateway)
-	case problem.Code == "not_found" && hasSlash:
-		problem.Detail = "a proxy in front of the node has decoded " + slashAdvice
-	case problem.Code == "wrong_cluster":
+// explain returns the error for an error response of a node.
+func (t *transport) explain(ctx context.Context, req request, prefix string, problem *APIError) error {
+	switch problem.Code {
+	case "not_found":
+		problem.Detail = cmp.Or(suspectPath(prefix, req.path, "a proxy in front of the node has decoded"), problem.Detail)
+	case "wrong_cluster":
 		return errForeign
-	case problem.Code == "unauthenticated":
+	case "unauthenticated":
+		if t.headers() != req.headers {
+			return errKeyRotated
+		}
 		// The previous key is of no use now, so a slow one is worth the wait.
 		if key, err := t.key(ctx, attemptTimeout); err == nil && key != req.key {
 			return errKeyRotated

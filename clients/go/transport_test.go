@@ -476,13 +476,14 @@ func TestSlowKeyFuncReplacesADeniedKey(t *testing.T) {
 
 func TestTLSConfig(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
-		roots, err := parseCAs([]byte(f.newCertificate("gateway")))
-		wantErr(t, err, nil)
+		roots := x509.NewCertPool()
+		roots.AppendCertsFromPEM([]byte(f.newCertificate("gateway")))
 		server := f.state().tls
 		server.ClientAuth, server.NextProtos = tls.RequireAnyClientCert, []string{"h2"}
 		config := Config{Endpoints: []string{"a:443"}, Timeout: time.Second, TLS: &tls.Config{RootCAs: roots, ServerName: "gateway", NextProtos: []string{"h2"}}}
 		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), ErrUnavailable)
 		config.TLS.Certificates = server.Certificates
+		t.Setenv("HOLDFAST_CLIENT_CERT_FILE", "overridden")
 		wantErr(t, f.client(config).WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
 	})
 }
@@ -689,20 +690,6 @@ func TestKeyRotation(t *testing.T) {
 			return r.key != "Bearer hf_newest"
 		})
 		wantErr(t, lock.Release(), nil)
-	})
-}
-
-func TestCARotation(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		file := writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), f.newCertificate("a"))
-		c := f.client(Config{Endpoints: []string{"https://a"}, CAFile: file, Timeout: time.Second})
-		writeFile(t, file, f.newCertificate("another-host"))
-		wantErr(t, c.WithLock(t.Context(), "lock", succeed, MaxWait(0)), ErrUnavailable)
-		current := f.newCertificate("a")
-		wantErr(t, c.WithLock(t.Context(), "lock", succeed, MaxWait(0)), ErrUnavailable)
-		wantEqual(t, "requests to an unverified node", len(f.state().requests), 0)
-		writeFile(t, file, current)
-		wantErr(t, c.WithLock(t.Context(), "lock", succeed, MaxWait(0)), nil)
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,9 +16,9 @@ import (
 var errOutdated = &compoundError{"holdfast: schedules and partitions need Holdfast 0.7.0 or later on all nodes", []error{errors.ErrUnsupported}}
 
 // explainNotFound returns the error for a worker's call that a node does not know.
-func explainNotFound(path string) error {
-	if strings.Contains(path, "%2F") {
-		return fmt.Errorf("%w, and a proxy must not decode the %%2F that encodes a slash in the name", errOutdated)
+func explainNotFound(prefix, path string) error {
+	if suspicion := suspectPath(prefix, path, "a proxy has decoded"); suspicion != "" {
+		return fmt.Errorf("%w, or %s", errOutdated, suspicion)
 	}
 	return errOutdated
 }

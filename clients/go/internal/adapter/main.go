@@ -20,7 +20,8 @@ type command struct {
 	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value           string
 	Cron, TimeZone                                                             string
 	Endpoints, Names                                                           []string
-	Token, TTLMs, MaxHoldMs                                                    int64
+	Token, TTLMs, MaxHoldMs, TimeoutMs                                         int64
+	Environment                                                                bool
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
 	RetryMs, HealthyAfterMs, LockDelayMs, CatchUpMs, JitterMs, StartDeadlineMs *int
@@ -33,7 +34,7 @@ var errWorkFailed = errors.New("the work failed")
 func main() {
 	write(fields{
 		"recipes":  []string{"acquire", "withLock", "once", "lead"},
-		"features": []string{"endpoints", "keyFile", "schedule", "partitions"},
+		"features": []string{"endpoints", "keyFile", "schedule", "partitions", "environment"},
 	})
 	clients, cells := map[string]*holdfast.Client{}, map[string]*cell{}
 	for input := json.NewDecoder(os.Stdin); ; {
@@ -48,18 +49,20 @@ func main() {
 			continue
 		}
 		if clients[cmd.Endpoint] == nil {
-			config := holdfast.Config{Endpoints: cmd.Endpoints, KeyFile: cmd.KeyFile}
+			config := holdfast.Config{Endpoints: cmd.Endpoints, KeyFile: cmd.KeyFile, Timeout: time.Duration(cmd.TimeoutMs) * time.Millisecond}
 			if cmd.KeyFile == "" {
 				config.Key = cmd.Key
 			}
 			client, err := holdfast.New(config)
 			if err != nil {
-				log.Fatal(err)
+				write(fields{"cell": cmd.Cell, "report": "settled", "code": "invalid_option", "message": err.Error()})
+				continue
 			}
 			clients[cmd.Endpoint] = client
 		}
 		ctx, stop := context.WithCancel(context.Background())
 		c := &cell{name: cmd.Cell, client: clients[cmd.Endpoint], isWorker: cmd.Recipe == "schedule" || cmd.Recipe == "partitions", stop: stop, results: make(chan error, 1)}
+		c.usesEnvironment = cmd.Environment
 		cells[cmd.Cell] = c
 		go func() { c.report("settled", describe(c.run(ctx, cmd))) }()
 	}
@@ -73,6 +76,8 @@ type cell struct {
 	lock     atomic.Pointer[holdfast.Lock]
 	results  chan error // what the work returns
 	works    sync.Map   // by token, a *cell for each running work of a schedule or of partitions
+
+	usesEnvironment bool
 }
 
 func (c *cell) obey(cmd command) {
@@ -104,6 +109,9 @@ func (c *cell) run(ctx context.Context, start command) error {
 	opts := []holdfast.Option{holdfast.TTL(time.Duration(start.TTLMs) * time.Millisecond)}
 	if start.MaxHoldMs > 0 {
 		opts = append(opts, holdfast.MaxHold(time.Duration(start.MaxHoldMs)*time.Millisecond))
+	}
+	if start.TimeoutMs > 0 {
+		opts = append(opts, holdfast.MaxWait(time.Second))
 	}
 	onError := holdfast.OnError(func(err error) { c.report("error", describe(err)) })
 	if c.isWorker {
@@ -186,8 +194,8 @@ func (c *cell) work(ctx context.Context, lock *holdfast.Lock) error {
 }
 
 func (c *cell) report(report string, f fields) {
-	// Only the reports of a worker have these fields.
-	if !c.isWorker && report != "started" {
+	// Only the reports of a worker or a connection case have these fields.
+	if !c.isWorker && !c.usesEnvironment && report != "started" {
 		delete(f, "token")
 		delete(f, "message")
 	}

@@ -1,0 +1,143 @@
+package holdfast
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"unicode/utf16"
+)
+
+var secretPattern = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN`)
+
+// A source is the content of a credential's file at one moment.
+type source struct {
+	option, path string
+	isPathSecret bool // whether the path may be a misplaced secret that secretPattern misses
+	isPipe       bool // a pipe, such as the shell's <(command), can be read only once
+	text         string
+}
+
+func (s *source) open() error {
+	if secretPattern.MatchString(s.path) {
+		return s.invalid("it must be the name of a file, not its content")
+	}
+	if absolute, err := filepath.Abs(s.path); err == nil {
+		s.path = absolute
+	}
+	if err := s.read(); err != nil {
+		return err
+	}
+	info, err := os.Stat(s.path)
+	s.isPipe = err == nil && !info.Mode().IsRegular()
+	return nil
+}
+
+func (s *source) read() error {
+	if s.isPipe {
+		return nil
+	}
+	data, err := os.ReadFile(s.path)
+	if err != nil && s.isPathSecret {
+		// The error is an [os.PathError], whose cause omits the path.
+		return fmt.Errorf("cannot read %s: %w", s.option, errors.Unwrap(err))
+	} else if err != nil {
+		return fmt.Errorf("invalid %s: %w", s.option, err)
+	}
+	// Files that were joined have byte order marks in the middle.
+	s.text = strings.ReplaceAll(decodeText(data), "\ufeff", "")
+	return nil
+}
+
+func (s *source) invalid(why string) error { return fmt.Errorf("invalid %s: %s", s.option, why) }
+
+// decodeText also reads UTF-16, which PowerShell writes.
+func decodeText(data []byte) string {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	default:
+		return string(data)
+	}
+	units := make([]uint16, len(data)/2)
+	for i := range units {
+		units[i] = order.Uint16(data[2*i:])
+	}
+	return string(utf16.Decode(units))
+}
+
+// A parser converts files to their value. On a reload there is a last good value,
+// which is better than one that looks half-written.
+type parser[T any] func(sources []source, isReload bool) (T, error)
+
+type loaded[T any] struct {
+	sources []source
+	value   T
+}
+
+// A follower has no mutex, which would make renewals wait for the reads of other calls.
+type follower[T any] struct {
+	parse    parser[T]
+	log      *slog.Logger
+	lastGood atomic.Pointer[loaded[T]]
+	problem  atomic.Value // why the last reload failed, or ""
+}
+
+// followFiles returns a function that reads the current value of the files. While
+// one is missing or invalid, the last good value stays in use, with one warning.
+func followFiles[T any](parse parser[T], log *slog.Logger, sources ...source) (func() T, error) {
+	for i := range sources {
+		if err := sources[i].open(); err != nil {
+			return nil, err
+		}
+	}
+	value, err := parse(sources, false)
+	if err != nil {
+		return nil, err
+	}
+	f := &follower[T]{parse: parse, log: log}
+	f.lastGood.Store(&loaded[T]{sources, value})
+	return f.current, nil
+}
+
+func (f *follower[T]) current() T {
+	value, err := f.reload()
+	if err == nil {
+		f.problem.Store("")
+		return value
+	}
+	last := f.lastGood.Load()
+	if f.problem.Swap(err.Error()) != err.Error() {
+		// The path has been read before, so it is no misplaced secret.
+		f.log.Warn("holdfast: cannot reload a file, so its previous content stays in use", "file", last.sources[0].path, "error", err)
+	}
+	return last.value
+}
+
+func (f *follower[T]) reload() (value T, err error) {
+	last := f.lastGood.Load()
+	sources := slices.Clone(last.sources)
+	for i := range sources {
+		if err := sources[i].read(); err != nil {
+			return value, err
+		}
+	}
+	if slices.Equal(sources, last.sources) {
+		return last.value, nil
+	}
+	value, err = f.parse(sources, true)
+	if err == nil {
+		f.lastGood.Store(&loaded[T]{sources, value})
+	}
+	return value, err
+}

@@ -1,0 +1,73 @@
+package holdfast
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+)
+
+const (
+	clientCertOption = "ClientCertFile (HOLDFAST_CLIENT_CERT_FILE)"
+	clientKeyOption  = "ClientKeyFile (HOLDFAST_CLIENT_KEY_FILE)"
+	caOption         = "CAFile (HOLDFAST_CA_FILE)"
+)
+
+// loadTLS returns a function that returns the configuration for a new connection.
+func loadTLS(config Config, endpoints []string) (func() *tls.Config, error) {
+	base := cmp.Or(config.TLS.Clone(), new(tls.Config))
+	base.NextProtos = nil // A configuration that is shared with net/http may offer HTTP/2.
+	rootCAs, caErr := followCAs(config)
+	certificate, certificateErr := followClientCertificate(config, endpoints)
+	if certificate != nil {
+		// Unlike Certificates, this also presents a certificate whose CA the server has not listed.
+		base.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate(), nil }
+		base.ClientSessionCache = nil // A resumed session would keep a replaced certificate.
+	}
+	return func() *tls.Config {
+		current := base.Clone()
+		if rootCAs != nil {
+			current.RootCAs = rootCAs()
+		}
+		return current
+	}, cmp.Or(caErr, certificateErr)
+}
+
+// followCAs returns nil if there is no file.
+func followCAs(config Config) (func() *x509.CertPool, error) {
+	if config.CAFile == "" {
+		return nil, nil
+	}
+	if config.TLS != nil && config.TLS.RootCAs != nil {
+		return nil, errors.New("set either CAFile or TLS.RootCAs, not both")
+	}
+	parse := func(sources []source, isReload bool) (*x509.CertPool, error) {
+		return parseCAs(sources[0], isReload, config.Logger)
+	}
+	return followFiles(parse, config.Logger, source{option: caOption, path: config.CAFile})
+}
+
+// followClientCertificate returns nil if there is no file.
+func followClientCertificate(config Config, endpoints []string) (func() *tls.Certificate, error) {
+	switch {
+	case config.ClientCertFile == "" && config.ClientKeyFile == "":
+		return nil, nil
+	case config.ClientCertFile == "":
+		return nil, fmt.Errorf("%s needs its certificate in %s", clientKeyOption, clientCertOption)
+	case hasCertificate(config.TLS):
+		return nil, errors.New("set either ClientCertFile or a certificate in TLS, not both")
+	case !slices.ContainsFunc(endpoints, func(endpoint string) bool { return !isCleartext(endpoint) }):
+		return nil, fmt.Errorf("%s has no effect, because no endpoint starts with https://", clientCertOption)
+	}
+	sources := []source{{option: clientCertOption, path: config.ClientCertFile}}
+	if config.ClientKeyFile != "" {
+		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
+	}
+	return followFiles(parseClientCertificate, config.Logger, sources...)
+}
+
+func hasCertificate(config *tls.Config) bool {
+	return config != nil && (len(config.Certificates) > 0 || config.GetClientCertificate != nil)
+}
