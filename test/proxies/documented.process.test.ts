@@ -1,23 +1,49 @@
 // Tests the nginx configuration in docs/operations/proxies.md. documented.release.test.ts adds HAProxy and long waits.
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { start } from '../support/processes/command-line.ts'
+import { environmentFor, holdfast, start } from '../support/processes/command-line.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
 
+const proxy = await startProxy(t, 'nginx', await ProcessCluster.start(t, 1))
+const variables = { ...environmentFor(proxy.url), ...proxy.variables }
+
 t.test('nginx passes on an upgrade, an encoded lock name, and each event as it happens', async (t) => {
-  const proxy = await startProxy(t, 'nginx', await ProcessCluster.start(t, 1))
   const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
   t.equal((await sendRequest(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
 
   const lock = 'a b/%2F'
-  const watch = start(t, ['watch', '--events', lock], {
-    HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`,
-    HOLDFAST_CA_FILE: join(proxy.directory, 'locks.pem'),
-  })
+  const watch = start(t, ['watch', '--events', lock], variables)
   await watch.waitForOutput('synced')
   const path = `/v1/locks/${encodeURIComponent(lock)}/acquire`
   const { status, text } = await sendRequest(proxy, { path, body: { ttlMs: 600_000 } })
   t.same([status, JSON.parse(text).lock], [200, lock])
   await t.resolves(watch.waitForOutput('granted'))
+})
+
+t.test('nginx serves the console and its files under the prefix', async (t) => {
+  t.equal((await sendRequest(proxy, { path: '' })).status, 301)
+  const { text } = await sendRequest(proxy, { path: '/', headers: { accept: 'text/html' } })
+  const links = text.match(/(?<=(?:src|href)=")[^"#]+/g) ?? []
+  t.ok(links.some((link) => link.endsWith('main.js')))
+  for (const link of links) {
+    const { href } = new URL(link, `${proxy.url}/`)
+    t.equal((await sendRequest({ ...proxy, url: href }, { path: '' })).status, 200, link)
+  }
+})
+
+t.test('a backup passes nginx, and a command does not inherit the client certificate', async (t) => {
+  const backup = join(proxy.directory, 'backup')
+  t.match(await holdfast(t, ['backup', backup], variables), { code: 0 })
+  t.ok(existsSync(backup))
+  const { out } = await holdfast(t, ['run', 'a/b', '--', 'env'], variables)
+  t.match(out, 'HOLDFAST_LOCK=a/b')
+  t.notMatch(out, 'HOLDFAST_CLIENT')
+})
+
+t.test('`holdfast status` says why nginx rejects it', async (t) => {
+  const withoutCertificate = { ...variables, HOLDFAST_CLIENT_CERT_FILE: '', HOLDFAST_CLIENT_KEY_FILE: '' }
+  t.match((await holdfast(t, ['status'], withoutCertificate)).err, /client certificate/)
+  t.match((await holdfast(t, ['status', '--endpoints', `${proxy.url}/more`], variables)).err, /path prefix/)
 })

@@ -2,10 +2,11 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { holdfast, start } from '../support/processes/command-line.ts'
+import type { NodeStatus } from '../../src/cli/output/node-status.ts'
+import { environmentFor, holdfast, start } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
 
 const cluster = await ProcessCluster.start(t, 3)
@@ -18,10 +19,8 @@ for (const name of ['nginx', 'haproxy'] as const) {
     { buffered: true },
     async (t) => {
       const proxy = await startProxy(t, name, cluster)
-      const ca = join(temporaryDirectory(t), 'ca.pem')
-      writeFileSync(ca, proxy.certificate)
       const lock = `${name}/a b/%2F`
-      const environment = { HOLDFAST_ENDPOINTS: `https://127.0.0.1:${proxy.port}`, NODE_EXTRA_CA_CERTS: ca }
+      const environment = proxy.variables
 
       const upgrade = { connection: 'Upgrade', upgrade: 'holdfast-calls' }
       t.equal((await sendRequest(proxy, { path: '/v1/calls', headers: upgrade })).status, 101)
@@ -54,3 +53,22 @@ for (const name of ['nginx', 'haproxy'] as const) {
     },
   )
 }
+
+t.test('the operator commands reach every node through the path prefix', { buffered: true }, async (t) => {
+  const own = await ProcessCluster.start(t, 3, stableLeader)
+  const proxy = await startProxy(t, 'nginx', own)
+  const run = (...args: string[]) => holdfast(t, args, { ...environmentFor(proxy.url), ...proxy.variables })
+  const survey = async (): Promise<readonly string[]> => {
+    const { nodes }: { nodes: NodeStatus[] } = JSON.parse((await run('status', '--json')).out)
+    return nodes.map((each) => (each.kind === 'answered' ? each.url : each.why))
+  }
+  t.same(await survey(), [proxy.url, proxy.url, proxy.url])
+  for (const command of ['members', 'can-stop n2', 'acquire a/b --ttl 10m', 'show a/b', 'ls', 'whoami', 'jobs'])
+    t.match(await run(...command.split(' ')), { code: 0 }, command)
+
+  const [follower = own.node('n1')] = await own.followers()
+  await follower.kill()
+  await until('the node is reported as down', async () => (await survey()).includes('down'))
+  t.same(await survey(), [proxy.url, proxy.url, 'down'])
+  t.match(await run('members', 'remove', follower.id), { code: 0, out: /removed/ })
+})

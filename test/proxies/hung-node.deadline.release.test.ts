@@ -2,7 +2,6 @@
 // connections alone, so the clients must replace them.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -17,10 +16,9 @@ const cluster = await ProcessCluster.start(t, 3)
 const proxy = await startProxy(t, 'haproxy', cluster)
 /** The Python clients have their own proxy, so that their connections are counted separately. */
 const pythonProxy = await startProxy(t, 'haproxy', cluster)
-const caFile = join(proxy.directory, 'ca.pem')
-writeFileSync(caFile, proxy.certificate)
+const caFile = proxy.files.ca
 
-function openClient(t: Test, ttlMs: number, endpoint = `https://127.0.0.1:${proxy.port}`): LockClient {
+function openClient(t: Test, ttlMs: number, endpoint = proxy.url): LockClient {
   const trust = endpoint.startsWith('https:') ? { caFile } : {}
   const client = new LockClient({ endpoints: [endpoint], ttlMs, followLeader: false, onTrouble: () => {}, ...trust })
   t.teardown(() => client.close())
@@ -63,11 +61,7 @@ t.test('with one hung node, locks with a TTL of 10 s survive, and standbys take 
   )
   const primaries = clients.flatMap((_, n) => [`primary-${n}`, `python-primary-${n}`])
   const leaders = await Promise.all(primaries.map((name) => direct.acquire(name)))
-  const env = {
-    HOLDFAST_ENDPOINTS: `https://127.0.0.1:${pythonProxy.port}`,
-    HOLDFAST_CA_FILE: join(pythonProxy.directory, 'locks.pem'),
-  }
-  const python = startPython(t, pythonClients, { env })
+  const python = startPython(t, pythonClients, { env: pythonProxy.variables })
   const locks = await Promise.all(clients.map((client, n) => client.acquire(`held-${n}`)))
   const standbys = clients.map((client, n) => client.elect(`primary-${n}`))
   await direct.acquire('clock')

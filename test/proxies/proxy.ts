@@ -1,20 +1,28 @@
 // Starts real nginx and HAProxy with the configurations in docs/operations/proxies.md.
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { ServerProcess } from '../support/processes/server-process.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { authority, certificate } from '../support/tls/test-certificates.ts'
 import { root } from '../support/compiled.ts'
 import type { ProcessCluster } from '../support/processes/process-cluster.ts'
 
+type ProxyFiles = Readonly<
+  Record<'ca' | 'certificate' | 'key' | 'clientCa' | 'clientCertificate' | 'clientKey', string>
+>
+
 export interface Proxy {
   readonly directory: string
-  readonly port: number
-  /** The proxy's TLS certificate. */
-  readonly certificate: string
+  /** The endpoint, with the path prefix of the configuration. */
+  readonly url: string
+  readonly files: ProxyFiles
+  /** The environment of a client. */
+  readonly variables: Readonly<Record<string, string>>
+  /** Closes all connections, and reads the files again. */
+  restart(): Promise<void>
 }
 
 type Start = (place: { readonly directory: string; readonly settings: string }) => {
@@ -43,7 +51,7 @@ const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
 function documented(
   language: string,
   cluster: ProcessCluster,
-  { port, pem, key }: { port: number; pem: string; key: string },
+  { port, files }: { port: number; files: ProxyFiles },
 ): string {
   const page = readFileSync(join(root, 'docs/operations/proxies.md'), 'utf8')
   const [, settings = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(page) ?? []
@@ -53,51 +61,53 @@ function documented(
       (_, number: string) => `127.0.0.1:${cluster.nodes[(Number(number) - 1) % cluster.nodes.length]?.place.httpPort}`,
     )
     .replace(/listen 443|bind :443/, (words) => `${words.split(' ')[0]} 127.0.0.1:${port}`)
-    .replace('/etc/ssl/locks.pem', pem)
-    .replace('/etc/ssl/locks.key', key)
+    .replace('/etc/ssl/locks.pem', files.certificate)
+    .replace('/etc/ssl/locks.key', files.key)
+    .replace('/etc/ssl/clients-ca.pem', files.clientCa)
+}
+
+async function writeCertificates(directory: string): Promise<ProxyFiles> {
+  const write = (name: string, content: string): string => {
+    writeFileSync(join(directory, name), content)
+    return join(directory, name)
+  }
+  const ca = await authority()
+  const server = await certificate(ca, ['127.0.0.1'])
+  const client = await certificate(ca, ['client'])
+  return {
+    ca: write('ca.pem', ca.certificate),
+    // HAProxy needs the certificate and key in one file; nginx ignores the key in it.
+    certificate: write('locks.pem', server.certificate + server.key),
+    key: write('locks.key', server.key),
+    clientCa: write('clients-ca.pem', ca.certificate),
+    clientCertificate: write('client.pem', client.certificate),
+    clientKey: write('client.key', client.key),
+  }
 }
 
 export async function startProxy(t: Test, name: keyof typeof proxies, cluster: ProcessCluster): Promise<Proxy> {
   const directory = temporaryDirectory(t)
-  const [pem, key] = [join(directory, 'locks.pem'), join(directory, 'locks.key')]
-  const names = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1']
-  execFileSync(
-    'openssl',
-    [
-      'req',
-      '-x509',
-      '-newkey',
-      'ec',
-      '-pkeyopt',
-      'ec_paramgen_curve:P-256',
-      '-nodes',
-      '-keyout',
-      key,
-      '-out',
-      pem,
-      ...names,
-    ],
-    {
-      stdio: 'ignore',
-    },
-  )
-  const certificate = readFileSync(pem, 'utf8')
-  // HAProxy needs the certificate and key in one file; nginx ignores the key in it.
-  writeFileSync(pem, certificate + readFileSync(key, 'utf8'))
+  const files = await writeCertificates(directory)
   const port = await freePort()
-  const place = { directory, settings: documented(name, cluster, { port, pem, key }) }
-  mkdirSync(directory, { recursive: true })
-  const proxy = { directory, port, certificate }
+  const url = `https://127.0.0.1:${port}${name === 'nginx' ? '/locks' : ''}`
+  const place = { directory, settings: documented(name, cluster, { port, files }) }
   const isReady = async (): Promise<boolean> =>
-    (await sendRequest(proxy, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
-  await new ServerProcess(t, {
+    (await sendRequest({ url, files }, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
+  const server = new ServerProcess(t, {
     name,
     ...proxies[name](place),
     folder: directory,
     stopSignal: 'SIGTERM',
     isReady,
-  }).start()
-  return proxy
+  })
+  await server.start()
+  const variables = {
+    HOLDFAST_ENDPOINTS: url,
+    HOLDFAST_CA_FILE: files.ca,
+    HOLDFAST_CLIENT_CERT_FILE: files.clientCertificate,
+    HOLDFAST_CLIENT_KEY_FILE: files.clientKey,
+  }
+  return { directory, url, files, variables, restart: () => server.kill().then(() => server.start()) }
 }
 
 interface RequestOptions {
@@ -108,13 +118,18 @@ interface RequestOptions {
 
 /** A request through the proxy, as `curl` sends it. */
 export function sendRequest(
-  { port, certificate: ca }: Proxy,
+  { url, files }: Pick<Proxy, 'url' | 'files'>,
   { path, headers = {}, body }: RequestOptions,
 ): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST'
     const type = body === undefined ? {} : { 'content-type': 'application/json' }
-    const sent = request({ host: '127.0.0.1', port, ca, agent: false, method, path, headers: { ...headers, ...type } })
+    const tls = {
+      ca: readFileSync(files.ca),
+      cert: readFileSync(files.clientCertificate),
+      key: readFileSync(files.clientKey),
+    }
+    const sent = request(url + path, { ...tls, agent: false, method, headers: { ...headers, ...type } })
     sent.on('error', reject)
     sent.on('upgrade', ({ statusCode: status = 0 }, socket) => {
       socket.destroy()
