@@ -2,6 +2,7 @@
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { runConnectionCases, shortSelection } from '../conformance/external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
 import { startSecureNode } from '../python/secure-node.ts'
@@ -30,11 +31,14 @@ t.test('the tests pass under the race detector, on virtual time and with a real 
   t.match(await run(['go', 'test', '-vet=off', '-v', '.', '-args', ...flags]), /^--- PASS: TestRealNode /m)
 })
 
-t.test('the client passes the cells that wait for no lease', { ...options }, async (t) => {
+t.test('the client passes the cells that wait for no lease, and a few connection cases', { ...options }, async (t) => {
   const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'reserved characters in a name']
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
-  await runMatrix(t, await startTestbed(t), { name: 'Go', command: await buildAdapter(t), select })
+  const testbed = await startTestbed(t)
+  const subject = { name: 'Go', command: await buildAdapter(t) }
+  await runMatrix(t, testbed, { ...subject, select })
+  await runConnectionCases(t, testbed, { ...subject, select: shortSelection })
 })
 
 t.test('a program written for release 0.6.0 compiles, and prints what it printed then', { ...options }, async (t) => {

@@ -3,13 +3,13 @@ import { EventEmitter, once } from 'node:events'
 import { createInterface } from 'node:readline'
 import type { Test } from 'tap'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
-import type { Command, Hello, Line, Report, WorkerCommand } from './protocol.ts'
+import type { Command, EnvironmentCommand, Hello, Line, Report, WorkerCommand } from './protocol.ts'
 
 /** No cell waits for more than about one TTL, so this only ends the wait for a report that will never come. */
 const reportTimeoutMs = 120_000
 
 export interface Channel {
-  send(command: Command | WorkerCommand): void
+  send(command: Command | WorkerCommand | EnvironmentCommand): void
   /** Passes each report to the listener instead of `next`. */
   listen(listener: (report: Report) => void): void
   /** Resolves with the cell's next report, other than `closed`. */
@@ -26,8 +26,12 @@ export interface Adapter extends Hello {
   signal(signal: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL'): void
 }
 
-export async function startAdapter(t: Test, [program = '', ...args]: readonly string[]): Promise<Adapter> {
-  const child = spawnForTest(program, args, { detached: true })
+export async function startAdapter(
+  t: Test,
+  [program = '', ...args]: readonly string[],
+  variables: Readonly<Record<string, string>> = {},
+): Promise<Adapter> {
+  const child = spawnForTest(program, args, { detached: true, env: { ...process.env, ...variables } })
   const signal: Adapter['signal'] = (name) => {
     if (child.pid !== undefined && child.exitCode === null && child.signalCode === null) process.kill(-child.pid, name)
   }

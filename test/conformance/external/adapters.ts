@@ -10,9 +10,13 @@ export const pythonSources = {
   example: join(root, 'examples/python'),
 }
 
-export function pythonAdapter(kind: keyof typeof pythonSources, source = pythonSources[kind]): string[] {
+export function pythonAdapter(
+  kind: keyof typeof pythonSources,
+  source = pythonSources[kind],
+  python = pythons.oldest,
+): string[] {
   const variables = Object.entries({ ...pythonEnvironment, PYTHONPATH: source }).map((entry) => entry.join('='))
-  return ['env', ...variables, pythons.oldest, join(root, 'test/conformance/external/python_adapter.py'), kind]
+  return ['env', ...variables, python, join(root, 'test/conformance/external/python_adapter.py'), kind]
 }
 
 export const adapters = {

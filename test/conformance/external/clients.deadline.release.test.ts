@@ -13,7 +13,10 @@ t.test('the clients behave alike', async (t) => {
   for (const [name, command] of Object.entries(adapters))
     void t.test(name, async (t) => {
       // The Node.js client plans for itself, and test/client covers its workers.
-      const expected = { recipes, features: [...features, ...(name === 'Node.js' ? [] : workerRecipes)] }
+      const expected = {
+        recipes,
+        features: [...features, ...(name === 'Node.js' ? [] : [...workerRecipes, 'environment'])],
+      }
       t.has(await runMatrix(t, testbed, { name, command }), expected, 'no cell is left out')
     })
   void t.test('examples/python', async (t) => {

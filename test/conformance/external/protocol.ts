@@ -11,7 +11,7 @@ export type WorkerRecipe = (typeof workerRecipes)[number]
 export const features = ['endpoints', 'shiftClock', 'keyFile'] as const
 /** The parts that an adapter has unless it lists them in `without`. */
 const defaultFeatures = ['modes', 'close', 'limits'] as const
-export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe
+export type Feature = (typeof features | typeof defaultFeatures)[number] | WorkerRecipe | 'environment'
 
 /** The driver skips the cells that need a feature that the adapter lacks. */
 export function hasFeature(adapter: Hello, feature: Feature): boolean {
@@ -52,17 +52,28 @@ export interface Start extends WorkerOptions {
   readonly value?: string
 }
 
+/** With the feature `environment`: a call on the client that takes all its connection settings from variables. */
+export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' | 'key' | 'keyFile'> {
+  readonly environment: true
+  /** The client's timeout. With it, the call waits at most a second for the lock. */
+  readonly timeoutMs?: number
+}
+
 export type Command =
   | ({ readonly command: 'start' } & Start)
   | { readonly command: 'check' | 'return' | 'throw' | 'close' }
   | { readonly command: 'shiftClock'; readonly byMs: number }
+
+export type EnvironmentCommand =
+  | ({ readonly command: 'start' } & EnvironmentStart)
+  | { readonly command: 'return'; readonly token?: number }
 
 export type Report =
   | { readonly report: 'started'; readonly token: number }
   | { readonly report: 'stopped'; readonly code: string; readonly endedBy: string | null }
   | { readonly report: 'checked'; readonly held: boolean }
   | { readonly report: 'error'; readonly code: string }
-  | { readonly report: 'settled'; readonly code: string | null }
+  | { readonly report: 'settled'; readonly code: string | null; readonly message?: string }
   | { readonly report: 'closed' }
 
 export type WorkerCommand =

@@ -41,7 +41,9 @@ def in_thread(function, *args):
     threading.Thread(target=function, args=args, daemon=True).start()
 
 
-def credentials(start):
+def client_options(start):
+    if "environment" in start:
+        return {"timeout": start["timeoutMs"] / 1000} if "timeoutMs" in start else {}
     return {"key_file": start["keyFile"]} if "keyFile" in start else {"key": start["key"]}
 
 
@@ -56,14 +58,23 @@ class Cell:
     clients = {}
     recipes = ("acquire", "withLock", "once", "lead")
     workers = ("schedule", "partitions")
+    features: tuple[str, ...] = (*workers, "environment")
     without: tuple[str, ...] = ()
 
     def __init__(self, start):
         self.cell, self.recipe, self.name = start["cell"], start["recipe"], start["lock"]
-        self.client = self.clients[start["endpoint"]] = self.clients.get(start["endpoint"]) or self.connect(start)
+        self.reports_messages = self.recipe in self.workers or "environment" in start
+        endpoint = start.get("endpoint")
+        try:
+            self.client = self.clients[endpoint] = self.clients.get(endpoint) or self.connect(start)
+        except ValueError as error:
+            self.report_error(error, "settled")
+            return
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
+        if "timeoutMs" in start:
+            self.options["wait"] = 1
         if self.recipe == "lead" and "keyFile" in start:
             self.options["retry_denied"] = True
         # The latest lock and the end of its work. Those of a worker are found by their token.
@@ -106,7 +117,7 @@ class Cell:
             self.report("stopped", lock, code=reason.code, endedBy=getattr(reason, "ended_by", None))
 
     def report_error(self, error, report="error"):
-        facts = {"message": str(error), "runs": getattr(error, "runs", [])} if self.recipe in self.workers else {}
+        facts = {"message": str(error), "runs": getattr(error, "runs", [])} if self.reports_messages else {}
         self.report(report, code=getattr(error, "code", repr(error)), **facts)
 
     @contextlib.contextmanager
@@ -126,7 +137,7 @@ class BlockingCell(Cell):
         super().__init__(start)
 
     def connect(self, start):
-        return holdfast.Client(start["endpoints"], **credentials(start))
+        return holdfast.Client(start.get("endpoints"), **client_options(start))
 
     def run(self):
         with self.settling():
@@ -168,6 +179,7 @@ class BlockingCell(Cell):
 class ExampleCell(BlockingCell):
     recipes = ("withLock",)
     workers = ()
+    features = ()
     without = ("modes", "close", "limits")
 
 
@@ -175,7 +187,7 @@ class AsyncCell(Cell):
     loop = asyncio.new_event_loop()
 
     def connect(self, start):
-        return holdfast.AsyncClient(start["endpoints"], **credentials(start))
+        return holdfast.AsyncClient(start.get("endpoints"), **client_options(start))
 
     def spawn(self, function):
         # The event loop keeps only weak references to its tasks.
@@ -230,7 +242,7 @@ class AsyncCell(Cell):
 kind = {"blocking": BlockingCell, "asyncio": AsyncCell, "example": ExampleCell}[sys.argv[1]]
 in_thread(AsyncCell.loop.run_forever)
 cells = {}
-write(recipes=kind.recipes, features=["endpoints", "shiftClock", "keyFile", *kind.workers], without=kind.without)
+write(recipes=kind.recipes, features=["endpoints", "shiftClock", "keyFile", *kind.features], without=kind.without)
 for line in map(json.loads, sys.stdin):
     if line["command"] == "start":
         cells[line["cell"]] = kind(line)

@@ -1,0 +1,344 @@
+// The table of connection cases, which every client must pass. docs/guides/writing-a-client.md states their rules.
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import type { Certificates } from './certificates.ts'
+import { secret } from './scene.ts'
+import type { FileName, Scene } from './scene.ts'
+
+export type Case = (scene: Scene, certificates: Certificates) => Promise<void>
+type Cases = Readonly<Record<string, Case>>
+
+/** Returns the variables that make a runtime trust the CAs in this file by default. */
+export type TrustStore = (caFile: string) => Readonly<Record<string, string>>
+
+const fileNames: readonly FileName[] = ['KEY', 'CA', 'HEADERS', 'CLIENT_CERT', 'CLIENT_KEY']
+const variableOf = (name: FileName): RegExp => new RegExp(`HOLDFAST_${name}_FILE`)
+const firstHalf = (text: string): string => text.slice(0, text.length / 2)
+const withoutOneLine = (pem: string): string => pem.split('\n').toSpliced(2, 1).join('\n')
+
+/** Makes a case for each entry. */
+function each<Value>(title: string, values: Readonly<Record<string, Value>>, caseOf: (value: Value) => Case): Cases {
+  return Object.fromEntries(Object.entries(values).map(([name, value]) => [`${title} ${name}`, caseOf(value)]))
+}
+
+/** Writes one version of all five files, makes the gateway accept no other, and returns their contents. */
+function useAllFiles(scene: Scene, certificates: Certificates, version: 1 | 2): Record<FileName, string> {
+  const { ca, otherCa, plainCa, servers, clients } = certificates
+  const key = `hf_${String(version).repeat(12)}_${secret.repeat(4)}`
+  const client = version === 1 ? clients.first : clients.second
+  const files = {
+    KEY: `${key}\n`,
+    CA: plainCa + (version === 1 ? ca : otherCa),
+    HEADERS: `X-Tenant: a\nX-Token: ${secret}-${version}\n`,
+    CLIENT_CERT: client.certificate,
+    CLIENT_KEY: client.key,
+  }
+  for (const name of fileNames) scene.write(name, files[name])
+  scene.gateway.present(version === 1 ? servers.valid : servers.ofOtherCa)
+  scene.gateway.clientCertificate = client.certificate
+  scene.gateway.requiredHeaders['authorization'] = `Bearer ${key}`
+  scene.gateway.requiredHeaders['x-token'] = `${secret}-${version}`
+  return files
+}
+
+function usePrefix(scene: Scene, prefix: string): void {
+  scene.gateway.prefix = prefix
+  scene.variables['HOLDFAST_ENDPOINTS'] = scene.gateway.origin + prefix
+}
+
+async function rejectsGateway(scene: Scene, cause: RegExp): Promise<void> {
+  await scene.fails(cause)
+  assert.equal(scene.gateway.requests, 0, 'a request was sent')
+}
+
+function defaultTrust(stores: Readonly<Record<string, TrustStore>>): Cases {
+  const useStore = (scene: Scene, store: TrustStore): void =>
+    void Object.assign(scene.variables, { HOLDFAST_CA_FILE: '' }, store(scene.pathOf('CA')))
+  return {
+    ...each('trusts a CA in', stores, (store) => async (scene) => {
+      useStore(scene, store)
+      await scene.keepsLock()
+    }),
+    ...each('rejects a CA that is not in', stores, (store) => async (scene, { servers }) => {
+      useStore(scene, store)
+      scene.gateway.present(servers.ofOtherCa)
+      await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
+    }),
+    ...each('lets the CA file replace', stores, (store) => async (scene, { ca, otherCa }) => {
+      Object.assign(scene.variables, store(scene.save(ca)))
+      scene.write('CA', otherCa)
+      await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
+    }),
+  }
+}
+
+const trust: Cases = {
+  async 'trusts a CA without a key usage'(scene, { plainCa, servers }) {
+    scene.write('CA', plainCa)
+    scene.gateway.present(servers.ofPlainCa)
+    await scene.keepsLock()
+  },
+  async 'trusts an intermediate CA without its root'(scene, { intermediate, servers }) {
+    scene.write('CA', intermediate)
+    scene.gateway.present(servers.ofIntermediate)
+    await scene.keepsLock()
+  },
+  async 'trusts a self-signed certificate in the CA file'(scene, { servers }) {
+    scene.write('CA', servers.selfSigned.certificate)
+    scene.gateway.present(servers.selfSigned)
+    await scene.keepsLock()
+  },
+  async "trusts a CA with OpenSSL's trust settings"(scene, { ca, openssl }) {
+    scene.write('CA', openssl('x509 -addtrust serverAuth -setalias ca', ca))
+    await scene.keepsLock()
+  },
+  async 'rejects a CA whose trust settings exclude servers'(scene, { ca, otherCa, openssl }) {
+    scene.write('CA', otherCa + openssl('x509 -addreject serverAuth', ca))
+    await rejectsGateway(scene, /HOLDFAST_CA_FILE|key usage/)
+  },
+  async 'rejects an untrusted certificate'(scene, { servers }) {
+    scene.gateway.present(servers.ofOtherCa)
+    await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
+  },
+  async 'rejects an expired certificate'(scene, { servers }) {
+    scene.gateway.present(servers.expired)
+    await rejectsGateway(scene, /expired/)
+  },
+  async 'rejects the certificate of another host'(scene, { servers }) {
+    scene.gateway.present(servers.misnamed)
+    await rejectsGateway(scene, /does not match/)
+  },
+}
+
+const encodings: Readonly<Record<string, (text: string) => string | Buffer>> = {
+  'with a byte order mark and CRLF': (text) => `\ufeff${text.replaceAll('\n', '\r\n')}`,
+  'in UTF-16LE': (text) => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le'),
+  'in UTF-16BE': (text) => Buffer.from(`\ufeff${text}`, 'utf16le').swap16(),
+  'with indented lines, blank lines and trailing spaces': (text) => `\n${text}`.replaceAll('\n', ' \n\n\t  '),
+}
+
+const joins: Readonly<Record<string, (blocks: readonly string[]) => string | Buffer>> = {
+  'without final line breaks': (blocks) => blocks.map((block) => block.trim()).join(''),
+  'with their byte order marks': (blocks) => blocks.map((block) => `\ufeff${block}`).join(''),
+  'on one line': (blocks) => blocks.join('').replaceAll('\n', ' '),
+  'with comments in Latin-1': (blocks) => Buffer.from(blocks.map((block) => `# Société\n${block}`).join(''), 'latin1'),
+}
+
+const files: Cases = {
+  ...each('reads all files', encodings, (encode) => async (scene, certificates) => {
+    const contents = useAllFiles(scene, certificates, 1)
+    for (const name of fileNames) scene.write(name, encode(contents[name]))
+    await scene.keepsLock()
+    assert.doesNotMatch(scene.log, /HOLDFAST_\w+_FILE/)
+  }),
+  ...each('reads PEM files that were joined', joins, (join) => async (scene, certificates) => {
+    const { ca, otherCa, intermediate, clients } = certificates
+    const { certificate, key } = clients.ofIntermediate
+    scene.write('CA', join([otherCa, key, ca]))
+    scene.write('CLIENT_CERT', join([key, certificate, intermediate]))
+    scene.gateway.clientCertificate = certificate
+    await scene.keepsLock()
+  }),
+  async 'warns of each CA that it cannot read, and trusts the others'(scene, { ca, otherCa }) {
+    scene.write('CA', withoutOneLine(otherCa) + otherCa.slice(1) + ca + firstHalf(otherCa))
+    await scene.keepsLock()
+    for (const number of [1, 2, 4]) await scene.warnsOnce(variableOf('CA'), new RegExp(`certificate ${number}`))
+  },
+  async 'rejects a CA file in DER'(scene, { ca }) {
+    scene.write('CA', new X509Certificate(ca).raw)
+    await scene.fails(variableOf('CA'), /PEM/)
+  },
+  async 'does not send a header that is commented out'(scene) {
+    scene.write('HEADERS', `# The gateway\n#X-Token: ${secret}\n  # X-Old: ${secret}\nX-Token: ${secret} #2\n`)
+    Object.assign(scene.gateway.requiredHeaders, { 'x-token': `${secret} #2`, '#x-token': undefined })
+    await scene.keepsLock()
+  },
+  async 'rejects a headers file with only comments'(scene) {
+    scene.write('HEADERS', `#X-Token: ${secret}\n`)
+    await scene.fails(variableOf('HEADERS'), /no header/)
+  },
+  ...each(
+    'does not start without the file in',
+    Object.fromEntries(fileNames.map((name) => [variableOf(name).source, name])),
+    (name) => async (scene, certificates) => {
+      useAllFiles(scene, certificates, 1)
+      scene.remove(name)
+      await scene.fails(variableOf(name))
+    },
+  ),
+}
+
+type Damage = (scene: Scene, name: FileName, content: string) => void
+
+const damages: Readonly<Record<string, Damage>> = {
+  missing: (scene, name) => scene.remove(name),
+  empty: (scene, name) => scene.write(name, ''),
+  // The CA file and the headers file keep a complete first entry, which alone does not work.
+  'half-written': (scene, name, content) => scene.write(name, content.slice(0, name === 'CA' ? -200 : -25)),
+}
+
+const rotation: Cases = {
+  async 'follows a rotation of all files behind a path prefix'(scene, certificates) {
+    usePrefix(scene, '/locks')
+    useAllFiles(scene, certificates, 1)
+    await scene.acquire()
+    useAllFiles(scene, certificates, 2)
+    await scene.renew()
+    await scene.release()
+  },
+  ...each('keeps the last good values while its files are', damages, (damage) => async (scene, certificates) => {
+    useAllFiles(scene, certificates, 1)
+    await scene.acquire()
+    const contents = useAllFiles(scene, certificates, 2)
+    await scene.renew()
+    const names = fileNames.filter((name) => name !== 'CLIENT_KEY')
+    for (const name of names) damage(scene, name, contents[name])
+    await scene.renew()
+    await scene.renew()
+    for (const name of names) await scene.warnsOnce(variableOf(name), /stays in use/)
+    useAllFiles(scene, certificates, 1)
+    await scene.renew()
+    await scene.release()
+  }),
+  async 'keeps its certificate until the new one has its key'(scene, { clients }) {
+    scene.useClientCertificate(clients.first)
+    await scene.acquire()
+    scene.write('CLIENT_CERT', clients.second.certificate)
+    await scene.renew()
+    await scene.warnsOnce(/does not match/, /stays in use/)
+    scene.write('CLIENT_KEY', firstHalf(clients.second.key))
+    await scene.renew()
+    // The gateway would still resume a TLS session of the first certificate.
+    scene.useClientCertificate(clients.second)
+    await scene.renew()
+    await scene.release()
+  },
+  async 'stops trusting a CA that has left the file'(scene, { otherCa }) {
+    await scene.acquire()
+    await scene.renew()
+    scene.write('CA', otherCa)
+    await scene.losesLock()
+  },
+}
+
+const clientCertificates: Cases = {
+  async 'presents a certificate with an RSA key in PKCS #1'(scene, { clients, openssl }) {
+    scene.useClientCertificate({ ...clients.rsa, key: openssl('pkey -traditional', clients.rsa.key) })
+    await scene.keepsLock()
+  },
+  async 'presents a certificate with a key from openssl ecparam'(scene, { clients, openssl }) {
+    const key = openssl('ecparam -name prime256v1') + openssl('pkey -traditional', clients.first.key)
+    scene.useClientCertificate({ ...clients.first, key })
+    await scene.keepsLock()
+  },
+  ...each(
+    'rejects an encrypted key in',
+    { 'PKCS #8': 'pkey', 'the traditional format': 'pkey -traditional' },
+    (command) =>
+      async (scene, { clients, openssl }) => {
+        const key = openssl(`${command} -aes256 -passout pass:${secret}`, clients.first.key)
+        scene.useClientCertificate({ ...clients.first, key })
+        await scene.fails(variableOf('CLIENT_KEY'), /encrypted/)
+      },
+  ),
+  async 'rejects the key of another certificate'(scene, { clients }) {
+    scene.useClientCertificate({ ...clients.first, key: clients.rsa.key })
+    await scene.fails(/does not match/)
+  },
+  async 'rejects a chain with a certificate that it cannot read'(scene, { clients, intermediate }) {
+    scene.useClientCertificate(clients.ofIntermediate)
+    scene.write('CLIENT_CERT', clients.ofIntermediate.certificate + withoutOneLine(intermediate))
+    await scene.fails(variableOf('CLIENT_CERT'), /certificate 2/)
+  },
+  async 'rejects a certificate without a key'(scene, { clients }) {
+    scene.write('CLIENT_CERT', clients.first.certificate)
+    await scene.fails(/private key/)
+  },
+  async 'rejects a key without a certificate'(scene, { clients }) {
+    scene.write('CLIENT_KEY', clients.first.key)
+    await scene.fails(variableOf('CLIENT_CERT'))
+  },
+  async 'rejects a key in place of its file name'(scene, { clients }) {
+    scene.useClientCertificate(clients.first)
+    scene.variables['HOLDFAST_CLIENT_KEY_FILE'] = clients.first.key
+    await scene.fails(variableOf('CLIENT_KEY'), /not its content/)
+  },
+  async 'rejects a certificate that no endpoint would get'(scene, { clients }) {
+    scene.useClientCertificate(clients.first)
+    scene.variables['HOLDFAST_ENDPOINTS'] = scene.gateway.origin.replace('https', 'http')
+    await scene.fails(/https/)
+    assert.equal(scene.gateway.connections, 0)
+  },
+  async 'explains a response that rejects its certificate'(scene, { clients }) {
+    scene.useClientCertificate(clients.first)
+    scene.gateway.clientCertificate = clients.second.certificate
+    await scene.fails(/client certificate/, variableOf('CLIENT_CERT'))
+  },
+  async 'explains a TLS alert that asks for a certificate'(scene) {
+    const { origin } = await scene.addGateway({ sendsAlert: true })
+    scene.variables['HOLDFAST_ENDPOINTS'] = origin
+    await scene.fails(/client certificate/, variableOf('CLIENT_CERT'))
+  },
+}
+
+const gateways: Cases = {
+  async 'sends every request under a prefix with several segments and a final slash'(scene) {
+    usePrefix(scene, '/Team-1/v1/lock%20store')
+    scene.variables['HOLDFAST_ENDPOINTS'] += '/'
+    await scene.keepsLock()
+    assert.deepEqual(scene.gateway.rejections, [])
+  },
+  async 'does not leave a prefix for an advertised address'(scene) {
+    const leader = await scene.addGateway()
+    usePrefix(scene, '/locks')
+    scene.gateway.forwardsUpgrades = false
+    scene.gateway.advertised = leader.origin
+    await scene.acquire()
+    await scene.renew()
+    await scene.renew()
+    await scene.release()
+    assert.equal(leader.connections, 0)
+    assert.deepEqual(scene.gateway.rejections, [])
+  },
+  ...each('rejects an endpoint that ends in', { '/v1': '/v1', '/locks/v1/': '/locks/v1/' }, (path) => async (scene) => {
+    usePrefix(scene, path)
+    await rejectsGateway(scene, /remove \/v1/)
+  }),
+  ...each('rejects an endpoint with', { 'a query': '/locks?a=1', 'two dots': '/a/../b' }, (path) => async (scene) => {
+    usePrefix(scene, path)
+    await rejectsGateway(scene, /endpoint/)
+  }),
+  async 'explains a wrong prefix'(scene) {
+    usePrefix(scene, '/lock')
+    scene.gateway.prefix = '/locks'
+    await scene.fails(/path prefix/)
+  },
+  async 'explains a gateway that does not strip the prefix'(scene) {
+    usePrefix(scene, '/locks')
+    scene.gateway.rewrite = (path) => `/locks${path}`
+    await scene.fails(/path prefix/)
+  },
+  async 'explains a gateway that decodes slashes'(scene) {
+    usePrefix(scene, '/locks')
+    scene.gateway.forwardsUpgrades = false
+    scene.gateway.rewrite = (path) => path.replaceAll('%2F', '/')
+    await scene.fails(/%2F/, /proxy|gateway/)
+  },
+  async 'does not quote a rejection that repeats a header'(scene) {
+    scene.write('HEADERS', `X-Token: ${secret}`)
+    scene.gateway.requiredHeaders['x-token'] = 'another'
+    await scene.fails(/403/)
+  },
+  async 'ignores HTTPS_PROXY'(scene) {
+    const proxy = await scene.addGateway()
+    for (const name of ['HTTPS_PROXY', 'https_proxy', 'ALL_PROXY']) scene.variables[name] = proxy.origin
+    Object.assign(scene.variables, { NO_PROXY: '', no_proxy: '', NODE_USE_ENV_PROXY: '1' })
+    await scene.keepsLock()
+    assert.equal(proxy.connections, 0)
+  },
+}
+
+/** The longest cases come first. */
+export function connectionCases(stores: Readonly<Record<string, TrustStore>>): Cases {
+  return { ...rotation, ...defaultTrust(stores), ...trust, ...files, ...clientCertificates, ...gateways }
+}

@@ -1,0 +1,50 @@
+// The adapter for the Node.js client in the connection cases and in nginx.ts. Its argument is the client's module.
+import { createInterface } from 'node:readline'
+import type * as Library from '../../../../src/client/index.ts'
+import type { EnvironmentCommand, EnvironmentStart, Line } from '../protocol.ts'
+
+const [module = ''] = process.argv.slice(2)
+const { LockClient, isHoldfastError }: typeof Library = await import(module)
+
+let client: Library.LockClient | null = null
+/** Ends each work by its token, and the latest one of each cell by the cell's name. */
+const ends = new Map<number | string, () => void>()
+
+function write(cell: string, fields: object): void {
+  console.log(JSON.stringify({ cell, ...fields }))
+}
+
+function describe(error: unknown): object {
+  return { code: isHoldfastError(error) ? error.code : 'unexpected', message: String(error) }
+}
+
+async function hold(cell: string, { token, signal }: { token: number; signal: AbortSignal }): Promise<void> {
+  const onAbort = (): void => write(cell, { report: 'stopped', token, ...describe(signal.reason) })
+  signal.addEventListener('abort', onAbort)
+  write(cell, { report: 'started', token })
+  await new Promise<void>((resolve) => ends.set(token, resolve).set(cell, resolve))
+  signal.removeEventListener('abort', onAbort)
+}
+
+async function run(start: Line<EnvironmentStart>): Promise<void> {
+  const { cell, recipe, lock, ttlMs, timeoutMs, cron = '', count = 0 } = start
+  client ??= new LockClient({ timeoutMs })
+  const work = hold.bind(null, cell)
+  const onError = (error: unknown): void => write(cell, { report: 'error', ...describe(error) })
+  if (recipe === 'schedule') {
+    client.schedule(lock, cron, work, { ttlMs, onError })
+  } else if (recipe === 'partitions') {
+    client.partitions(lock, count, work, { ttlMs, onError })
+  } else {
+    await client.withLock(lock, { ttlMs, waitMs: timeoutMs === undefined ? 60_000 : 1000 }, work)
+    write(cell, { report: 'settled', code: null })
+  }
+}
+
+console.log(JSON.stringify({ recipes: [], features: ['environment'] }))
+for await (const text of createInterface({ input: process.stdin })) {
+  const line: Line<EnvironmentCommand> = JSON.parse(text)
+  if (line.command === 'return') ends.get(line.token ?? line.cell)?.()
+  else run(line).catch((error: unknown) => write(line.cell, { report: 'settled', ...describe(error) }))
+}
+process.exit()

@@ -1,0 +1,170 @@
+// An HTTPS gateway in front of a node, whose certificate and requirements a case can change at any time.
+import { X509Certificate } from 'node:crypto'
+import { once } from 'node:events'
+import { request } from 'node:http'
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import { createServer } from 'node:https'
+import type { Server } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import { pipeline } from 'node:stream'
+import type { Duplex, Readable } from 'node:stream'
+import type { TLSSocket } from 'node:tls'
+import type { CertificateWithKey } from '../../../../src/tls/generate-certificates.ts'
+import type { Testbed } from '../cell.ts'
+
+interface Rejection {
+  readonly status: number
+  readonly text: string
+}
+
+interface GatewayOptions {
+  readonly testbed: Testbed
+  readonly identity: CertificateWithKey
+  readonly clientCa: string
+  /** Ends a handshake without a client certificate with a TLS alert, as HAProxy and Envoy do. */
+  readonly sendsAlert?: boolean
+}
+
+export class TlsGateway {
+  /** The only client certificate that is accepted. As with nginx, any other gets a 400. */
+  clientCertificate: string | null = null
+  /** The headers that each request must have, or must lack if the value is undefined. */
+  readonly requiredHeaders: Record<string, string | undefined> = {}
+  prefix = ''
+  /** Converts the path, without its prefix, to the one that the node gets. */
+  rewrite = (path: string): string => path
+  forwardsUpgrades = true
+  /** The address that responses name as the leader's. */
+  advertised: string | null = null
+
+  connections = 0
+  requests = 0
+  readonly rejections: string[] = []
+  /** Whether the node has granted or renewed a lease since the last `disconnect`. */
+  hasExtendedLease = false
+
+  readonly #options: GatewayOptions
+  readonly #server: Server
+  readonly #sockets = new Set<Duplex>()
+  #disconnects = 0
+
+  private constructor(options: GatewayOptions) {
+    this.#options = options
+    this.#server = createServer({ requestCert: true, rejectUnauthorized: options.sendsAlert === true })
+    this.#server.keepAliveTimeout = 0
+    this.#server.on('request', (incoming, response) => this.#onRequest(incoming, response))
+    this.#server.on('upgrade', (incoming, socket) => this.#onUpgrade(incoming, socket))
+    this.#server.on('connection', (socket) => {
+      this.connections++
+      this.#sockets.add(socket)
+      socket.on('close', () => this.#sockets.delete(socket))
+    })
+    this.present(options.identity)
+  }
+
+  static async open(options: GatewayOptions): Promise<TlsGateway> {
+    const gateway = new TlsGateway(options)
+    await once(gateway.#server.listen(0, '127.0.0.1'), 'listening')
+    return gateway
+  }
+
+  get origin(): string {
+    return `https://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
+  }
+
+  present({ certificate, key }: CertificateWithKey): void {
+    this.#server.setSecureContext({ cert: certificate, key, ca: this.#options.clientCa })
+  }
+
+  disconnect(): void {
+    this.#disconnects++
+    this.hasExtendedLease = false
+    for (const socket of this.#sockets) socket.destroy()
+  }
+
+  close(): void {
+    this.#server.close()
+    this.disconnect()
+  }
+
+  #onRequest(incoming: IncomingMessage, response: ServerResponse): void {
+    const rejection = this.#admit(incoming)
+    if (rejection !== null) {
+      response.writeHead(rejection.status, { 'content-type': 'text/html', connection: 'close' }).end(rejection.text)
+      return
+    }
+    const watch = this.#leaseWatcher()
+    const outgoing = this.#forward(incoming).on('error', () => response.destroy())
+    outgoing.on('response', (reply) => {
+      response.writeHead(reply.statusCode ?? 502, this.#advertise(reply.headers))
+      pipeline(reply, response, () => {})
+      watch(reply)
+    })
+    incoming.pipe(outgoing)
+  }
+
+  #onUpgrade(incoming: IncomingMessage, socket: Duplex): void {
+    socket.on('error', () => {})
+    const decline = (status = 426): void =>
+      void socket.end(`HTTP/1.1 ${status} Declined\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`)
+    const rejection = this.#admit(incoming)
+    if (rejection !== null || !this.forwardsUpgrades) return decline(rejection?.status)
+    const watch = this.#leaseWatcher()
+    const outgoing = this.#forward(incoming).on('error', () => socket.destroy())
+    outgoing.on('response', (reply) => decline(reply.resume().statusCode))
+    outgoing.on('upgrade', (_reply, upstream, first) => {
+      socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n')
+      socket.write(first)
+      pipeline(socket, upstream, socket, () => {})
+      watch(upstream)
+    })
+    outgoing.end()
+  }
+
+  #admit(incoming: IncomingMessage): Rejection | null {
+    this.requests++
+    const rejection = this.#check(incoming)
+    if (rejection !== null) this.rejections.push(`${incoming.url}: ${rejection.text}`)
+    return rejection
+  }
+
+  #check({ socket, headers, url = '' }: IncomingMessage): Rejection | null {
+    if (!this.#acceptsPeer(socket as TLSSocket)) return { status: 400, text: 'The SSL certificate error' }
+    if (!url.startsWith(`${this.prefix}/`) || url.includes('//')) return { status: 404, text: 'Not Found' }
+    for (const [name, value] of Object.entries(this.requiredHeaders))
+      if (headers[name] !== value) return { status: 403, text: `Unexpected ${name}: ${String(headers[name])}` }
+    return null
+  }
+
+  #acceptsPeer(socket: TLSSocket): boolean {
+    if (this.clientCertificate === null) return true
+    const { fingerprint256 } = new X509Certificate(this.clientCertificate)
+    return socket.authorized && socket.getPeerCertificate().fingerprint256 === fingerprint256
+  }
+
+  /** The node gets the testbed's key, so that a case can make up and rotate the client's. */
+  #forward({ method, url = '', headers }: IncomingMessage) {
+    const { testbed } = this.#options
+    return request(testbed.url, {
+      method,
+      path: this.rewrite(url.slice(this.prefix.length)),
+      headers: { ...headers, authorization: `Bearer ${testbed.keys.allowed}` },
+    })
+  }
+
+  #advertise(headers: IncomingHttpHeaders): IncomingHttpHeaders {
+    if (this.advertised === null) return headers
+    // Clients use the member list only if it has an address that they have reached.
+    const members = [this.origin, this.origin + this.prefix, this.advertised]
+    return { ...headers, 'holdfast-leader': this.advertised, 'holdfast-members': members.join() }
+  }
+
+  /** The returned function ignores responses that arrive after a later `disconnect`. */
+  #leaseWatcher(): (responses: Readable) => void {
+    const disconnects = this.#disconnects
+    return (responses) =>
+      responses.on('data', (chunk: Buffer) => {
+        if (disconnects === this.#disconnects && chunk.includes('"validForMs"')) this.hasExtendedLease = true
+      })
+  }
+}
