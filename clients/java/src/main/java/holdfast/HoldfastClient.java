@@ -1,0 +1,183 @@
+package holdfast;
+
+import holdfast.internal.Settings;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.function.Supplier;
+import javax.net.ssl.SSLContext;
+
+/**
+ * A client of one cluster, which an application should share between its threads.
+ *
+ * <pre>{@code
+ * try (var client = HoldfastClient.create()) {
+ *   client.mutex("invoices").runLocked(grant -> sendInvoices(grant.writingToken()));
+ * }
+ * }</pre>
+ *
+ * <p>Its methods send no request. They return immutable descriptions, which can be kept and reused.
+ * A name has 1 to 512 bytes of UTF-8.
+ */
+public interface HoldfastClient extends AutoCloseable {
+  /**
+   * Creates a client from the {@code HOLDFAST_*} environment variables, as {@code
+   * builder().build()} does.
+   */
+  static HoldfastClient create() {
+    return builder().build();
+  }
+
+  /** Returns a builder whose defaults are the {@code HOLDFAST_*} environment variables. */
+  static Builder builder() {
+    return new Settings();
+  }
+
+  /** Returns an exclusive lock. */
+  DistributedLock mutex(String name);
+
+  /** Returns the shared mode of a read-write lock. */
+  DistributedLock readLock(String name);
+
+  /** Returns the exclusive mode of a read-write lock, which is the {@link #mutex} of that name. */
+  default DistributedLock writeLock(String name) {
+    return mutex(name);
+  }
+
+  /**
+   * Returns a semaphore with {@code limit} permits. All its holders and waiters must use the same
+   * limit.
+   */
+  DistributedSemaphore semaphore(String name, int limit);
+
+  /** Returns up to 64 exclusive locks that are acquired atomically. */
+  MultiLock multiLock(Collection<String> names);
+
+  /** Returns up to 64 exclusive locks that are acquired atomically. */
+  default MultiLock multiLock(String... names) {
+    return multiLock(List.of(names));
+  }
+
+  /** Returns a leader election. */
+  Election election(String name);
+
+  /** Returns a job whose runs the application names and starts. */
+  RunOnceJob job(String name);
+
+  /** Returns a job whose runs follow a cron expression, which the nodes validate and evaluate. */
+  ScheduledJob scheduledJob(String name, String cron);
+
+  /** Returns a group of up to 1,000 partitions, numbered from 0. */
+  PartitionGroup partitionGroup(String name, int count);
+
+  /** Returns a group of up to 1,000 named partitions. */
+  PartitionGroup partitionGroup(String name, Collection<String> partitions);
+
+  /**
+   * Closes the client, regardless of interrupts.
+   *
+   * <ol>
+   *   <li>Jobs with a {@linkplain ScheduledJob#withDrain drain time} finish their runs, while the
+   *       rest of the client keeps working.
+   *   <li>All waits fail with the code {@code closed}, and all work is told to stop.
+   *   <li>The client waits, for at most its {@linkplain Builder#timeout timeout}, until the work
+   *       has returned, each {@link HeldLock} is closed, and the locks are released. It leaves any
+   *       others to expire, with a warning.
+   *   <li>The client ends its threads and connections.
+   * </ol>
+   *
+   * <p>In the client's own work or callbacks, this method returns at once, and the steps run in the
+   * background.
+   */
+  @Override
+  void close();
+
+  /**
+   * The settings of a client. Files may be replaced at any time. While one is missing or invalid,
+   * its last valid content stays in use.
+   */
+  interface Builder {
+    /**
+     * Sets the URLs of all nodes, or of a load balancer. The default is {@code HOLDFAST_ENDPOINTS}.
+     */
+    Builder endpoints(Collection<String> urls);
+
+    /**
+     * Sets the URLs of all nodes, or of a load balancer. The default is {@code HOLDFAST_ENDPOINTS}.
+     */
+    default Builder endpoints(String... urls) {
+      return endpoints(List.of(urls));
+    }
+
+    /** Sets an access key or a JWT. The default is {@code HOLDFAST_KEY}. */
+    Builder key(String key);
+
+    /** Reads the access key or JWT from a file. The default is {@code HOLDFAST_KEY_FILE}. */
+    Builder keyFile(Path file);
+
+    /**
+     * Gets the access key or JWT before each request, so the supplier should cache it. If it fails
+     * or is slow, the previous key stays in use.
+     */
+    Builder keySupplier(Supplier<String> supplier);
+
+    /**
+     * Trusts only the CAs in a PEM file. The default is {@code HOLDFAST_CA_FILE}, or else the JVM's
+     * trust store.
+     */
+    Builder caFile(Path file);
+
+    /**
+     * Presents the certificates in a PEM file to a gateway. The default is {@code
+     * HOLDFAST_CLIENT_CERT_FILE}.
+     */
+    Builder clientCertFile(Path file);
+
+    /**
+     * Sets the private key of the client certificate. The default is {@code
+     * HOLDFAST_CLIENT_KEY_FILE}, or else the certificate's file.
+     */
+    Builder clientKeyFile(Path file);
+
+    /** Configures TLS instead of the PEM files. The client still verifies host names. */
+    Builder sslContext(SSLContext context);
+
+    /**
+     * Adds a header to every request, for example for a gateway. The default is {@code
+     * HOLDFAST_HEADERS} or {@code HOLDFAST_HEADERS_FILE}.
+     */
+    Builder header(String name, String value);
+
+    /**
+     * Sets the name under which operators see this client. The default is the host name and the
+     * process ID.
+     */
+    Builder owner(String owner);
+
+    /**
+     * Limits how long a call is retried during an outage, and how long closing waits. It does not
+     * limit the wait for a lock. The default is 15 seconds.
+     */
+    Builder timeout(Duration timeout);
+
+    /**
+     * Sets whether the client prefers the leader, which saves a network hop. The default is true.
+     */
+    Builder followLeader(boolean follow);
+
+    /**
+     * Sets whether a client that has reached a member directly also uses the other members. The
+     * default is true.
+     */
+    Builder followMembers(boolean follow);
+
+    /**
+     * Creates a client, which connects when it is first used. Its threads get this thread's context
+     * class loader.
+     *
+     * @throws IllegalArgumentException if a setting, a variable or a file is invalid
+     */
+    HoldfastClient build();
+  }
+}

@@ -1,0 +1,7 @@
+package holdfast;
+
+/** One leadership term in an {@link Election}. */
+public interface Leadership extends Grant {
+  /** Replaces the value that this leader publishes, for the rest of its term. */
+  void proclaim(String value) throws InterruptedException;
+}

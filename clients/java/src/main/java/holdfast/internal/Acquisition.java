@@ -1,0 +1,181 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.LockHeldException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+
+/**
+ * Requests a lock or a multi-lock until it gets a usable grant, and withdraws each request that it
+ * gives up.
+ */
+final class Acquisition {
+  /** A frozen node is as silent as a long poll, and must not stall the caller of a free lock. */
+  private static final long FIRST_POLL_MS = 250;
+
+  /** A waiter must notice a silent node before it loses its queue position. */
+  private static final long LONG_POLL_MS = 3000;
+
+  /** After a failure, a second silent node must not go unnoticed for another long poll. */
+  private static final long PROBE_POLL_MS = 100;
+
+  /** Each attempt starts a new wait, so this does not limit the total. */
+  private static final long WAIT_PER_ATTEMPT_MS = 240_000;
+
+  private static final long WITHDRAWAL_WAIT_MS = 1000;
+
+  /** A grant can end before its work starts, if the response is lost or late. */
+  private static final Set<String> GRANT_HAS_ENDED =
+      Set.of("already_released", "token_stale", "wrong_cluster");
+
+  private final Engine engine;
+  private final List<String> names;
+  private final Options options;
+  private final Json body;
+  private final Cancellation waiting;
+  private final long maxWaitMs;
+  private final long waitUntil;
+
+  /** Whether the current request may be queued, granted or in flight. */
+  private boolean mayExist;
+
+  /** Prepares a request with these fields, whose wait ends early if {@code waiting} fires. */
+  Acquisition(
+      Engine engine, List<String> names, Options options, Json fields, Cancellation waiting) {
+    this.engine = engine;
+    this.names = names;
+    this.options = options;
+    this.waiting = waiting;
+    body = fields.copy().put("owner", engine.owner);
+    maxWaitMs = options.get(Option.MAX_WAIT, Waits.FOREVER_MS);
+    waitUntil = engine.clock.now() + maxWaitMs;
+  }
+
+  /**
+   * Waits for the locks, and starts to renew them. Their work must stop when {@code working} fires.
+   */
+  Holding acquire(Cancellation working) throws InterruptedException {
+
+    if (!options.has(Option.MAX_WAIT)) {
+      Execution.rejectReentry(engine, names, Mode.requestedBy(body));
+    }
+    try (var activity = engine.users.enter()) {
+      while (true) {
+        String requestId = Request.newId();
+        try {
+          List<GrantedLock> locks = request(requestId);
+          waiting.throwIfCanceled();
+          if (locks.stream().allMatch(lock -> engine.clock.now() < lock.validity().stopAt())) {
+            mayExist = false;
+            return new Holding(engine, locks, working);
+          }
+        } catch (HoldfastException e) {
+          if (!GRANT_HAS_ENDED.contains(e.code())) {
+            throw e;
+          }
+        } finally {
+          withdraw(requestId);
+        }
+      }
+    }
+  }
+
+  private List<GrantedLock> request(String requestId) throws InterruptedException {
+    Response response = awaitGrant(requestId);
+    Json granted = response.body();
+    List<Json> entries = body.has("locks") ? granted.objects("locks") : List.of(granted);
+    List<GrantedLock> locks = new ArrayList<>();
+    for (Json entry : entries) {
+
+      var lock =
+          new GrantedLock(
+              entry.text("lock"),
+              entry.number("token"),
+              Mode.requestedBy(body),
+              response,
+              Validity.of(response, options.leaseMs()));
+      if (granted.isTrue("mustConfirm")) {
+        send(lock.request("confirm", new Json()).priority(Priority.RENEWAL)).await(waiting);
+      }
+      if (engine.clock.now() >= lock.validity().renewAt()) {
+        lock = lock.renewedBy(send(lock.renewal()).await(waiting));
+      }
+      locks.add(lock);
+    }
+    return locks;
+  }
+
+  /** Repeats the request while it is queued. Its ID keeps the queue position, at any node. */
+  private Response awaitGrant(String requestId) throws InterruptedException {
+    Response response = poll(requestId, FIRST_POLL_MS, Priority.ORDINARY);
+    while (response.isQueued()) {
+      // Cluster time stops during an outage, so the cluster may consider the wait far from over.
+      if (engine.clock.now() > waitUntil + 1000) {
+        throw new LockHeldException(
+            "wait_timeout", "lock \"%s\" was not free in time".formatted(names.get(0)));
+      }
+      // A node that is shutting down ends a poll at once.
+      waiting.sleep(response.sentAt() + PROBE_POLL_MS - engine.clock.now());
+      response = poll(requestId, LONG_POLL_MS, Priority.LONG_POLL);
+    }
+    return response;
+  }
+
+  private Response poll(String requestId, long pollMs, Priority priority)
+      throws InterruptedException {
+    String path = body.has("locks") ? "/v1/locks" : Names.lockPath(names.get(0));
+    Request request =
+        Request.post(
+                path + "/acquire",
+                isProbe -> attemptBody(requestId, isProbe ? PROBE_POLL_MS : pollMs))
+            .priority(priority)
+            .expecting(response -> response.text("requestId").equals(requestId));
+    Call call = send(request);
+    try {
+      return call.await(waiting);
+    } finally {
+      mayExist |= call.isInDoubt() || call.hasSucceeded();
+    }
+  }
+
+  private Json attemptBody(String requestId, long pollMs) {
+    Json attempt = body.copy().put("requestId", requestId);
+    if (maxWaitMs == 0) {
+      return attempt;
+    }
+    // A wait of 0 would turn a retry into a try-lock.
+    long waitMs = Math.min(Math.max(waitUntil - engine.clock.now(), 1), WAIT_PER_ATTEMPT_MS);
+    // The poll outlasts a short wait, so that the node ends it with a rejection.
+    return attempt.put("waitMs", waitMs).put("pollMs", Math.min(pollMs, waitMs + FIRST_POLL_MS));
+  }
+
+  private Call send(Request request) throws InterruptedException {
+    waiting.throwIfCanceled();
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
+    return engine.transport.send(request, waitUntil + engine.timeoutMs - engine.clock.now());
+  }
+
+  /**
+   * Cancels a request that could otherwise block the lock. During an outage, that continues in the
+   * background.
+   */
+  private void withdraw(String requestId) {
+    if (!mayExist) {
+      return;
+    }
+    mayExist = false;
+    Request request =
+        Request.delete(Names.lockPath(names.get(0)) + "/requests/" + requestId)
+            .expecting(response -> response.has("state"));
+    Call call = engine.cleanUp(request, engine.timeoutMs);
+    call.onFailure(
+        failure ->
+            engine.log.warn(
+                "cannot withdraw a request for lock \"%s\", so it is left to expire: %s"
+                    .formatted(names.get(0), failure.getMessage())));
+    Waits.awaitUninterruptibly(call.done(), WITHDRAWAL_WAIT_MS);
+  }
+}

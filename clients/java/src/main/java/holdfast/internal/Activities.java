@@ -1,0 +1,30 @@
+package holdfast.internal;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+
+/** Counts the things in progress that a shutdown must wait for. */
+final class Activities {
+  private final AtomicInteger count = new AtomicInteger();
+  private final CompletableFuture<Void> idle = new CompletableFuture<>();
+
+  /** Keeps the count above zero until the shutdown begins. */
+  private final Registration untilShutdown = enter();
+
+  Registration enter() {
+    count.incrementAndGet();
+    var hasLeft = new AtomicBoolean();
+    return () -> {
+      if (!hasLeft.getAndSet(true) && count.decrementAndGet() == 0) {
+        idle.complete(null);
+      }
+    };
+  }
+
+  /** Returns a future that completes as soon as nothing is in progress. */
+  CompletableFuture<Void> shutDown() {
+    untilShutdown.close();
+    return idle;
+  }
+}

@@ -1,0 +1,86 @@
+package holdfast.internal;
+
+import static java.util.Objects.requireNonNullElse;
+
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/** The URL of an endpoint. An IPv6 host has its brackets, and the path prefix may be empty. */
+record Address(boolean isSecure, String host, int port, String prefix) {
+  private static final Pattern URL =
+      Pattern.compile(
+          "(?:(?<scheme>https?)://)?(?<host>[\\w.-]+|\\[[\\da-f:.]+])(?::(?<port>\\d{1,5}))?"
+              + "(?<prefix>(?:/(?!\\.\\.?(?:/|$))[\\w.~%:+-]+)*)/?",
+          Pattern.CASE_INSENSITIVE);
+
+  /** Parses URLs that are separated by commas, semicolons or white space. */
+  static List<Address> parseAll(String list) {
+    if (list.contains("@")) {
+      throw new IllegalArgumentException(
+          "an endpoint cannot have a user name or password: set key or HOLDFAST_KEY");
+    }
+    // If any entry uses TLS, those without a scheme must not send the key in clear text.
+    String scheme = list.toLowerCase(Locale.ROOT).contains("https://") ? "https" : "http";
+    List<Address> addresses =
+        Stream.of(list.split("[,;\\s]+"))
+            .filter(url -> !url.isEmpty())
+            .map(url -> parseConfigured(url, scheme))
+            .distinct()
+            .toList();
+    if (addresses.isEmpty()) {
+      throw new IllegalArgumentException("no endpoints: set endpoints or HOLDFAST_ENDPOINTS");
+    }
+    return addresses;
+  }
+
+  /** Returns nothing if the URL is invalid, or has neither a scheme nor a port. */
+  static Optional<Address> parse(String url, String defaultScheme) {
+    Matcher parts = URL.matcher(url);
+    if (!parts.matches() || (parts.group("scheme") == null && parts.group("port") == null)) {
+      return Optional.empty();
+    }
+    boolean isSecure =
+        requireNonNullElse(parts.group("scheme"), defaultScheme).equalsIgnoreCase("https");
+    int port =
+        parts.group("port") == null ? defaultPort(isSecure) : Integer.parseInt(parts.group("port"));
+    if (port < 1 || port > 65_535) {
+      return Optional.empty();
+    }
+    return Optional.of(
+        new Address(
+            isSecure, parts.group("host").toLowerCase(Locale.ROOT), port, parts.group("prefix")));
+  }
+
+  /** Omits the default port, with which some proxies do not match the host. */
+  String authority() {
+    return port == defaultPort(isSecure) ? host : host + ":" + port;
+  }
+
+  @Override
+  public String toString() {
+    return (isSecure ? "https://" : "http://") + authority() + prefix;
+  }
+
+  private static Address parseConfigured(String url, String defaultScheme) {
+    Optional<Address> address = parse(url, defaultScheme);
+    if (address.isEmpty()) {
+      String withoutSecrets = url.replaceFirst("(?<=[?#]|hf_).*", "...");
+      throw new IllegalArgumentException(
+          "invalid endpoint \"%.60s\": write a URL like http://10.0.0.1:7100"
+              .formatted(withoutSecrets));
+    }
+    if (address.get().prefix.endsWith("/v1")) {
+      throw new IllegalArgumentException(
+          "invalid endpoint " + url + ": remove /v1, which the client adds itself");
+    }
+    return address.get();
+  }
+
+  private static int defaultPort(boolean isSecure) {
+    return isSecure ? 443 : 80;
+  }
+}

@@ -1,0 +1,292 @@
+package holdfast.internal;
+
+import static java.util.Objects.requireNonNull;
+import static java.util.Objects.requireNonNullElse;
+
+import holdfast.ClusterUnavailableException;
+import holdfast.HoldfastException;
+import holdfast.internal.Verdict.Failure;
+import holdfast.internal.Verdict.Kind;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Retries one request. It tries the endpoints in rounds, and backs off after each round.
+ *
+ * <p>An attempt is late if it has no response after the call's patience. The next attempt then
+ * starts, but the late one stays open, because all nodes may be slow. All of this happens on the
+ * event loop, so a call needs no thread between its attempts.
+ */
+final class Call {
+  private static final long PATIENCE_MIN_MS = 250;
+  private static final long PATIENCE_MAX_MS = 2000;
+  private static final int OPEN_ATTEMPTS_MAX = 4;
+
+  /** A leader election takes about a second, and is not worth a warning. */
+  private static final long OUTAGE_MS = 3000;
+
+  /** How much longer than a rejected renewal the other calls pause. */
+  private static final long HEAD_START_MS = 500;
+
+  /** The delay stays short, because a disconnected waiter keeps its queue position for only 2 s. */
+  private static final Backoff BACKOFF = new Backoff(25, 400);
+
+  final long deadline;
+  final long sequence;
+
+  private final Transport transport;
+  private final EventLoop loop;
+  private final Request request;
+  private final CompletableFuture<Void> done = new CompletableFuture<>();
+  private final List<Attempt> open = new ArrayList<>();
+  private final Failures failures = new Failures();
+
+  /** The endpoints that this round has tried, with the pause that each has asked for. */
+  private final Map<Endpoint, Long> round = new HashMap<>();
+
+  /** The endpoints where a new connection has failed last, so that an old one gets its turn. */
+  private final Set<Endpoint> failedWhenNew = new HashSet<>();
+
+  private Registration timeout = Registration.NONE;
+  private @Nullable Lane lane;
+  private @Nullable Endpoint firstEndpoint;
+  private @Nullable Attempt current;
+  private long beganAt;
+  private long patienceMs;
+  private int rounds;
+  private boolean isProbing;
+
+  // Any thread may read these once the call is done.
+  private @Nullable Response response;
+  private @Nullable HoldfastException error;
+  private boolean isInDoubt;
+
+  Call(Transport transport, Request request, long deadline, long sequence) {
+    this.transport = transport;
+    this.request = request;
+    this.deadline = deadline;
+    this.sequence = sequence;
+    loop = transport.threads.loop();
+  }
+
+  /** Waits for the response. An interrupt or the cancellation ends the call. */
+  Response await(Cancellation cancellation) throws InterruptedException {
+    try (var listening = cancellation.onCancel(this::abort)) {
+      Waits.await(done, Waits.FOREVER_MS);
+    } catch (InterruptedException e) {
+      abort(StopReason.INTERRUPTED);
+      Waits.awaitUninterruptibly(done, Waits.FOREVER_MS);
+      throw e;
+    }
+    return response();
+  }
+
+  void abort(StopReason reason) {
+    loop.execute(() -> fail(reason.toException()));
+  }
+
+  CompletableFuture<Void> done() {
+    return done;
+  }
+
+  void whenDone(Runnable listener) {
+    var unused = done.thenRun(listener);
+  }
+
+  void onFailure(Consumer<HoldfastException> listener) {
+    whenDone(() -> Optional.ofNullable(error).ifPresent(listener));
+  }
+
+  void onSuccess(Consumer<Response> listener) {
+    whenDone(() -> Optional.ofNullable(response).ifPresent(listener));
+  }
+
+  /**
+   * Returns the response of a call that is done, or throws its error with the caller's stack trace.
+   */
+  Response response() {
+    if (error != null) {
+      throw (HoldfastException) error.fillInStackTrace();
+    }
+    return requireNonNull(response);
+  }
+
+  boolean hasSucceeded() {
+    return response != null;
+  }
+
+  /**
+   * Returns whether an attempt may have taken effect, apart from the one whose response ended the
+   * call.
+   */
+  boolean isInDoubt() {
+    return isInDoubt;
+  }
+
+  // The remaining methods run on the event loop.
+
+  void enqueue(Lane lane) {
+    this.lane = lane;
+    timeout = loop.schedule(remainingMs(), this::expire);
+    lane.add(this);
+  }
+
+  void begin() {
+    beganAt = transport.clock.now();
+    // Several silent attempts in a row must leave time for another.
+    patienceMs = Math.min(Math.max(remainingMs() / 6, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
+    attemptAfter(0);
+  }
+
+  void fail(HoldfastException cause) {
+    if (!done.isDone()) {
+      error = cause;
+      finish();
+    }
+  }
+
+  private void attemptAfter(long delayMs) {
+    current = null;
+    loop.schedule(
+        delayMs,
+        () -> {
+          switch (request.priority) {
+            case RENEWAL -> attempt();
+            case RELEASE -> transport.releaseThrottle.whenResumed(this::attempt);
+            case ORDINARY, LONG_POLL -> transport.ordinaryThrottle.whenResumed(this::attempt);
+          }
+        });
+  }
+
+  private void attempt() {
+    if (transport.router.hasReplaced(request.cluster)) {
+      fail(new RejectionException("wrong_cluster", Router.REPLACED, ""));
+    }
+    if (done.isDone()) {
+      return;
+    }
+    if (open.size() == OPEN_ATTEMPTS_MAX) {
+      // The oldest attempt is the first to complete if everything is slow.
+      isInDoubt |= open.remove(1).abandon();
+    }
+    Endpoint endpoint = transport.router.pick(round.keySet());
+    firstEndpoint = requireNonNullElse(firstEndpoint, endpoint);
+    int reserved = !request.priority.isUrgent() && transport.hasReservation() ? 1 : 0;
+    Connection connection = endpoint.take(reserved, failedWhenNew.contains(endpoint));
+    current = new Attempt(transport, request, endpoint, connection, patienceMs, this::handle);
+    open.add(current);
+    current.start(isProbing);
+  }
+
+  private void handle(Attempt attempt, Verdict verdict) {
+    if (attempt.hasEnded()) {
+      open.remove(attempt);
+    }
+    if (verdict instanceof Failure failure && failure.kind() != Kind.REJECTED) {
+      retry(attempt, failure);
+      return;
+    }
+    transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
+    if (verdict instanceof Failure rejection) {
+      error = rejection.error();
+    } else {
+      response = (Response) verdict;
+    }
+    finish();
+  }
+
+  private void retry(Attempt attempt, Failure failure) {
+    isInDoubt |= attempt.hasEnded() && failure.mayHaveTakenEffect();
+    if (failure.kind() != Kind.STALE) {
+      failures.record(attempt.endpoint, failure);
+      transport.lastFailure = failure.error().getMessage();
+      failures.finalError(transport.router.size()).ifPresent(this::fail);
+      if (transport.clock.now() - beganAt > OUTAGE_MS + attempt.pollMs()) {
+        transport.warnOfOutage(failures::toString);
+      }
+    }
+    if (attempt == current) {
+      attemptAfter(failure.kind() == Kind.STALE ? 0 : advanceRound(attempt, failure));
+    }
+  }
+
+  /** Returns the delay before the next attempt. */
+  private long advanceRound(Attempt attempt, Failure failure) {
+    if (attempt.hasNewConnection) {
+      failedWhenNew.add(attempt.endpoint);
+    } else {
+      failedWhenNew.remove(attempt.endpoint);
+    }
+    isProbing = failure.retryAfterMs() == 0;
+    round.put(attempt.endpoint, failure.retryAfterMs());
+    if (round.size() < transport.router.size()) {
+      return 0;
+    }
+    long pauseMs = round.values().stream().filter(ms -> ms > 0).min(Long::compare).orElse(0L);
+    if (round.containsValue(0L)) {
+      // An endpoint that has not asked for a pause may work again at any moment.
+      pauseMs = Math.min(pauseMs, 1000);
+    }
+    round.clear();
+    long backoffMs = BACKOFF.delayMs(rounds++);
+    if (pauseMs > 0) {
+      return Math.max(backoffMs, pauseClient(pauseMs));
+    }
+    return failure.kind() == Kind.SILENT ? 0 : backoffMs;
+  }
+
+  /**
+   * Pauses the client's calls of this priority and below. Returns the delay of a renewal, which
+   * cannot wait as long.
+   */
+  private long pauseClient(long pauseMs) {
+    transport.ordinaryThrottle.pause(pauseMs);
+    if (request.priority == Priority.RELEASE) {
+      transport.releaseThrottle.pause(Math.min(pauseMs, PATIENCE_MAX_MS));
+    }
+    if (request.priority != Priority.RENEWAL) {
+      return 0;
+    }
+    long delayMs = Math.min(pauseMs, remainingMs() / 4);
+    transport.ordinaryThrottle.pause(delayMs + HEAD_START_MS);
+    transport.releaseThrottle.pause(Math.min(delayMs, PATIENCE_MAX_MS) + HEAD_START_MS);
+    return delayMs;
+  }
+
+  private void expire() {
+    abandonAttempts();
+    String causes = failures.isEmpty() ? transport.lastFailure : failures.toString();
+    fail(
+        new ClusterUnavailableException(
+            isInDoubt ? "outcome_unknown" : "unreachable",
+            "no node completed %s %s in time: %s".formatted(request.method, request.path, causes)));
+  }
+
+  private void finish() {
+    abandonAttempts();
+    timeout.close();
+    if (lane != null) {
+      lane.remove(this);
+    }
+    done.complete(null);
+  }
+
+  private void abandonAttempts() {
+    for (Attempt attempt : open) {
+      isInDoubt |= attempt.abandon();
+    }
+    open.clear();
+  }
+
+  private long remainingMs() {
+    return deadline - transport.clock.now();
+  }
+}

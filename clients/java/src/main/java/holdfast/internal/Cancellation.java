@@ -1,0 +1,78 @@
+package holdfast.internal;
+
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A lock-free signal that fires once. Its listeners run in the thread that fires it, so they must
+ * not block.
+ */
+final class Cancellation {
+  private final AtomicReference<@Nullable StopReason> reason = new AtomicReference<>();
+  private final ConcurrentSkipListMap<Long, Consumer<StopReason>> listeners =
+      new ConcurrentSkipListMap<>();
+  private final AtomicLong sequence = new AtomicLong();
+
+  void cancel(StopReason why) {
+    if (reason.compareAndSet(null, why)) {
+      for (var entry = listeners.pollFirstEntry();
+          entry != null;
+          entry = listeners.pollFirstEntry()) {
+        entry.getValue().accept(why);
+      }
+    }
+  }
+
+  /** Calls the listener once, and immediately if the signal has already fired. */
+  Registration onCancel(Consumer<StopReason> listener) {
+    long key = sequence.incrementAndGet();
+    listeners.put(key, listener);
+    StopReason why = reason.get();
+    if (why != null && listeners.remove(key) != null) {
+      listener.accept(why);
+    }
+    return () -> listeners.remove(key);
+  }
+
+  /** Closes a registration when the signal fires. */
+  void closeOnCancel(Registration registration) {
+    onCancel(why -> registration.close());
+  }
+
+  /** Fires whenever the parent does. The parent refers to this signal until either has fired. */
+  void follow(Cancellation parent) {
+    closeOnCancel(parent.onCancel(this::cancel));
+  }
+
+  @Nullable StopReason reason() {
+    return reason.get();
+  }
+
+  boolean isCanceled() {
+    return reason.get() != null;
+  }
+
+  void throwIfCanceled() {
+    StopReason why = reason.get();
+    if (why != null) {
+      throw why.toException();
+    }
+  }
+
+  /** Waits until the time has passed, or the signal fires. */
+  void sleep(long durationMs) throws InterruptedException {
+    await(new CompletableFuture<>(), durationMs);
+  }
+
+  /** Waits until the future completes, the time has passed, or the signal fires. */
+  void await(CompletableFuture<?> future, long timeoutMs) throws InterruptedException {
+    CompletableFuture<?> either = future.copy();
+    try (var listening = onCancel(why -> either.complete(null))) {
+      Waits.await(either, timeoutMs);
+    }
+  }
+}

@@ -1,0 +1,123 @@
+package holdfast.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
+
+import holdfast.HoldfastException;
+import holdfast.Leadership;
+import holdfast.Work;
+import holdfast.WorkFailedException;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
+import org.jspecify.annotations.Nullable;
+
+/** Campaigns in an election, and runs the work in each leadership term. */
+final class Candidate {
+  private static final Backoff BACKOFF = new Backoff(1000, 32_000);
+  private static final long HEALTHY_AFTER_MS = 60_000;
+
+  /** A valid key may still arrive, and a quota may free up. */
+  private static final Set<String> TEMPORARY =
+      Set.of("unauthenticated", "forbidden", "not_owner", "quota_exceeded");
+
+  private final Supervisor supervisor;
+  private final Engine engine;
+  private final String name;
+  private final Options options;
+  private final Json body;
+  private final Work<? super Leadership, ?> work;
+  private int failures;
+
+  Candidate(
+      Supervisor supervisor,
+      String name,
+      Options options,
+      Json metadata,
+      Work<? super Leadership, ?> work) {
+    this.supervisor = supervisor;
+    this.name = name;
+    this.options = options;
+    this.work = work;
+    engine = supervisor.engine;
+    body = options.toAcquireBody().put("metadata", metadata);
+  }
+
+  /** Returns the metadata by which the cluster recognizes a leader. */
+  static Json metadataOf(@Nullable String value) {
+    Json metadata = new Json().put("value", value);
+    Option.checkRange("size of the value", metadata.toString().getBytes(UTF_8).length, 0, 4096);
+    return metadata;
+  }
+
+  void run() throws InterruptedException {
+    while (!supervisor.stopping.isCanceled()) {
+      supervisor.stopping.await(supervisor.spawn(this::campaign), Waits.FOREVER_MS);
+    }
+  }
+
+  private void campaign() throws InterruptedException {
+    Holding holding;
+    try {
+      holding =
+          new Acquisition(engine, List.of(name), options, body, supervisor.stopping)
+              .acquire(supervisor.stopping);
+    } catch (HoldfastException e) {
+      if (!TEMPORARY.contains(e.code())) {
+        throw e;
+      }
+      backOff(e);
+      return;
+    }
+    long electedAt = engine.clock.now();
+    var term = new Term(holding);
+    Result<?> result = holding.run(Execution.bind(work, term));
+    if (engine.clock.now() - electedAt > HEALTHY_AFTER_MS) {
+      failures = 0;
+    }
+    Throwable failure = result.failure();
+    if (failure != null) {
+      backOff(new WorkFailedException(term, failure));
+    } else if (result.stop() == null) {
+      supervisor.stop();
+    }
+  }
+
+  private void backOff(HoldfastException failure) {
+    supervisor.report(failure);
+    long delayMs = BACKOFF.delayMs(failures++);
+    // The work may have left its thread interrupted.
+    Waits.uninterruptibly(() -> supervisor.stopping.sleep(delayMs));
+  }
+
+  private final class Term extends Handles.OfGrant implements Leadership {
+    private final LockKeeper keeper;
+
+    /** Keeps a delayed attempt from undoing a later call. */
+    private final AtomicLong revisions = new AtomicLong();
+
+    Term(Holding holding) {
+      super(holding);
+      keeper = holding.first();
+    }
+
+    @Override
+    public void proclaim(String value) throws InterruptedException {
+      Json fields = new Json().put("metadata", metadataOf(requireNonNull(value)));
+      long revision = revisions.incrementAndGet();
+      try {
+        engine.call(
+            keeper.lock.request("proclaim", fields.put("revision", revision)), keeper.lease.end);
+      } catch (RejectionException e) {
+        if (e.endsLease()) {
+          keeper.lease.lose(e.endedBy, e.getMessage());
+          ensureActive();
+        }
+        boolean wasOvertaken = e.code().equals("revision_stale") && revisions.get() > revision;
+        if (!wasOvertaken) {
+          throw e;
+        }
+      }
+    }
+  }
+}

@@ -1,0 +1,168 @@
+package holdfast.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static java.util.Objects.requireNonNull;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
+import java.net.Socket;
+import java.util.Map;
+import java.util.TreeMap;
+import org.apache.hc.core5.http.ClassicHttpResponse;
+import org.apache.hc.core5.http.Header;
+import org.apache.hc.core5.http.HttpEntity;
+import org.apache.hc.core5.http.HttpException;
+import org.apache.hc.core5.http.config.Http1Config;
+import org.apache.hc.core5.http.impl.DefaultConnectionReuseStrategy;
+import org.apache.hc.core5.http.impl.io.DefaultBHttpClientConnection;
+import org.apache.hc.core5.http.io.entity.ByteArrayEntity;
+import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
+import org.apache.hc.core5.http.protocol.HttpCoreContext;
+import org.apache.hc.core5.io.Closer;
+import org.apache.hc.core5.util.Timeout;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * An HTTP/1.1 connection, which carries one request at a time. Any thread may close it, which ends
+ * a blocked call.
+ *
+ * <p>The JDK's {@code HttpClient} would not do. It cannot reserve a connection for renewals, choose
+ * between an old connection and a new one, or try a host's next IP address, and Java 17 cannot
+ * close it.
+ */
+final class Connection implements AutoCloseable {
+  private static final int CONNECT_TIMEOUT_MS = 20_000;
+  private static final int BODY_BYTES_MAX = 16 << 20;
+  private static final Http1Config LIMITS =
+      Http1Config.custom().setMaxLineLength(65_536).setMaxHeaderCount(200).build();
+
+  private final Address address;
+  private final Resolver resolver;
+  private final Tls tls;
+  private final DefaultBHttpClientConnection http = new DefaultBHttpClientConnection(LIMITS);
+  private final Cancellation closed = new Cancellation();
+  private volatile @Nullable InetAddress ip;
+
+  Connection(Address address, Resolver resolver, Tls tls) {
+    this.address = address;
+    this.resolver = resolver;
+    this.tls = tls;
+  }
+
+  @Nullable InetAddress ip() {
+    return ip;
+  }
+
+  boolean isConnected() {
+    return http.isOpen() && !closed.isCanceled();
+  }
+
+  /** Connects, unless that has already happened. */
+  void connect() throws IOException {
+    if (!http.isOpen()) {
+      Socket socket = dial();
+      socket.setTcpNoDelay(true);
+      socket.setSoTimeout(CONNECT_TIMEOUT_MS);
+      http.bind(address.isSecure() ? tls.handshake(socket, address) : socket);
+      socket.setSoTimeout(0);
+    }
+  }
+
+  Reply exchange(String method, String path, Map<String, String> headers, @Nullable Json body)
+      throws IOException {
+    ClassicHttpResponse response = send(method, path, headers, body);
+    byte[] content = contentOf(response).readNBytes(BODY_BYTES_MAX);
+    if (content.length == BODY_BYTES_MAX) {
+      throw new IOException("the response is too large");
+    }
+    if (!DefaultConnectionReuseStrategy.INSTANCE.keepAlive(
+        null, response, HttpCoreContext.create())) {
+      close();
+    }
+    Map<String, String> received = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+    for (Header header : response.getHeaders()) {
+      received.put(header.getName(), header.getValue());
+    }
+    String text = new String(content, UTF_8);
+    return new Reply(response.getCode(), received, text, Json.parse(text));
+  }
+
+  /** Opens an endless response, whose reads fail after a silence. */
+  BufferedReader stream(String path, Map<String, String> headers, int silenceMaxMs)
+      throws IOException {
+    connect();
+    http.setSocketTimeout(Timeout.ofMilliseconds(silenceMaxMs));
+    ClassicHttpResponse response = send("GET", path, headers, null);
+    if (response.getCode() != 200) {
+      throw new IOException("the response has the status " + response.getCode());
+    }
+    return new BufferedReader(new InputStreamReader(contentOf(response), UTF_8));
+  }
+
+  @Override
+  public void close() {
+    closed.cancel(StopReason.CLOSED);
+  }
+
+  /** Tries each IP address until one accepts the connection. */
+  private Socket dial() throws IOException {
+    IOException failure = null;
+    for (InetAddress candidate : resolver.resolve()) {
+      var socket = new Socket(Proxy.NO_PROXY);
+      // Closing the plain socket never blocks, unlike closing its TLS layer.
+      closed.onCancel(reason -> Closer.closeQuietly(socket));
+      try {
+        ip = candidate;
+        socket.connect(new InetSocketAddress(candidate, address.port()), CONNECT_TIMEOUT_MS);
+        return socket;
+      } catch (IOException e) {
+        failure = e;
+      }
+    }
+    throw requireNonNull(failure);
+  }
+
+  private ClassicHttpResponse send(
+      String method, String path, Map<String, String> headers, @Nullable Json body)
+      throws IOException {
+    var request = new BasicClassicHttpRequest(method, null, null, address.prefix() + path);
+    request.addHeader("Host", address.authority());
+    headers.forEach(request::addHeader);
+    if (body != null) {
+      byte[] content = body.toString().getBytes(UTF_8);
+      request.addHeader("Content-Type", "application/json");
+      request.addHeader("Content-Length", content.length);
+      request.setEntity(new ByteArrayEntity(content, null));
+    }
+    try {
+      http.sendRequestHeader(request);
+      http.sendRequestEntity(request);
+      http.flush();
+      return receive();
+    } catch (HttpException e) {
+      throw new IOException("the response is not valid HTTP", e);
+    }
+  }
+
+  private ClassicHttpResponse receive() throws IOException, HttpException {
+    ClassicHttpResponse response = http.receiveResponseHeader();
+    // A proxy may send informational responses first.
+    while (response.getCode() < 200) {
+      response = http.receiveResponseHeader();
+    }
+    if (response.getCode() != 204 && response.getCode() != 304) {
+      http.receiveResponseEntity(response);
+    }
+    return response;
+  }
+
+  private static InputStream contentOf(ClassicHttpResponse response) throws IOException {
+    HttpEntity entity = response.getEntity();
+    return entity == null ? InputStream.nullInputStream() : entity.getContent();
+  }
+}

@@ -1,0 +1,82 @@
+package holdfast.internal;
+
+import java.io.ByteArrayOutputStream;
+import java.nio.BufferUnderflowException;
+import java.nio.ByteBuffer;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/**
+ * An element of DER. Java 17 has no API for OpenSSL's older key formats or its trust settings,
+ * which need only this much.
+ */
+record Der(int tag, ByteBuffer content) {
+  static final int OCTET_STRING = 0x04;
+  static final int SEQUENCE = 0x30;
+  static final int CONTEXT_0 = 0xA0;
+
+  /** Parses consecutive elements, or throws {@link IllegalArgumentException}. */
+  static List<Der> parse(ByteBuffer input) {
+    List<Der> elements = new ArrayList<>();
+    try {
+      while (input.hasRemaining()) {
+        int tag = Byte.toUnsignedInt(input.get());
+        int length = readLength(input);
+        elements.add(new Der(tag, input.slice(input.position(), length)));
+        input.position(input.position() + length);
+      }
+    } catch (BufferUnderflowException | IndexOutOfBoundsException e) {
+      throw new IllegalArgumentException("the DER is cut off", e);
+    }
+    return elements;
+  }
+
+  /** Encodes an element with less than 64 KiB of content. */
+  static byte[] encode(int tag, byte[]... parts) {
+    int length = Stream.of(parts).mapToInt(part -> part.length).sum();
+    var output = new ByteArrayOutputStream();
+    output.write(tag);
+    if (length > 0xFF) {
+      output.write(0x82);
+      output.write(length >> 8);
+    } else if (length > 0x7F) {
+      output.write(0x81);
+    }
+    output.write(length);
+    Stream.of(parts).forEach(output::writeBytes);
+    return output.toByteArray();
+  }
+
+  static byte[] fromBase64(String body) {
+    return Base64.getDecoder().decode(body.replaceAll("\\s", ""));
+  }
+
+  List<Der> children() {
+    return parse(content.duplicate());
+  }
+
+  Optional<Der> child(int childTag) {
+    return children().stream().filter(child -> child.tag == childTag).findFirst();
+  }
+
+  byte[] bytes() {
+    byte[] bytes = new byte[content.remaining()];
+    content.duplicate().get(bytes);
+    return bytes;
+  }
+
+  private static int readLength(ByteBuffer input) {
+    int first = Byte.toUnsignedInt(input.get());
+    if (first < 0x80) {
+      return first;
+    }
+    int length = 0;
+    for (int i = 0; i < first - 0x80; i++) {
+      length = (length << 8) | Byte.toUnsignedInt(input.get());
+    }
+    return length;
+  }
+}

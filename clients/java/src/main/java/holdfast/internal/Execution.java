@@ -1,0 +1,129 @@
+package holdfast.internal;
+
+import holdfast.Work;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One call of the application's work. This is the only class that interrupts another thread, and it
+ * does so only while the work runs.
+ */
+final class Execution {
+  private enum State {
+    RUNNING,
+    INTERRUPTED,
+    ENDED
+  }
+
+  /** A thread has only one interrupt status, so nested work shares this record of its causes. */
+  private static final class Interrupts {
+    /** How many of the nested calls the client has interrupted. */
+    int count;
+
+    /** Whether the application had interrupted the thread before the client did. */
+    boolean hasForeign;
+  }
+
+  /** The innermost work of each thread. A thread without work has no value. */
+  private static final ThreadLocal<@Nullable Execution> CURRENT = new ThreadLocal<>();
+
+  private final Thread thread = Thread.currentThread();
+  private final @Nullable Execution outer = CURRENT.get();
+  private final Interrupts interrupts = outer == null ? new Interrupts() : outer.interrupts;
+  private final Engine engine;
+  private final @Nullable Holding holding;
+  private State state = State.RUNNING;
+
+  private Execution(Engine engine, @Nullable Holding holding) {
+    this.engine = engine;
+    this.holding = holding;
+  }
+
+  /**
+   * Calls the work in this thread, and interrupts it if the signal fires. A partition has no
+   * holding.
+   */
+  static <T extends @Nullable Object> Result<T> run(
+      LeaseSignal signal, @Nullable Holding holding, Callable<T> work) {
+    var execution = new Execution(signal.engine, holding);
+    CURRENT.set(execution);
+    T value = null;
+    Throwable thrown = null;
+    try (var listening = signal.stop.onCancel(reason -> execution.interrupt())) {
+      signal.ensureActive();
+      value = work.call();
+    } catch (Throwable e) {
+      thrown = e;
+    } finally {
+      execution.end();
+    }
+    return new Result<>(value, thrown, signal.reason());
+  }
+
+  static <G> Callable<@Nullable Void> bind(Work<? super G, ?> work, G grant) {
+    return () -> {
+      work.run(grant);
+      return null;
+    };
+  }
+
+  static boolean isInWorkOf(Engine engine) {
+    return enclosing().anyMatch(execution -> execution.engine == engine);
+  }
+
+  /** Throws if this thread would wait forever for a lock that its own work holds. */
+  static void rejectReentry(Engine engine, List<String> names, Mode mode) {
+    for (Execution execution : enclosing().toList()) {
+      Holding held = execution.holding;
+      if (held == null || held.engine != engine) {
+        continue;
+      }
+      for (LockKeeper keeper : held.keepers) {
+        boolean conflicts = mode == Mode.EXCLUSIVE || mode != keeper.lock.mode();
+        if (conflicts && names.contains(keeper.lock.name())) {
+          throw new IllegalStateException(
+              "this thread already holds lock \"%s\", which is not reentrant: pass its Grant on"
+                  .formatted(keeper.lock.name()));
+        }
+      }
+    }
+  }
+
+  private static Stream<Execution> enclosing() {
+    return Stream.iterate(CURRENT.get(), Objects::nonNull, execution -> execution.outer);
+  }
+
+  private void interrupt() {
+    synchronized (interrupts) {
+      if (state == State.RUNNING) {
+        state = State.INTERRUPTED;
+        interrupts.hasForeign |= interrupts.count == 0 && thread.isInterrupted();
+        interrupts.count++;
+        thread.interrupt();
+      }
+    }
+  }
+
+  /**
+   * Clears this work's interrupt, and keeps one that is meant for outer work or came from the
+   * application.
+   */
+  private void end() {
+    CURRENT.set(outer);
+    synchronized (interrupts) {
+      if (state == State.INTERRUPTED) {
+        interrupts.count--;
+        if (interrupts.count > 0 || interrupts.hasForeign) {
+          thread.interrupt();
+        } else {
+          Thread.interrupted();
+        }
+        interrupts.hasForeign &= interrupts.count > 0;
+      }
+      state = State.ENDED;
+    }
+  }
+}

@@ -1,0 +1,81 @@
+package holdfast.internal;
+
+import holdfast.ClusterUnavailableException;
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+
+/** The locks of one acquire, from their grant to their release. */
+final class Holding {
+  /** The releases of one outage share one timeout, and the later ones wait only this long. */
+  private static final long BRIEF_WAIT_MS = 250;
+
+  final Engine engine;
+  final List<LockKeeper> keepers;
+  final LeaseSignal signal;
+
+  private final AtomicBoolean isClosed = new AtomicBoolean();
+
+  Holding(Engine engine, List<GrantedLock> locks, Cancellation working) {
+    this.engine = engine;
+    keepers = locks.stream().map(lock -> new LockKeeper(engine, lock, working)).toList();
+    signal = new LeaseSignal(engine, keepers.stream().map(keeper -> keeper.lease).toList());
+  }
+
+  LockKeeper first() {
+    return keepers.get(0);
+  }
+
+  /** Calls the work, and then releases the locks. */
+  <T extends @Nullable Object> Result<T> run(Callable<T> work) {
+    Result<T> result = Execution.run(signal, this, work);
+    return result.afterRelease(release(Outcome.NONE));
+  }
+
+  /** Releases locks whose work the client did not call. */
+  void close() {
+    if (!isClosed.getAndSet(true) && release(Outcome.NONE) instanceof LockLostException lost) {
+      throw (LockLostException) lost.fillInStackTrace();
+    }
+  }
+
+  /**
+   * Releases all locks, regardless of interrupts. Returns a loss if there is one, or else any other
+   * failure.
+   */
+  @Nullable HoldfastException release(Outcome outcome) {
+    long waitMs = releaseWaitMs(outcome);
+    var releases = keepers.stream().map(keeper -> keeper.release(outcome)).toList();
+    var all = CompletableFuture.allOf(releases.toArray(CompletableFuture<?>[]::new));
+    HoldfastException failure = null;
+    if (!Waits.awaitUninterruptibly(all, waitMs)) {
+      engine.overdueReleases.incrementAndGet();
+      var unused = all.thenRun(engine.overdueReleases::decrementAndGet);
+      failure =
+          new ClusterUnavailableException(
+              "outcome_unknown",
+              "no node has confirmed the release of lock \"%s\", and the client keeps trying"
+                  .formatted(first().lock.name()));
+      engine.log.warn(failure.getMessage());
+    }
+    for (var release : releases) {
+      failure = release.getNow(Optional.empty()).orElse(failure);
+      if (failure instanceof LockLostException) {
+        break;
+      }
+    }
+    return failure;
+  }
+
+  private long releaseWaitMs(Outcome outcome) {
+    if (engine.overdueReleases.get() > 0 && !outcome.equals(Outcome.DONE)) {
+      return BRIEF_WAIT_MS;
+    }
+    return signal.isActive() ? engine.timeoutMs : engine.shutdownTimeoutMs();
+  }
+}

@@ -1,0 +1,115 @@
+package holdfast.internal;
+
+import com.google.gson.JsonArray;
+import com.google.gson.JsonElement;
+import com.google.gson.JsonNull;
+import com.google.gson.JsonObject;
+import com.google.gson.JsonParseException;
+import com.google.gson.JsonParser;
+import com.google.gson.JsonPrimitive;
+import java.util.Collection;
+import java.util.List;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** A JSON object. A field that is missing or has another type reads as empty, zero or false. */
+final class Json {
+  private final JsonObject fields;
+
+  Json() {
+    this(new JsonObject());
+  }
+
+  private Json(JsonObject fields) {
+    this.fields = fields;
+  }
+
+  /** Returns an empty object for any other text, such as the error page of a gateway. */
+  static Json parse(String text) {
+    try {
+      return of(JsonParser.parseString(text));
+    } catch (JsonParseException e) {
+      return new Json();
+    }
+  }
+
+  /** Sets a field to null, a string, a number, a boolean, an object, or a collection of these. */
+  Json put(String name, @Nullable Object value) {
+    fields.add(name, toElement(value));
+    return this;
+  }
+
+  Json putAll(Json other) {
+    fields.asMap().putAll(other.fields.asMap());
+    return this;
+  }
+
+  Json copy() {
+    return new Json(fields.deepCopy());
+  }
+
+  boolean has(String name) {
+    return fields.has(name) && !fields.get(name).isJsonNull();
+  }
+
+  /** Returns a string as it is, and any other value as JSON text. */
+  String text(String name) {
+    return has(name) ? toText(fields.get(name)) : "";
+  }
+
+  long number(String name) {
+    return fields.get(name) instanceof JsonPrimitive value && value.isNumber()
+        ? value.getAsLong()
+        : 0;
+  }
+
+  boolean isTrue(String name) {
+    return fields.get(name) instanceof JsonPrimitive value && value.getAsBoolean();
+  }
+
+  Json object(String name) {
+    return of(fields.get(name));
+  }
+
+  List<Json> objects(String name) {
+    return elements(name).map(Json::of).toList();
+  }
+
+  List<String> texts(String name) {
+    return elements(name).map(Json::toText).toList();
+  }
+
+  @Override
+  public String toString() {
+    return fields.toString();
+  }
+
+  private Stream<JsonElement> elements(String name) {
+    return fields.get(name) instanceof JsonArray array ? array.asList().stream() : Stream.empty();
+  }
+
+  private static Json of(@Nullable JsonElement element) {
+    return element instanceof JsonObject object ? new Json(object) : new Json();
+  }
+
+  private static String toText(JsonElement element) {
+    return element.isJsonPrimitive() ? element.getAsString() : element.toString();
+  }
+
+  private static JsonElement toElement(@Nullable Object value) {
+    if (value == null) {
+      return JsonNull.INSTANCE;
+    } else if (value instanceof Json json) {
+      return json.fields;
+    } else if (value instanceof Number number) {
+      return new JsonPrimitive(number);
+    } else if (value instanceof Boolean flag) {
+      return new JsonPrimitive(flag);
+    } else if (value instanceof Collection<?> items) {
+      var array = new JsonArray();
+      items.forEach(item -> array.add(toElement(item)));
+      return array;
+    }
+    return new JsonPrimitive((String) value);
+  }
+}

@@ -1,0 +1,113 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.Leader;
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Follows the leader of an election. Events only say when to read the lock again, so a broken
+ * stream has no state to resume.
+ */
+final class LeaderObserver {
+  private static final Backoff BACKOFF = new Backoff(100, 5000);
+
+  /** An idle stream has a heartbeat every three seconds. */
+  private static final int SILENCE_MAX_MS = 10_000;
+
+  private static final Set<String> IRRELEVANT_EVENTS = Set.of("progress", "queued", "left");
+
+  private record Holder(long token, String owner, Optional<String> value) implements Leader {}
+
+  private final Supervisor supervisor;
+  private final Engine engine;
+  private final String name;
+  private final Consumer<? super Optional<Leader>> listener;
+  private @Nullable Response lastRead;
+  private int failures;
+
+  LeaderObserver(Supervisor supervisor, String name, Consumer<? super Optional<Leader>> listener) {
+    this.supervisor = supervisor;
+    this.name = name;
+    this.listener = listener;
+    engine = supervisor.engine;
+  }
+
+  static Request read(String name) {
+    return Request.get(Names.lockPath(name)).expecting(body -> body.text("lock").equals(name));
+  }
+
+  static Optional<Leader> leaderIn(Response response) {
+    for (Json holder : response.body().objects("holders")) {
+      if (!holder.text("mode").equals("resting")) {
+        Json metadata = holder.object("metadata");
+        Optional<String> value =
+            metadata.has("value") ? Optional.of(metadata.text("value")) : Optional.empty();
+        return Optional.of(new Holder(holder.number("token"), holder.text("owner"), value));
+      }
+    }
+    return Optional.empty();
+  }
+
+  void run() throws InterruptedException {
+    while (!supervisor.stopping.isCanceled()) {
+      try {
+        follow(refresh().endpoint());
+      } catch (HoldfastException e) {
+        supervisor.backOff(e, failures++);
+      } catch (IOException e) {
+        // A restart of the node breaks the stream once, which is not worth a warning.
+        if (failures == 3) {
+          supervisor.warn("cannot stream events, so changes are noticed late: " + e.getMessage());
+        }
+        supervisor.stopping.sleep(BACKOFF.delayMs(failures++));
+      }
+    }
+  }
+
+  private void follow(Endpoint endpoint) throws IOException, InterruptedException {
+    try (Connection connection = endpoint.newConnection();
+        var listening = supervisor.stopping.onCancel(reason -> connection.close())) {
+      Map<String, String> headers = engine.transport.headers("", SILENCE_MAX_MS);
+      BufferedReader events =
+          connection.stream(
+              "/v1/events?state=false&lock=" + Names.encode(name), headers, SILENCE_MAX_MS);
+      long readAt = refresh().sentAt();
+      for (String line = events.readLine(); line != null; line = events.readLine()) {
+        if (!line.startsWith("event:")) {
+          continue;
+        }
+        String event = line.substring("event:".length()).strip();
+        if (event.equals("progress")) {
+          failures = 0;
+        }
+        if (!IRRELEVANT_EVENTS.contains(event)
+            || engine.clock.now() - readAt > Router.REFRESH_INTERVAL_MS) {
+          readAt = refresh().sentAt();
+        }
+      }
+      throw new IOException("the node has ended the stream");
+    }
+  }
+
+  /** Reads the lock, and tells the listener of a change. */
+  private Response refresh() throws InterruptedException {
+    Response response = engine.call(read(name), supervisor.stopping);
+    Optional<Leader> current = leaderIn(response);
+    boolean hasChanged = lastRead == null || !current.equals(leaderIn(lastRead));
+    lastRead = response;
+    if (hasChanged) {
+      try {
+        listener.accept(current);
+      } catch (RuntimeException e) {
+        supervisor.report(new HoldfastException("work_failed", "the listener threw " + e, e));
+      }
+    }
+    return response;
+  }
+}

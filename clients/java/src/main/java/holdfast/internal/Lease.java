@@ -1,0 +1,104 @@
+package holdfast.internal;
+
+import holdfast.internal.StopReason.Loss;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Decides whether a lock, a partition or a session is still held. Its owner renews it.
+ *
+ * <p>A timer reports the loss, but every check also reads the clock. A stuck thread or a paused
+ * process can therefore lose the lease, but cannot hide the loss.
+ */
+final class Lease {
+  /** Fires when the work must stop. The lease may continue while it does. */
+  final Cancellation stop = new Cancellation();
+
+  /** Fires when the lease is lost, or no longer needed. Either is final. */
+  final Cancellation end = new Cancellation();
+
+  private final Engine engine;
+  private final String name;
+  private final String cluster;
+  private volatile Validity validity;
+  private volatile Registration timer = Registration.NONE;
+
+  /** Starts to watch a lease, whose work must also stop when {@code parent} fires. */
+  Lease(Engine engine, String name, String cluster, Validity validity, Cancellation parent) {
+    this.engine = engine;
+    this.name = name;
+    this.cluster = cluster;
+    this.validity = validity;
+    stop.follow(end);
+    stop.follow(parent);
+    end.closeOnCancel(engine.transport.reserveConnection());
+    end.closeOnCancel(() -> timer.close());
+    end.closeOnCancel(
+        engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
+    watch();
+  }
+
+  Validity validity() {
+    return validity;
+  }
+
+  long remainingMs() {
+    return validity.deadline() - engine.clock.now();
+  }
+
+  /** Applies a renewal, unless it has arrived too late. The deadline never moves earlier. */
+  void extend(Validity renewed) {
+    if (isHeld()) {
+      long deadline = Math.max(validity.deadline(), renewed.deadline());
+      validity = new Validity(renewed.ttlMs(), renewed.renewAt(), deadline, renewed.holdLimit());
+    }
+  }
+
+  boolean isHeld() {
+    check();
+    return !end.isCanceled();
+  }
+
+  @Nullable Loss loss() {
+    check();
+    return end.reason() instanceof Loss loss ? loss : null;
+  }
+
+  void onLoss(Consumer<Loss> listener) {
+    end.onCancel(
+        why -> {
+          if (why instanceof Loss loss) {
+            listener.accept(loss);
+          }
+        });
+  }
+
+  void lose(String endedBy, String detail) {
+    end.cancel(new Loss(name, endedBy, detail));
+  }
+
+  /** Records that the work has ended, and returns the loss if that came first. */
+  @Nullable Loss finish() {
+    check();
+    end.cancel(StopReason.RELEASED);
+    return loss();
+  }
+
+  private void check() {
+    long now = engine.clock.now();
+    Validity current = validity;
+    if (engine.transport.router.hasReplaced(cluster)) {
+      lose("", Router.REPLACED);
+    } else if (now >= current.stopAt() && current.endsAtHoldLimit()) {
+      lose("max_hold", "it reached its maximum hold time");
+    } else if (now >= current.stopAt()) {
+      lose("", "its lease was not renewed in time");
+    }
+  }
+
+  private void watch() {
+    if (isHeld()) {
+      timer = engine.loop.schedule(validity.stopAt() - engine.clock.now(), this::watch);
+    }
+  }
+}

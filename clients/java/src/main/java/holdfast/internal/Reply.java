@@ -1,0 +1,87 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.internal.Verdict.Failure;
+import holdfast.internal.Verdict.Kind;
+import java.time.Instant;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeParseException;
+import java.time.temporal.ChronoUnit;
+import java.util.Locale;
+import java.util.Map;
+
+/** An HTTP response, which may come from a node, a gateway or any other server. */
+record Reply(int status, Map<String, String> headers, String text, Json body) {
+  private static final long PAUSE_MIN_MS = 250;
+
+  String header(String name) {
+    return headers.getOrDefault(name, "");
+  }
+
+  /**
+   * Classifies a response that is not a success. No message quotes a gateway, which could echo a
+   * secret.
+   */
+  Failure toFailure(Request request, Address address) {
+    if (status < 400 || !body.text("type").startsWith("urn:holdfast:error:")) {
+      String message = "the response with status " + status + " is not from a Holdfast node";
+      if (status == 400 || status == 404) {
+        message += pathAdvice(request, address);
+      }
+      if (status / 100 == 4 && text.toLowerCase(Locale.ROOT).contains("certificate")) {
+        message += "; " + Tls.CLIENT_CERTIFICATE_ADVICE;
+      }
+      return new Failure(
+          Kind.UNKNOWN, new HoldfastException("bad_answer", message), retryAfterMs(60_000));
+    }
+    String code = body.text("code");
+    Kind kind =
+        switch (code) {
+          case "unauthenticated", "forbidden" -> Kind.DENIED;
+          case "wrong_cluster", "no_leader", "overloaded", "disk_low" -> Kind.DECLINED;
+          case "not_found" -> request.isForWorker ? Kind.OUTDATED : Kind.REJECTED;
+          default -> status < 500 ? Kind.REJECTED : Kind.UNKNOWN;
+        };
+    String advice =
+        kind == Kind.OUTDATED
+            ? "; schedules and partitions need Holdfast 0.7.0 or later on all nodes"
+            : "";
+    if (code.equals("not_found")) {
+      advice += pathAdvice(request, address);
+    }
+    // A node speaks only for itself, and its address may lead to others too.
+    return new Failure(kind, RejectionException.of(body, advice), retryAfterMs(1000));
+  }
+
+  private String pathAdvice(Request request, Address address) {
+    String advice = "";
+    if (request.path.contains("%2F")) {
+      advice += "; a proxy must not decode or reject the %2F that encodes a slash in the name";
+    }
+    if (status == 404 && !address.prefix().isEmpty()) {
+      advice += "; check that the path prefix is correct, and that the gateway strips it";
+    }
+    return advice;
+  }
+
+  private long retryAfterMs(long longestMs) {
+    if (status != 429 && status != 503) {
+      return 0;
+    }
+    return Math.min(Math.max(parseDelayMs(header("Retry-After")), PAUSE_MIN_MS), longestMs);
+  }
+
+  private static long parseDelayMs(String value) {
+    if (value.matches("\\d{1,10}")) {
+      return Long.parseLong(value) * 1000;
+    }
+    try {
+      return Instant.now()
+          .until(
+              ZonedDateTime.parse(value, DateTimeFormatter.RFC_1123_DATE_TIME), ChronoUnit.MILLIS);
+    } catch (DateTimeParseException e) {
+      return 0;
+    }
+  }
+}

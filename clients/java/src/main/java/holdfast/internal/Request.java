@@ -1,0 +1,90 @@
+package holdfast.internal;
+
+import java.security.SecureRandom;
+import java.util.HexFormat;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What a {@link Call} sends. It must be idempotent, because its attempts are repeated and can
+ * overlap.
+ */
+final class Request {
+  private static final SecureRandom RANDOM = new SecureRandom();
+
+  interface Body {
+    /**
+     * Returns the body of an attempt. A probe follows a failure, so the node should respond soon.
+     */
+    Json create(boolean isProbe);
+  }
+
+  final String method;
+  final String path;
+  final @Nullable Body body;
+  Priority priority = Priority.ORDINARY;
+  String cluster = "";
+  boolean isForWorker;
+
+  private @Nullable Predicate<Json> expectation;
+
+  private Request(String method, String path, @Nullable Body body) {
+    this.method = method;
+    this.path = path;
+    this.body = body;
+  }
+
+  static Request get(String path) {
+    return new Request("GET", path, null);
+  }
+
+  static Request delete(String path) {
+    return new Request("DELETE", path, null);
+  }
+
+  static Request post(String path, Json body) {
+    return post(path, isProbe -> body);
+  }
+
+  static Request post(String path, Body body) {
+    return new Request("POST", path, body);
+  }
+
+  static String newId() {
+    byte[] id = new byte[16];
+    RANDOM.nextBytes(id);
+    return HexFormat.of().formatHex(id);
+  }
+
+  Request priority(Priority priority) {
+    this.priority = priority;
+    return this;
+  }
+
+  /** Names the only cluster in which the request may take effect. */
+  Request inCluster(String cluster) {
+    this.cluster = cluster;
+    return this;
+  }
+
+  /** Marks a route that nodes before release 0.7.0 lack. */
+  Request forWorker() {
+    isForWorker = true;
+    return this;
+  }
+
+  /**
+   * Says how to tell a node's success from that of another server. By default, a success has no
+   * content.
+   */
+  Request expecting(Predicate<Json> expectation) {
+    this.expectation = expectation;
+    return this;
+  }
+
+  boolean isSuccess(int status, Json response) {
+    return expectation == null
+        ? status == 204
+        : status >= 200 && status <= 202 && expectation.test(response);
+  }
+}

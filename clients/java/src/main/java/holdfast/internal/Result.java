@@ -1,0 +1,81 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+import holdfast.internal.StopReason.Loss;
+import java.io.InterruptedIOException;
+import java.net.SocketTimeoutException;
+import java.nio.channels.ClosedByInterruptException;
+import java.util.Objects;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * How work has ended.
+ *
+ * @param stop why the work was told to stop, or null if it was not
+ */
+record Result<T extends @Nullable Object>(
+    @Nullable T value, @Nullable Throwable thrown, @Nullable StopReason stop) {
+  /** A chain of causes can be circular. */
+  private static final int CAUSES_MAX = 32;
+
+  /** Adds a loss that only the release has revealed. */
+  Result<T> afterRelease(@Nullable HoldfastException failure) {
+    return failure instanceof LockLostException lost
+        ? new Result<>(value, thrown, Loss.of(lost))
+        : this;
+  }
+
+  boolean isLost() {
+    return stop instanceof Loss;
+  }
+
+  /** Returns what the work threw, unless that is only its reaction to being stopped. */
+  @Nullable Throwable failure() {
+    if (thrown == null || stop == null) {
+      return thrown;
+    }
+    String code = stop.toException().code();
+    boolean isReaction =
+        causes(thrown)
+            .anyMatch(
+                cause ->
+                    isInterrupt(cause)
+                        || (cause instanceof HoldfastException e && e.code().equals(code)));
+    return isReaction && thrown.getSuppressed().length == 0 ? null : thrown;
+  }
+
+  /**
+   * Returns the work's value, or throws the loss, the reason why the work gave up, or its own
+   * exception.
+   */
+  @SuppressWarnings({"unchecked", "NullAway"}) // The value and the exception are those of the work.
+  <X extends Exception> T get() throws X {
+    if (thrown instanceof Error error) {
+      throw error;
+    }
+    if (isLost() || (thrown != null && failure() == null)) {
+      HoldfastException reason = stop.toException();
+      if (thrown != null) {
+        reason.addSuppressed(thrown);
+      }
+      throw reason;
+    }
+    if (thrown != null) {
+      throw (X) thrown;
+    }
+    return value;
+  }
+
+  static Stream<Throwable> causes(Throwable thrown) {
+    return Stream.iterate(thrown, Objects::nonNull, Throwable::getCause).limit(CAUSES_MAX);
+  }
+
+  private static boolean isInterrupt(Throwable thrown) {
+    return thrown instanceof InterruptedException
+        || thrown instanceof ClosedByInterruptException
+        || (thrown instanceof InterruptedIOException
+            && !(thrown instanceof SocketTimeoutException));
+  }
+}

@@ -1,0 +1,68 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.ScheduledRun;
+import holdfast.Work;
+import org.jspecify.annotations.Nullable;
+
+/** One attempt at a run of a job, which reports its outcome with the release. */
+final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
+  /**
+   * How an attempt has ended. The cluster has recorded the outcome unless the release has failed.
+   */
+  record Report(Result<?> result, Outcome outcome, @Nullable HoldfastException releaseFailure) {}
+
+  private final Holding holding;
+  private final String run;
+  private volatile boolean isMarkedDone;
+
+  RunAttempt(Holding holding, String run) {
+    super(holding);
+    this.holding = holding;
+    this.run = run;
+  }
+
+  static Json acquireBody(Options options, String run) {
+    return options.toAcquireBody().put("once", run).put("confirm", true);
+  }
+
+  Report execute(Work<? super ScheduledRun, ?> work) {
+    Result<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
+    Outcome outcome = outcomeOf(result);
+    HoldfastException releaseFailure = holding.release(outcome);
+    return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
+  }
+
+  private Outcome outcomeOf(Result<?> result) {
+    if (isMarkedDone) {
+      return Outcome.DONE;
+    } else if (result.stop() != null) {
+      return Outcome.interrupted(result.stop());
+    } else if (result.thrown() instanceof InterruptedException
+        || Thread.currentThread().isInterrupted()) {
+      // The application has stopped the work, which may have returned without finishing.
+      return Outcome.interrupted(StopReason.INTERRUPTED);
+    }
+    return result.thrown() == null ? Outcome.DONE : Outcome.failed(result.thrown());
+  }
+
+  @Override
+  public String runName() {
+    return run;
+  }
+
+  @Override
+  public int attempt() {
+    return (int) holding.first().lock.response().body().number("attempt");
+  }
+
+  @Override
+  public void markDone() {
+    isMarkedDone = true;
+  }
+
+  @Override
+  public String toString() {
+    return super.toString() + " for run " + run;
+  }
+}

@@ -1,0 +1,41 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+
+/** Why work or a wait must stop. */
+sealed interface StopReason {
+  StopReason CLOSED = new Orderly("closed", "the client is closed");
+  StopReason WORKER_STOPPED = new Orderly("closed", "the worker is stopped");
+  StopReason MOVED = new Orderly("moved", "the partition moves to another worker");
+  StopReason RELEASED = new Orderly("released", "the lock is released");
+  StopReason INTERRUPTED = new Orderly("aborted", "the thread was interrupted");
+  StopReason SUPERSEDED = new Orderly("aborted", "the run is no longer due");
+
+  /** Returns a new exception each time, because try-with-resources fails if one is thrown twice. */
+  HoldfastException toException();
+
+  /** The lock still protects the work while that stops. */
+  record Orderly(String code, String message) implements StopReason {
+    @Override
+    public HoldfastException toException() {
+      return new HoldfastException(code, message);
+    }
+  }
+
+  /** The lock no longer protects the work. {@code endedBy} is empty if it is unknown. */
+  record Loss(String lockName, String endedBy, String detail) implements StopReason {
+    static Loss of(LockLostException lost) {
+      return new Loss(lost.lockName(), lost.endedBy().orElse(""), lost.detail());
+    }
+
+    boolean isRevocation() {
+      return endedBy.equals("revoked");
+    }
+
+    @Override
+    public LockLostException toException() {
+      return new LockLostException(lockName, endedBy.isEmpty() ? null : endedBy, detail);
+    }
+  }
+}

@@ -1,0 +1,247 @@
+package holdfast.internal;
+
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+
+import holdfast.HoldfastException;
+import holdfast.Worker;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/** The thread, the error reports and the shutdown of a {@link Worker}. */
+final class Supervisor implements Worker {
+  /** Work that keeps failing at once must not flood the nodes with calls. */
+  private static final long PAUSE_MIN_MS = 50;
+
+  interface Task {
+    void run() throws InterruptedException;
+  }
+
+  final Engine engine;
+  final Cancellation stopping = new Cancellation();
+
+  private final String description;
+  private final @Nullable Consumer<? super HoldfastException> errorHandler;
+  private final long drainMs;
+  private final Mailbox errors;
+  private final Activities tasks = new Activities();
+  private final Set<Thread> ownThreads = ConcurrentHashMap.newKeySet();
+  private final Semaphore news = new Semaphore(0);
+  private final CompletableFuture<Void> ended = new CompletableFuture<>();
+  private volatile @Nullable HoldfastException fatalError;
+  private List<String> warnings = List.of();
+  private boolean wasAccepted;
+
+  Supervisor(Engine engine, String description, Options options) {
+    this.engine = engine;
+    this.description = description;
+    errorHandler = options.errorHandler();
+    drainMs = options.get(Option.DRAIN);
+    errors = new Mailbox(engine.threads);
+  }
+
+  /**
+   * Runs the worker's main loop, which must return after {@link #stopping}. An exception ends the
+   * worker.
+   */
+  Worker start(Task main) {
+    Registration activity = (drainMs > 0 ? engine.drains : engine.users).enter();
+    try {
+      stopping.follow(drainMs > 0 ? engine.draining : engine.closing);
+      stopping.throwIfCanceled();
+      stopping.onCancel(reason -> wake());
+      Thread thread = engine.threads.newThread(description, () -> supervise(main, activity));
+      thread.setDaemon(false);
+      thread.start();
+      return this;
+    } catch (RuntimeException | Error e) {
+      activity.close();
+      throw e;
+    }
+  }
+
+  private void supervise(Task main, Registration activity) {
+    runOwn(main);
+    stop();
+    // Closing the client does not wait for work that has lost its lock.
+    activity.close();
+    Waits.uninterruptibly(() -> engine.terminated.await(tasks.shutDown(), Waits.FOREVER_MS));
+    engine.log.flush();
+    ended.complete(null);
+  }
+
+  /** Runs a task in a new thread, so that no work inherits an interrupt or a thread-local value. */
+  CompletableFuture<Void> spawn(Task task) {
+    var done = new CompletableFuture<Void>();
+    Registration activity = tasks.enter();
+    var unused = done.thenRun(activity::close);
+    try {
+      engine
+          .threads
+          .newThread(
+              description + " work",
+              () -> {
+                runOwn(task);
+                done.complete(null);
+              })
+          .start();
+    } catch (OutOfMemoryError noThread) {
+      fail(noThread);
+      done.complete(null);
+    }
+    return done;
+  }
+
+  private void runOwn(Task task) {
+    ownThreads.add(Thread.currentThread());
+    try {
+      task.run();
+    } catch (InterruptedException | RuntimeException | Error e) {
+      fail(e);
+    } finally {
+      ownThreads.remove(Thread.currentThread());
+    }
+  }
+
+  private void fail(Throwable cause) {
+    HoldfastException error =
+        cause instanceof HoldfastException own
+            ? own
+            : new HoldfastException("internal", description + " failed", cause);
+    if (!(stopping.isCanceled() && error.code().equals("closed"))) {
+      fatalError = error;
+      // Most applications never await a worker, and would continue without it.
+      engine.log.error(description + " has ended with an error, and runs no more work", error);
+      if (errorHandler != null) {
+        report(error);
+      }
+    }
+    stop();
+  }
+
+  void report(HoldfastException error) {
+    report("", error);
+  }
+
+  /**
+   * Reports an error after which the worker continues. The subject is a run, a partition or empty.
+   */
+  void report(String subject, HoldfastException error) {
+    String source = subject.isEmpty() ? description : subject + " of " + description;
+    Consumer<? super HoldfastException> handler = errorHandler;
+    if (handler == null) {
+      engine.log.error(source + " failed", error);
+      return;
+    }
+    Registration activity = tasks.enter();
+    errors.post(
+        () ->
+            runOwn(
+                () -> {
+                  try (activity) {
+                    handler.accept(error);
+                  } catch (Throwable e) {
+                    engine.log.error(
+                        "the error handler of " + description + " failed on " + error, e);
+                  }
+                }));
+  }
+
+  void warn(String message) {
+    engine.log.warn(description + ": " + message);
+  }
+
+  /** Records a response to the worker's recurring call, and logs its new warnings. */
+  void noteResponse(Response response) {
+    wasAccepted = true;
+    List<String> current = response.body().texts("warnings");
+    current.stream().filter(warning -> !warnings.contains(warning)).forEach(this::warn);
+    warnings = current;
+  }
+
+  /**
+   * Throws a failure that no retry can fix. Nodes that were rolled back will probably be upgraded
+   * again.
+   */
+  void throwIfFatal(HoldfastException failure) {
+    boolean isFatal =
+        switch (failure.code()) {
+          case "invalid_request" -> true;
+          case "too_large", "not_found" -> !wasAccepted;
+          default -> false;
+        };
+    if (isFatal) {
+      throw failure;
+    }
+  }
+
+  /** Reports a failed call of the main loop, and waits before the next. */
+  void backOff(HoldfastException failure, int retries) throws InterruptedException {
+    if (!stopping.isCanceled()) {
+      throwIfFatal(failure);
+      report(failure);
+      stopping.sleep(Backoff.WORKER.delayMs(retries));
+    }
+  }
+
+  /** Ends the current or the next {@link #pause} early. */
+  void wake() {
+    news.release();
+  }
+
+  void pause(long durationMs) throws InterruptedException {
+    MILLISECONDS.sleep(Math.min(durationMs, PAUSE_MIN_MS));
+    if (news.tryAcquire(durationMs - PAUSE_MIN_MS, MILLISECONDS)) {
+      news.drainPermits();
+    }
+  }
+
+  @Override
+  public boolean isRunning() {
+    return !ended.isDone();
+  }
+
+  @Override
+  public void stop() {
+    stopping.cancel(StopReason.WORKER_STOPPED);
+  }
+
+  @Override
+  public void await() throws InterruptedException {
+    Waits.await(ended, Waits.FOREVER_MS);
+    throwFatalError();
+  }
+
+  @Override
+  public CompletionStage<Void> termination() {
+    return ended.thenRunAsync(this::throwFatalError, engine.threads::callBack);
+  }
+
+  private void throwFatalError() {
+    HoldfastException error = fatalError;
+    if (error != null) {
+      throw error;
+    }
+  }
+
+  @Override
+  public void close() {
+    stop();
+    if (ownThreads.contains(Thread.currentThread())) {
+      return;
+    }
+    if (!Waits.awaitUninterruptibly(ended, drainMs + engine.timeoutMs)) {
+      warn("its work was interrupted, but has not returned");
+    }
+  }
+
+  @Override
+  public String toString() {
+    return description;
+  }
+}

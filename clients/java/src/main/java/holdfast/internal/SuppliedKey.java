@@ -1,0 +1,69 @@
+package holdfast.internal;
+
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+
+import java.io.IOException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Calls the application's key supplier in another thread, so that a slow or failing supplier costs
+ * no lease.
+ */
+final class SuppliedKey implements AccessKey {
+  /** Concurrent requests share a call of the supplier, until that has taken this long. */
+  private static final long HUNG_AFTER_MS = 20_000;
+
+  private record Fetch(CompletableFuture<Void> done, long beganNanos) {
+    long ageMs() {
+      return NANOSECONDS.toMillis(System.nanoTime() - beganNanos);
+    }
+  }
+
+  private final Supplier<String> supplier;
+  private final Threads threads;
+  private final Log log;
+  private final AtomicBoolean hasWarned = new AtomicBoolean();
+  private volatile String key = "";
+  private @Nullable Fetch latest;
+
+  SuppliedKey(Supplier<String> supplier, Threads threads, Log log) {
+    this.supplier = supplier;
+    this.threads = threads;
+    this.log = log;
+  }
+
+  @Override
+  public String current(long patienceMs) throws IOException {
+    Fetch fetch = joinOrStart();
+    if (!Waits.awaitUninterruptibly(fetch.done(), patienceMs - fetch.ageMs())
+        && !hasWarned.getAndSet(true)) {
+      log.warn("the keySupplier is slow, so any previous key stays in use");
+    }
+    if (key.isEmpty()) {
+      throw new IOException("the keySupplier has not returned a key");
+    }
+    return key;
+  }
+
+  private synchronized Fetch joinOrStart() {
+    if (latest == null || latest.done().isDone() || latest.ageMs() > HUNG_AFTER_MS) {
+      latest =
+          new Fetch(CompletableFuture.runAsync(this::fetch, threads::callBack), System.nanoTime());
+    }
+    return latest;
+  }
+
+  private void fetch() {
+    try {
+      key = AccessKey.parse("result of keySupplier", supplier.get());
+      hasWarned.set(false);
+    } catch (Throwable e) {
+      if (!hasWarned.getAndSet(true)) {
+        log.error("the keySupplier failed, so any previous key stays in use", e);
+      }
+    }
+  }
+}

@@ -1,0 +1,120 @@
+package holdfast.internal;
+
+import java.io.IOException;
+import java.util.EnumMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
+
+/** Sends calls to the cluster, and has the state that they share. */
+final class Transport {
+  private static final long WARNING_INTERVAL_MS = 30_000;
+
+  final Clock clock;
+  final Threads threads;
+  final Router router;
+  final Throttle releaseThrottle;
+  final Throttle ordinaryThrottle;
+
+  /** The latest failure of any call, which explains a call that never got its turn. */
+  String lastFailure = "no response in time";
+
+  private final Log log;
+  private final AccessKey key;
+  private final Supplier<Map<String, String>> extraHeaders;
+  private final Map<Priority, Lane> lanes = new EnumMap<>(Priority.class);
+  private final AtomicInteger leases = new AtomicInteger();
+  private final AtomicLong sequence = new AtomicLong();
+  private volatile boolean isClosed;
+  private long nextWarningAt;
+
+  Transport(Settings settings, Clock clock, Threads threads, Log log) {
+    this.clock = clock;
+    this.threads = threads;
+    this.log = log;
+    List<Address> addresses = settings.addresses();
+    key = settings.accessKey(threads, log);
+    boolean hasKey = !key.equals(AccessKey.NONE);
+    extraHeaders = settings.extraHeaders(hasKey, log);
+    Tls tls = settings.tls(addresses, log);
+    boolean hasSecrets = hasKey || !extraHeaders.get().isEmpty();
+    var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
+    router =
+        new Router(addresses, policy, clock, address -> new Endpoint(address, tls, threads.loop()));
+    releaseThrottle = new Throttle(clock, threads.loop());
+    ordinaryThrottle = new Throttle(clock, threads.loop());
+  }
+
+  /** Starts a call, which is retried until it has a definite response or the time is up. */
+  Call send(Request request, long timeoutMs) {
+    var call = new Call(this, request, clock.now() + timeoutMs, sequence.incrementAndGet());
+    threads
+        .loop()
+        .execute(
+            () -> {
+              if (isClosed) {
+                call.fail(StopReason.CLOSED.toException());
+              } else {
+                call.enqueue(lanes.computeIfAbsent(request.priority, Lane::new));
+              }
+            });
+    return call;
+  }
+
+  /** Keeps the best connection to each endpoint for urgent calls, until the result is closed. */
+  Registration reserveConnection() {
+    leases.incrementAndGet();
+    return leases::decrementAndGet;
+  }
+
+  boolean hasReservation() {
+    return leases.get() > 0;
+  }
+
+  /**
+   * Returns the headers of a request to a cluster, or to the one in use. It can block on a file or
+   * a key supplier.
+   */
+  Map<String, String> headers(String cluster, long patienceMs) throws IOException {
+    Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
+    headers.put("User-Agent", "holdfast-java");
+    headers.put("Holdfast-Api", "7");
+    headers.putAll(extraHeaders.get());
+    String addressee = cluster.isEmpty() ? router.cluster() : cluster;
+    if (!addressee.isEmpty()) {
+      headers.put("Holdfast-Cluster", addressee);
+    }
+    String bearer = key.current(patienceMs);
+    if (!bearer.isEmpty()) {
+      headers.put("Authorization", "Bearer " + bearer);
+    }
+    return headers;
+  }
+
+  void warnOfOutage(Supplier<String> causes) {
+    if (clock.now() >= nextWarningAt) {
+      nextWarningAt = clock.now() + WARNING_INTERVAL_MS;
+      log.warn("the cluster is unavailable, and the client keeps trying: " + causes.get());
+    }
+  }
+
+  void close() {
+    var closed = new CompletableFuture<Void>();
+    threads
+        .loop()
+        .execute(
+            () -> {
+              isClosed = true;
+              for (Lane lane : lanes.values()) {
+                lane.calls().forEach(call -> call.fail(StopReason.CLOSED.toException()));
+              }
+              router.close();
+              closed.complete(null);
+            });
+    Waits.awaitUninterruptibly(closed, Waits.FOREVER_MS);
+  }
+}

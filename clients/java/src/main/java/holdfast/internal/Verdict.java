@@ -1,0 +1,36 @@
+package holdfast.internal;
+
+import holdfast.HoldfastException;
+
+/** How an attempt has ended. */
+sealed interface Verdict permits Response, Verdict.Failure {
+  enum Kind {
+    /** Every node would reject the request. */
+    REJECTED,
+    /** This node denies access, but it may have an old access file. */
+    DENIED,
+    /** This node is too old for the route. */
+    OUTDATED,
+    /** The request was never sent. */
+    UNREACHABLE,
+    /** The request had no effect, and another attempt may succeed. */
+    DECLINED,
+    /** A pooled connection was closed, which says nothing about the node. */
+    STALE,
+    /** There is no response yet. */
+    SILENT,
+    /** The request may have taken effect. */
+    UNKNOWN
+  }
+
+  /** A failed attempt, whose response may ask for a pause. */
+  record Failure(Kind kind, HoldfastException error, long retryAfterMs) implements Verdict {
+    Failure(Kind kind, String message) {
+      this(kind, new HoldfastException("unreachable", message), 0);
+    }
+
+    boolean mayHaveTakenEffect() {
+      return kind == Kind.STALE || kind == Kind.SILENT || kind == Kind.UNKNOWN;
+    }
+  }
+}

@@ -1,0 +1,5 @@
+/** Grants for the unit tests of work. They need no cluster, and protect nothing. */
+@NullMarked
+package holdfast.testing;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,228 @@
+package holdfast.internal;
+
+import static java.util.Objects.requireNonNull;
+
+import holdfast.DistributedLock;
+import holdfast.Election;
+import holdfast.Grant;
+import holdfast.HeldLock;
+import holdfast.HoldfastClient;
+import holdfast.HoldfastException;
+import holdfast.LockLostException;
+import holdfast.Partition;
+import holdfast.PartitionGroup;
+import holdfast.RunMissedException;
+import holdfast.RunOnceJob;
+import holdfast.ScheduledJob;
+import holdfast.ScheduledRun;
+import holdfast.Worker;
+import java.time.Duration;
+import java.time.ZoneId;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiFunction;
+
+/** One cell of the conformance suite: a recipe, and the calls of its work. */
+final class ConformanceCell {
+  /** A call of the work, and the command that ends it. */
+  private record Running(Grant grant, CompletableFuture<String> ending) {}
+
+  private final HoldfastClient client;
+  private final Json start;
+  private final String name;
+  private final Duration ttl;
+
+  /** Whether several calls of the work can run at once. Only then do messages name their token. */
+  private final boolean hasManyWorks;
+
+  private final Map<Long, Running> works = new ConcurrentHashMap<>();
+  private final CompletableFuture<Worker> worker = new CompletableFuture<>();
+
+  ConformanceCell(HoldfastClient client, Json start) {
+    this.client = client;
+    this.start = start;
+    name = start.text("lock");
+    ttl = Duration.ofMillis(start.number("ttlMs"));
+    hasManyWorks = Set.of("schedule", "partitions").contains(start.text("recipe"));
+  }
+
+  void run() {
+    try {
+      switch (start.text("recipe")) {
+        case "acquire" -> holdManually();
+        case "withLock" -> lock().runLocked(this::work);
+        case "once" ->
+            time(client.job(name).withTtl(ttl), "maxHoldMs", RunOnceJob::withMaxHold)
+                .runOnce("only", this::work);
+        case "lead" -> await(election().start(this::work));
+        case "schedule" -> await(scheduledJob().start(this::work));
+        default -> await(partitionGroup().start(this::work));
+      }
+      report("settled", new Json().put("code", null));
+    } catch (HoldfastException e) {
+      report("settled", describe(e));
+    } catch (InterruptedException | RuntimeException e) {
+      report("settled", new Json().put("code", e.toString()));
+    }
+  }
+
+  void obey(Json command) {
+    switch (command.text("command")) {
+      case "stop" -> worker.join().stop();
+      case "close" -> new Thread(this::closeClient).start();
+      case "check" -> {
+        Grant grant = addressee(command).grant();
+        report("checked", about(grant).put("held", grant.isActive()));
+      }
+      default -> addressee(command).ending().complete(command.text("command"));
+    }
+  }
+
+  private Running addressee(Json command) {
+    return requireNonNull(works.get(command.number("token")));
+  }
+
+  private void closeClient() {
+    client.close();
+    report("closed", new Json());
+  }
+
+  private void await(Worker started) throws InterruptedException {
+    worker.complete(started);
+    started.await();
+  }
+
+  private void holdManually() throws InterruptedException {
+    try (HeldLock lock = lock().acquire()) {
+      CompletableFuture<String> ending = reportStart(lock);
+      lock.onStop(reason -> reportStop(lock, reason));
+      end(ending);
+    }
+  }
+
+  /** Learns only from the interrupt that it must stop. */
+  private void work(Grant grant) {
+    CompletableFuture<String> ending = reportStart(grant);
+    try {
+      Waits.await(ending, Waits.FOREVER_MS);
+    } catch (InterruptedException interrupt) {
+      try {
+        grant.ensureActive();
+        throw new IllegalStateException("active work was interrupted", interrupt);
+      } catch (HoldfastException reason) {
+        reportStop(grant, reason);
+      }
+    }
+    end(ending);
+  }
+
+  private static void end(CompletableFuture<String> ending) {
+    if (ending.join().equals("throw")) {
+      throw new HoldfastException("work_failed", "the work failed");
+    }
+  }
+
+  private DistributedLock lock() {
+    DistributedLock lock =
+        switch (start.text("mode")) {
+          case "shared" -> client.readLock(name);
+          case "permits" -> client.semaphore(name, (int) start.number("limit"));
+          default -> client.mutex(name);
+        };
+    if (start.has("timeoutMs")) {
+      lock = lock.withMaxWait(Duration.ofSeconds(1));
+    }
+    return time(lock.withTtl(ttl), "maxHoldMs", DistributedLock::withMaxHold);
+  }
+
+  private Election election() {
+    Election election =
+        client
+            .election(name)
+            .withTtl(ttl)
+            .withValue(start.text("value"))
+            .withErrorHandler(this::reportError);
+    return time(election, "maxHoldMs", Election::withMaxHold);
+  }
+
+  private ScheduledJob scheduledJob() {
+    ScheduledJob job = client.scheduledJob(name, start.text("cron"));
+    if (start.has("timeZone")) {
+      job = job.withTimeZone(ZoneId.of(start.text("timeZone")));
+    }
+    job = time(job, "maxHoldMs", ScheduledJob::withMaxHold);
+    job = time(job, "catchUpMs", ScheduledJob::withCatchUp);
+    job = time(job, "jitterMs", ScheduledJob::withJitter);
+    job = time(job, "startDeadlineMs", ScheduledJob::withStartDeadline);
+    job = time(job, "retryMs", ScheduledJob::withRetryDelay);
+    job = count(job, "maxAttempts", ScheduledJob::withMaxAttempts);
+    return job.withTtl(ttl).withErrorHandler(this::reportError);
+  }
+
+  private PartitionGroup partitionGroup() {
+    PartitionGroup group =
+        start.has("names")
+            ? client.partitionGroup(name, start.texts("names"))
+            : client.partitionGroup(name, (int) start.number("count"));
+    group = time(group, "maxHoldMs", PartitionGroup::withMaxHold);
+    group = time(group, "lockDelayMs", PartitionGroup::withLockDelay);
+    group = time(group, "retryMs", PartitionGroup::withRetryDelay);
+    group = time(group, "healthyAfterMs", PartitionGroup::withHealthyAfter);
+    group = count(group, "maxPartitions", PartitionGroup::withMaxPartitions);
+    return group.withTtl(ttl).withErrorHandler(this::reportError);
+  }
+
+  private <R> R time(R recipe, String field, BiFunction<R, Duration, R> with) {
+    return start.has(field) ? with.apply(recipe, Duration.ofMillis(start.number(field))) : recipe;
+  }
+
+  private <R> R count(R recipe, String field, BiFunction<R, Integer, R> with) {
+    return start.has(field) ? with.apply(recipe, (int) start.number(field)) : recipe;
+  }
+
+  private CompletableFuture<String> reportStart(Grant grant) {
+    var ending = new CompletableFuture<String>();
+    works.put(hasManyWorks ? grant.token() : 0, new Running(grant, ending));
+    Json fields = new Json().put("token", grant.token());
+    if (grant instanceof Partition partition) {
+      fields.put("partition", partition.partitionName());
+    } else if (hasManyWorks && grant instanceof ScheduledRun run) {
+      fields
+          .put("run", run.runName())
+          .put("attempt", run.attempt())
+          .put("plannedAt", run.plannedAt().toEpochMilli());
+    }
+    report("started", fields);
+    return ending;
+  }
+
+  private void reportStop(Grant grant, HoldfastException reason) {
+    String endedBy = reason instanceof LockLostException lost ? lost.endedBy().orElse(null) : null;
+    report("stopped", about(grant).put("code", reason.code()).put("endedBy", endedBy));
+  }
+
+  private void reportError(HoldfastException error) {
+    report("error", describe(error));
+  }
+
+  private Json about(Grant grant) {
+    return hasManyWorks ? new Json().put("token", grant.token()) : new Json();
+  }
+
+  private Json describe(HoldfastException error) {
+    Json fields = new Json().put("code", error.code());
+    if (hasManyWorks || start.isTrue("environment")) {
+      fields.put("message", error.getMessage());
+    }
+    if (error instanceof RunMissedException missed) {
+      fields.put("runs", missed.runNames());
+    }
+    return fields;
+  }
+
+  private void report(String kind, Json fields) {
+    ConformanceAdapter.write(fields.put("cell", start.text("cell")).put("report", kind));
+  }
+}

@@ -1,0 +1,156 @@
+package holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.DistributedLock;
+import holdfast.DistributedSemaphore;
+import holdfast.Grant;
+import holdfast.HeldLock;
+import holdfast.HeldMultiLock;
+import holdfast.HoldfastException;
+import holdfast.LockHeldException;
+import holdfast.LockLostException;
+import holdfast.MultiLock;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import org.junit.jupiter.api.Test;
+
+class LockTest extends NodeFixture {
+  @Test
+  void workReturnsItsValueOrThrowsItsOwnException() throws Exception {
+    assertEquals(name, client.mutex(name).callLocked(Grant::lockName));
+    var failure = new IOException("disk full");
+    assertSame(
+        failure,
+        assertThrows(
+            IOException.class,
+            () ->
+                client
+                    .mutex(name)
+                    .runLocked(
+                        grant -> {
+                          throw failure;
+                        })));
+    assertEquals(List.of(), node.holders(name));
+  }
+
+  @Test
+  void busyLockFailsTryLocksAndLimitedWaits() throws Exception {
+    DistributedLock mutex = client.mutex(name);
+    try (HeldLock lock = mutex.tryAcquire().orElseThrow()) {
+      assertEquals(Optional.empty(), mutex.tryAcquire());
+      assertFalse(mutex.tryRunLocked(grant -> {}));
+      assertThrows(LockHeldException.class, mutex.withMaxWait(Duration.ofMillis(10))::acquire);
+    }
+    assertTrue(mutex.tryRunLocked(grant -> {}));
+  }
+
+  @Test
+  void tryLockDoesNotHideTheBusyLockOfItsWork() {
+    DistributedLock mutex = client.mutex(name).withMaxWait(Duration.ZERO);
+    assertThrows(
+        LockHeldException.class, () -> mutex.tryRunLocked(grant -> mutex.acquire().close()));
+  }
+
+  @Test
+  void readersShareATokenAndExcludeWriters() throws Exception {
+    long written = client.writeLock(name).callLocked(Grant::writingToken);
+    try (HeldLock first = client.readLock(name).acquire();
+        HeldLock second = client.readLock(name).acquire()) {
+      assertEquals(first.readingToken(), second.readingToken());
+      assertTrue(first.readingToken() > written);
+      assertThrows(IllegalStateException.class, first::writingToken);
+      assertEquals(Optional.empty(), client.writeLock(name).tryAcquire());
+    }
+  }
+
+  @Test
+  void semaphoreCountsPermits() throws Exception {
+    DistributedSemaphore semaphore = client.semaphore(name, 3);
+    try (HeldLock two = semaphore.withPermits(2).acquire()) {
+      assertEquals(Optional.empty(), semaphore.withPermits(2).tryAcquire());
+      assertTrue(semaphore.tryRunLocked(grant -> {}));
+      assertThrows(IllegalStateException.class, two::readingToken);
+      assertEquals(
+          "limit_mismatch",
+          assertThrows(HoldfastException.class, client.semaphore(name, 4)::acquire).code());
+    }
+  }
+
+  @Test
+  void multiLockGetsAllLocksOrNone() throws Exception {
+    MultiLock both = client.multiLock(name + "z", name);
+    try (HeldLock one = client.mutex(name).acquire()) {
+      assertEquals(Optional.empty(), both.tryAcquire());
+      assertEquals(List.of(), node.holders(name + "z"));
+    }
+    try (HeldMultiLock locks = both.acquire()) {
+      assertEquals(both.names(), locks.grants().stream().map(Grant::lockName).toList());
+      assertEquals(List.of(locks.grant(name).token()), node.holders(name));
+    }
+  }
+
+  @Test
+  void lossOfOneLockFailsAMultiLockAndReleasesTheOthers() throws Exception {
+    MultiLock both = client.multiLock(name + "z", name);
+    var lost =
+        assertThrows(
+            LockLostException.class,
+            () -> both.runLocked(locks -> node.breakLock(locks.grant(name))));
+    assertEquals(name, lost.lockName());
+    assertEquals(Optional.of("broken"), lost.endedBy());
+    assertEquals(List.of(), node.holders(name + "z"));
+  }
+
+  @Test
+  void workCannotWaitForItsOwnLock() throws Exception {
+    client
+        .readLock(name)
+        .runLocked(
+            grant -> {
+              assertThrows(IllegalStateException.class, client.mutex(name)::acquire);
+              assertThrows(IllegalStateException.class, client.multiLock("other", name)::acquire);
+              client.readLock(name).acquire().close();
+            });
+    client.mutex(name).acquire().close();
+  }
+
+  @Test
+  void minimumHoldTimeOutlastsTheRelease() throws Exception {
+    client.mutex(name).withMinHold(Duration.ofHours(1)).acquire().close();
+    assertEquals(Optional.empty(), client.mutex(name).tryAcquire());
+  }
+
+  @Test
+  void supplierThatFailsOrHangsLeavesThePreviousKeyInUse() throws Exception {
+    var calls = new AtomicInteger();
+    var late = new CompletableFuture<String>();
+    Supplier<String> keys =
+        () ->
+            switch (calls.incrementAndGet()) {
+              case 1 -> "hf_first";
+              case 2 -> "not a key";
+              default -> late.join();
+            };
+    try (var keyed = (DefaultClient) settings().keySupplier(keys).build()) {
+      for (long patienceMs : List.of(Waits.FOREVER_MS, Waits.FOREVER_MS, 10L)) {
+        assertEquals(
+            "Bearer hf_first",
+            keyed.engine().transport.headers("", patienceMs).get("Authorization"));
+      }
+      late.complete("hf_second");
+      assertEquals(
+          "Bearer hf_second",
+          keyed.engine().transport.headers("", Waits.FOREVER_MS).get("Authorization"));
+    }
+  }
+}

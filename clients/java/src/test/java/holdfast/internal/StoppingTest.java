@@ -1,0 +1,214 @@
+package holdfast.internal;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.DistributedLock;
+import holdfast.HeldLock;
+import holdfast.HoldfastClient;
+import holdfast.HoldfastException;
+import holdfast.Leader;
+import holdfast.LockLostException;
+import holdfast.StopSignal;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** The rule for interrupts, and closing. */
+class StoppingTest extends NodeFixture {
+  /** Ends a lease at once, by the same path as a failed renewal. */
+  private static void lose(Holding holding) {
+    holding.first().lease.lose("", "the test has ended it");
+  }
+
+  private Holding hold(String lock) throws InterruptedException {
+    Engine engine = ((DefaultClient) client).engine();
+    return new Acquisition(
+            engine,
+            List.of(lock),
+            Options.DEFAULTS,
+            Options.DEFAULTS.toAcquireBody(),
+            engine.closing)
+        .acquire(engine.closing);
+  }
+
+  @Test
+  void lossInterruptsTheWorkButNotTheThreadsNextTask() {
+    DistributedLock brief = client.mutex(name).withMaxHold(Duration.ofSeconds(1));
+    assertThrows(LockLostException.class, () -> brief.runLocked(grant -> awaitInterrupt()));
+    assertFalse(Thread.interrupted());
+  }
+
+  @Test
+  void lossThatRacesWithTheEndOfTheWorkLeavesNoInterrupt() throws Exception {
+    for (int i = 0; i < 100; i++) {
+      Holding holding = hold(name + i);
+      var loser = new Thread(() -> lose(holding));
+      holding.run(Execution.bind(Thread::start, loser));
+      loser.join();
+      assertFalse(Thread.interrupted());
+    }
+  }
+
+  @Test
+  void interruptOfTheApplicationSurvivesALoss() throws Exception {
+    Holding holding = hold(name);
+    Thread.currentThread().interrupt();
+    holding.run(Execution.bind(StoppingTest::lose, holding));
+    assertTrue(Thread.interrupted());
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void outerWorkStaysInterruptedOnlyIfItsOwnLockIsLost(boolean losesOuter) throws Exception {
+    Holding outer = hold(name);
+    Holding inner = hold(name + "/inner");
+    List<Holding> lost = losesOuter ? List.of(inner, outer) : List.of(inner);
+    Result<Boolean> result =
+        outer.run(
+            () -> {
+              inner.run(Execution.bind(all -> all.forEach(StoppingTest::lose), lost));
+              return Thread.currentThread().isInterrupted();
+            });
+    assertEquals(losesOuter, result.value());
+    assertFalse(Thread.interrupted());
+  }
+
+  @Test
+  void interruptDoesNotPreventARelease() throws Exception {
+    client.mutex(name).runLocked(grant -> Thread.currentThread().interrupt());
+    assertTrue(Thread.interrupted());
+    assertEquals(List.of(), node.holders(name));
+  }
+
+  @Test
+  void interruptedWaiterLeavesTheQueue() throws Exception {
+    try (HeldLock lock = client.mutex(name).acquire()) {
+      Thread waiter = Thread.currentThread();
+      Future<?> interrupter =
+          inThread(
+              () -> {
+                node.awaitQueue(name, 1);
+                waiter.interrupt();
+                return waiter;
+              });
+      assertThrows(InterruptedException.class, client.mutex(name)::acquire);
+      interrupter.get();
+      // A request that was merely abandoned would keep its position for a while.
+      assertEquals(0, node.read(Names.lockPath(name)).number("queueLength"));
+    }
+  }
+
+  @Test
+  void heldLockReportsItsLossWithoutAnInterrupt() throws Exception {
+    var reason = new CompletableFuture<HoldfastException>();
+    HeldLock lock = client.mutex(name).withMaxHold(Duration.ofSeconds(1)).acquire();
+    lock.onStop(reason::complete);
+    lock.awaitStop();
+    assertInstanceOf(LockLostException.class, reason.get());
+    assertFalse(Thread.interrupted());
+    assertThrows(
+        LockLostException.class,
+        () -> {
+          try (lock) {
+            lock.ensureActive();
+          }
+        });
+    lock.close();
+  }
+
+  @Test
+  void workCanCloseItsClientAndKeepsItsLockUntilItReturns() throws Exception {
+    var closed =
+        assertThrows(
+            HoldfastException.class,
+            () ->
+                client
+                    .mutex(name)
+                    .runLocked(
+                        grant -> {
+                          client.close();
+                          awaitInterrupt();
+                          Thread.interrupted();
+                          assertEquals(List.of(grant.token()), node.holders(name));
+                          throw new InterruptedException();
+                        }));
+    assertEquals("closed", closed.code());
+    client.close();
+    assertEquals(List.of(), node.holders(name));
+    assertEquals(
+        "closed", assertThrows(HoldfastException.class, client.mutex(name)::acquire).code());
+    assertThrows(HoldfastException.class, () -> client.election(name).start(StopSignal::awaitStop));
+  }
+
+  @Test
+  void closingNeverReleasesALockThatIsStillInUse() throws Exception {
+    HoldfastClient impatient = settings().timeout(Duration.ofMillis(50)).build();
+    HeldLock lock = impatient.mutex(name).withTtl(Duration.ofHours(1)).acquire();
+    impatient.close();
+    assertEquals(List.of(lock.token()), node.holders(name));
+    assertThrows(LockLostException.class, lock::close);
+  }
+
+  @Test
+  void heldLocksCostNoThreadsAndClosingLeavesNone() throws Exception {
+    List<HeldLock> locks = new ArrayList<>();
+    for (int i = 0; i < 100; i++) {
+      locks.add(client.mutex(name + i).withTtl(Duration.ofHours(1)).acquire());
+    }
+    assertTrue(clientThreads().size() < 20, clientThreads().toString());
+    locks.forEach(HeldLock::close);
+
+    var started = new CountDownLatch(2);
+    client.election(name).observe(leader -> started.countDown());
+    client
+        .partitionGroup(name, 1)
+        .start(
+            partition -> {
+              started.countDown();
+              partition.awaitStop();
+            });
+    started.await();
+    client.close();
+    for (Thread thread : clientThreads()) {
+      thread.join(20_000); // An idle thread of a pool that was not shut down lasts a minute.
+    }
+    assertEquals(List.of(), clientThreads());
+  }
+
+  @Test
+  void closingEndsConnectionsThatGetNoResponse() throws Exception {
+    try (var silent = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+      HoldfastClient stuck = settings().endpoints("localhost:" + silent.getLocalPort()).build();
+      Future<Optional<Leader>> read = inThread(stuck.election(name)::leader);
+      try (Socket connection = silent.accept()) {
+        assertEquals('G', connection.getInputStream().read());
+        stuck.close();
+        assertTrue(
+            new String(connection.getInputStream().readAllBytes(), UTF_8).endsWith("\r\n\r\n"));
+        assertThrows(ExecutionException.class, read::get);
+      }
+    }
+  }
+
+  private static List<Thread> clientThreads() {
+    return Thread.getAllStackTraces().keySet().stream()
+        .filter(thread -> thread.getName().startsWith("holdfast-"))
+        .toList();
+  }
+}

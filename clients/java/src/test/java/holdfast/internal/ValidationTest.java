@@ -1,0 +1,57 @@
+package holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.HoldfastClient;
+import java.time.ZoneOffset;
+import java.time.temporal.ChronoUnit;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+
+/** Mistakes in code. The connection cases of the conformance suite cover variables and files. */
+class ValidationTest {
+  private static Settings settings() {
+    return new Settings(Map.of("HOLDFAST_ENDPOINTS", "http://holdfast.invalid"));
+  }
+
+  private static void assertRejected(String expected, Executable mistake) {
+    String message = assertThrows(IllegalArgumentException.class, mistake).toString();
+    assertTrue(message.contains(expected), message);
+    assertFalse(message.contains("secret"), message);
+  }
+
+  @Test
+  void invalidOptionsAreRejectedAtOnce() {
+    try (HoldfastClient client = settings().build()) {
+      assertRejected("name", () -> client.mutex(".."));
+      assertRejected("UTF-8", () -> client.mutex("\uD800"));
+      assertRejected("twice", () -> client.multiLock("a", "a"));
+      assertRejected("TTL", () -> client.mutex("a").withTtl(ChronoUnit.FOREVER.getDuration()));
+      assertRejected("permits", () -> client.semaphore("a", 2).withPermits(3));
+      assertRejected("partitions", () -> client.partitionGroup("a", 0));
+      assertRejected(
+          "IANA", () -> client.scheduledJob("a", "@daily").withTimeZone(ZoneOffset.ofHours(2)));
+    }
+  }
+
+  @Test
+  void invalidSettingsAreRejectedWithoutTheirSecrets() {
+    assertRejected("HOLDFAST_ENDPOINTS", new Settings(Map.of())::build);
+    assertRejected("password", settings().endpoints("http://me:secret@a")::build);
+    assertRejected("endpoint", settings().endpoints("http://a?key=secret")::build);
+    assertRejected("access key", settings().key("secret")::build);
+    assertRejected("only one", settings().key("hf_secret").keySupplier(() -> "hf_secret")::build);
+    assertRejected("X-Token", settings().header("X-Token", "secret\r\nHost: b")::build);
+  }
+
+  @Test
+  void endpointWithoutASchemeUsesTlsIfAnotherDoes() {
+    assertEquals(
+        "[https://a/Locks, https://[::1]:7100]",
+        Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,").toString());
+  }
+}

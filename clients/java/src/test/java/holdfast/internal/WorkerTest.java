@@ -1,0 +1,171 @@
+package holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertSame;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Election;
+import holdfast.HoldfastException;
+import holdfast.Leader;
+import holdfast.Leadership;
+import holdfast.Partition;
+import holdfast.RunOnceJob;
+import holdfast.ScheduledJob;
+import holdfast.WorkFailedException;
+import holdfast.Worker;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.ZoneOffset;
+import java.util.List;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.LinkedBlockingQueue;
+import org.junit.jupiter.api.Test;
+
+/** Elections, jobs and partitions. The conformance suite covers their behavior under faults. */
+class WorkerTest extends NodeFixture {
+  private ScheduledJob dueJob() {
+    return client
+        .scheduledJob(name, "@yearly")
+        .withTimeZone(ZoneOffset.UTC)
+        .withCatchUp(Duration.ofDays(400));
+  }
+
+  private String runState() throws Exception {
+    return node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0).text("state");
+  }
+
+  @Test
+  void observerSeesEachLeaderAndItsValue() throws Exception {
+    BlockingQueue<String> seen = new LinkedBlockingQueue<>();
+    Election election = client.election(name);
+    election.observe(leader -> seen.add(leader.flatMap(Leader::value).orElse("none")));
+    assertEquals("none", seen.take());
+
+    var term = new CompletableFuture<Leadership>();
+    try (Worker candidate =
+        election
+            .withValue("starting")
+            .start(
+                leadership -> {
+                  term.complete(leadership);
+                  leadership.awaitStop();
+                })) {
+      assertEquals("starting", seen.take());
+      term.get().proclaim("{\"port\": 1}");
+      assertEquals("{\"port\": 1}", seen.take());
+      assertEquals(term.get().token(), election.leader().orElseThrow().token());
+    }
+    assertEquals("none", seen.take());
+    assertEquals(
+        "released",
+        assertThrows(HoldfastException.class, () -> term.get().proclaim("late")).code());
+  }
+
+  @Test
+  void failedRunIsRetriedUnlessItWasMarkedDone() throws Exception {
+    RunOnceJob job = client.job(name).withRetryDelay(Duration.ZERO).withKeepRuns(true);
+    // The limit on the cause must not split a surrogate pair, at either parity.
+    for (String prefix : List.of("", "\0")) {
+      assertThrows(
+          IOException.class,
+          () ->
+              job.runOnce(
+                  "only",
+                  run -> {
+                    throw new IOException(prefix + "🔒".repeat(300));
+                  }));
+      assertEquals(List.of(), node.holders(name));
+    }
+    assertThrows(
+        IOException.class,
+        () ->
+            job.runOnce(
+                "only",
+                run -> {
+                  assertEquals(3, run.attempt());
+                  run.markDone();
+                  throw new IOException("after the commit");
+                }));
+    assertFalse(job.runOnce("only", run -> {}));
+  }
+
+  @Test
+  void runThatTheApplicationInterruptsIsNotDone() throws Exception {
+    assertThrows(
+        InterruptedException.class,
+        () -> client.job(name).runOnce("only", run -> Thread.currentThread().interrupt()));
+    assertTrue(client.job(name).runOnce("only", run -> {}));
+  }
+
+  @Test
+  void drainingRunFinishesAndCanStillUseTheClient() throws Exception {
+    Engine engine = ((DefaultClient) client).engine();
+    dueJob()
+        .withDrain(Duration.ofHours(1))
+        .start(
+            run -> {
+              client.close();
+              engine.draining.sleep(Waits.FOREVER_MS);
+              client.mutex(name + "/step").runLocked(grant -> run.ensureActive());
+            })
+        .await();
+    assertEquals("done", runState());
+  }
+
+  @Test
+  void runThatOutlastsTheDrainIsNotDone() throws Exception {
+    dueJob()
+        .withDrain(Duration.ofMillis(10))
+        .start(
+            run -> {
+              client.close();
+              awaitInterrupt();
+            })
+        .await();
+    assertNotEquals("done", runState());
+    assertEquals(List.of(), node.holders(name));
+  }
+
+  @Test
+  void invalidScheduleEndsTheWorkerAndReachesItsHandler() throws Exception {
+    var reported = new CompletableFuture<HoldfastException>();
+    Worker worker =
+        client
+            .scheduledJob(name, "61 * * * *")
+            .withErrorHandler(reported::complete)
+            .start(run -> {});
+    assertEquals("invalid_request", assertThrows(HoldfastException.class, worker::await).code());
+    assertSame(
+        reported.get(),
+        assertThrows(ExecutionException.class, worker.termination().toCompletableFuture()::get)
+            .getCause());
+    assertFalse(worker.isRunning());
+  }
+
+  @Test
+  void failedPartitionIsReportedAndRestartedWithoutItsInterrupt() throws Exception {
+    var reported = new CompletableFuture<HoldfastException>();
+    BlockingQueue<Boolean> wasInterrupted = new LinkedBlockingQueue<>();
+    client
+        .partitionGroup(name, List.of("eu"))
+        .withRetryDelay(Duration.ofMillis(50))
+        .withErrorHandler(reported::complete)
+        .start(
+            partition -> {
+              wasInterrupted.add(Thread.currentThread().isInterrupted());
+              Thread.currentThread().interrupt();
+              throw new StackOverflowError();
+            });
+    assertFalse(wasInterrupted.take());
+    assertFalse(wasInterrupted.take());
+    var failed = assertInstanceOf(WorkFailedException.class, reported.get());
+    assertEquals("eu", assertInstanceOf(Partition.class, failed.grant()).partitionName());
+    assertInstanceOf(StackOverflowError.class, failed.getCause());
+  }
+}
