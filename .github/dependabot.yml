@@ -28,6 +28,14 @@ updates:
     schedule:
       interval: monthly
 
+  - package-ecosystem: maven
+    directory: /clients/java
+    schedule:
+      interval: monthly
+    ignore:
+      # Later versions do not run on Java 17.
+      - dependency-name: 'com.google.errorprone:*'
+
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
     schedule:

@@ -22,6 +22,10 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: '3.13'
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 17
       - uses: azure/setup-helm@v4
       - run: python3 -m pip install 'flit-core>=3.11,<5'
       - run: npm ci

@@ -10,7 +10,7 @@ import { findRuntime } from './debian/runtime.mjs'
 
 /**
  * @typedef {object} Artifact
- * @property {string} prefix The start of its file name, which includes the version.
+ * @property {string} prefix The start of the names of its files, which includes the version.
  * @property {string[]} build The command that writes it, except for the last argument, which is the directory.
  * @property {() => void} [check] Throws if this machine cannot build it.
  */
@@ -18,7 +18,7 @@ import { findRuntime } from './debian/runtime.mjs'
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const defaultDirectory = join(root, 'build/release')
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-const names = ['server', 'client', 'wheel', 'sdist', 'chart', 'debian']
+const names = ['server', 'client', 'wheel', 'sdist', 'jar', 'chart', 'debian']
 /** pip cannot build a source distribution, so this program calls the build backend's standard hook (PEP 517). */
 const buildSdist = `
 import os, sys
@@ -45,11 +45,12 @@ function release({ only = names, into = defaultDirectory, ...debianOptions }) {
   checkMachine(requested)
   const directory = resolve(into)
   prepareDirectory(directory)
-  const lines = requested.map(([name, artifact]) => {
+  const lines = requested.flatMap(([name, artifact]) => {
     process.stderr.write(`Building ${name}\n`)
-    const file = buildArtifact(artifact, directory)
-    const hash = createHash('sha256').update(readFileSync(join(directory, file)))
-    return `${hash.digest('hex')}  ${file}\n`
+    return buildArtifact(artifact, directory).map((file) => {
+      const hash = createHash('sha256').update(readFileSync(join(directory, file)))
+      return `${hash.digest('hex')}  ${file}\n`
+    })
   })
   writeFileSync(join(directory, 'SHA256SUMS'), lines.join(''))
   process.stdout.write(`${join(directory, 'SHA256SUMS')}:\n${lines.join('')}`)
@@ -75,6 +76,11 @@ function describeArtifacts({ node, ...others }) {
       prefix: `holdfast_client-${version}.tar.gz`,
       build: ['python3', '-c', buildSdist],
       check: () => requireProgram('the Python package flit-core, 3.11 or later', 'python3', '-c', 'import flit_core'),
+    },
+    jar: {
+      prefix: `java/holdfast-client-${version}`,
+      build: [process.execPath, 'scripts/pack/java.mjs'],
+      check: () => requireProgram('Maven and a JDK, 17 or later', 'mvn', '--version'),
     },
     // Helm gives the archive the same name as the npm tarball of the server, so it gets a directory of its own.
     chart: {
@@ -121,7 +127,7 @@ function prepareDirectory(directory) {
     throw new Error(`${directory} is not empty. Give --into a new or empty directory.`)
 }
 
-/** Returns the path of the artifact's file, relative to `directory`. */
+/** Returns the paths of the artifact's files, relative to `directory`. */
 function buildArtifact({ prefix, build: [program, ...args] }, directory) {
   const subdirectory = dirname(prefix)
   const destination = join(directory, subdirectory)
@@ -130,7 +136,7 @@ function buildArtifact({ prefix, build: [program, ...args] }, directory) {
   const { status, error } = spawnSync(program, [...args, destination], { cwd: root, stdio: ['ignore', 'ignore', 2] })
   if (status !== 0) throw new Error(`${line} failed${error === undefined ? '.' : `: ${error.message}`}`)
   const files = readdirSync(destination).map((file) => join(subdirectory, file))
-  const file = files.find((path) => path.startsWith(prefix))
-  if (file === undefined) throw new Error(`${line} did not write ${prefix}*. Check that its version is ${version}.`)
-  return file
+  const built = files.filter((path) => path.startsWith(prefix))
+  if (built.length === 0) throw new Error(`${line} did not write ${prefix}*. Check that its version is ${version}.`)
+  return built
 }

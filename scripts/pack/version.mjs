@@ -11,6 +11,8 @@ const places = {
   'package.json': [/(?<=^ {2}"version": ")[^"]+/m],
   'package-lock.json': [/(?<=^ {2}"version": ")[^"]+/m, /(?<="": \{[^{}]*"version": ")[^"]+/],
   'clients/python/src/holdfast/__init__.py': [/(?<=^__version__ = ")[^"]+/m],
+  'clients/java/pom.xml': [/(?<=^ {2}<version>)[^<]+/m],
+  'docs/guides/java.md': [/(?<=<version>)[^<]+/, /(?<=holdfast-client:)[^"]+/],
   'deploy/helm/Chart.yaml': [/(?<=^version: )\S+/m, /(?<=^appVersion: )\S+/m],
   'deploy/kubernetes/kustomization.yaml': [/(?<=newTag: )\S+/],
   'docs/operations/install/helm.md': [/(?<=--set image\.tag=)\S+/],
