@@ -87,6 +87,16 @@ export const go = {
 export const java = debian('default-jdk-headless', 'javac')
 const maven = debian('maven', 'mvn')
 
+/** @type {Need} The jar and the conformance adapter of the Java client, built from this checkout. */
+export const javaClient = {
+  obstacle: () => java.obstacle() ?? maven.obstacle(),
+  async install() {
+    await java.install()
+    await maven.install()
+    await run('mvn', '--batch-mode', '--quiet', '--file', 'clients/java', '-P-lint', '-DskipTests', 'package')
+  },
+}
+
 /** @returns {Need} The same need, for a suite that does less without it. */
 export function optional({ obstacle, install }) {
   return { obstacle: () => null, install: async () => (obstacle() === null ? install() : undefined) }

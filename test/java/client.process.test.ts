@@ -1,0 +1,26 @@
+// Runs the Java client's own checks, and a few short conformance cells with its jar. The release tier runs all cells.
+import t from 'tap'
+import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
+import type { Plan } from '../conformance/external/driver.ts'
+import { root } from '../support/compiled.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { adapter, copyClient, run } from './java.ts'
+
+// With an empty cache, Maven first downloads its plugins.
+t.setTimeout(900_000)
+const options = { timeout: 900_000 }
+
+t.test('`mvn verify` passes, with Error Prone, the JUnit tests and the formatter', { ...options }, async (t) => {
+  const directory = temporaryDirectory(t)
+  copyClient(directory)
+  const output = await run(['mvn', '--batch-mode', `-Dholdfast.root=${root}`, 'verify'], directory)
+  t.match(output, /Tests run: [1-9]\d+, Failures: 0, Errors: 0, Skipped: 0$/m)
+  t.match(output, /Spotless\.Java is keeping \d+ files clean/)
+})
+
+t.test('the client passes the cells that wait for no lease', { ...options }, async (t) => {
+  const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'partitions: handover']
+  const select = (plans: readonly Plan[]) =>
+    plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
+  await runMatrix(t, await startTestbed(t), { ...adapter, select })
+})

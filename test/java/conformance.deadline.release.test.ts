@@ -1,0 +1,14 @@
+// Runs the Java client through the whole conformance suite.
+import t from 'tap'
+import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
+import { recipes } from '../conformance/external/protocol.ts'
+import { adapter } from './java.ts'
+
+t.setTimeout(1_800_000)
+const options = { timeout: 900_000 }
+
+const testbed = await startTestbed(t)
+
+t.test('the client passes every cell', { ...options }, async (t) => {
+  t.same((await runMatrix(t, testbed, adapter)).recipes, recipes)
+})

@@ -1,0 +1,115 @@
+// Installs the Java client as its guide says, and runs the guide's code in projects outside the checkout, with a real
+// node, PostgreSQL and Spring Boot. The installation stays in the local Maven repository.
+import t from 'tap'
+import type { Test } from 'tap'
+import { once } from 'node:events'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
+import { startPostgres } from '../guards-real/postgres-server.ts'
+import { root } from '../support/compiled.ts'
+import { call } from '../support/processes/http-client.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { copyClient, jdk, quickStart, readProgram, run, startProgram, version } from './java.ts'
+
+t.setTimeout(1_800_000)
+const options = { timeout: 900_000 }
+
+const guide = readFileSync(join(root, 'docs/guides/java.md'), 'utf8').replaceAll('30 2 * * *', '*/2 * * * * *')
+const blocks = [...guide.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text = '']) => text)
+const code = (start: RegExp): string => blocks.filter((text) => start.test(text)).join('\n')
+const fill = (file: string, start: RegExp): string => readProgram(file).replace(/.*THE GUIDE'S CODE.*/, code(start))
+
+const parent = temporaryDirectory(t)
+const project = createProject('maven', {
+  'pom.xml': fill('pom.xml', /^<dependency>/),
+  'src/main/java/Invoices.java': code(/^import/),
+  'src/main/java/Guide.java': fill('Guide.java', /^(static|@Test)/),
+  'src/main/java/Application.java': fill('Application.java', /^@Configuration/),
+})
+const libraries = join(project, 'target/dependency')
+copyClient(join(parent, 'holdfast/clients/java'))
+await run(['sh', '-ec', code(/^\$ /).slice(2)], project)
+await run(['mvn', '--batch-mode', 'compile', 'dependency:copy-dependencies'], project)
+
+function createProject(name: string, files: Readonly<Record<string, string>>): string {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(dirname(join(parent, name, path)), { recursive: true })
+    writeFileSync(join(parent, name, path), text)
+  }
+  return join(parent, name)
+}
+
+async function startServers(t: Test) {
+  const postgres = await startPostgres(t)
+  const database = await postgres.connect()
+  await database.query(readFileSync(join(root, /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''), 'utf8'))
+  await database.query('CREATE TABLE shipments (id int)')
+  const { host, pathname, username, password } = new URL(postgres.url)
+  const env = {
+    HOLDFAST_ENDPOINTS: (await ProcessCluster.start(t, 1)).node('n1').url,
+    SPRING_DATASOURCE_URL: `jdbc:postgresql://${host}${pathname}?user=${username}&password=${password}`,
+  }
+  return { env, shipments: async () => (await database.query('SELECT id FROM shipments')).rows }
+}
+
+t.test('the release has the same jar, with its POM, sources and Javadoc', { ...options }, async (t) => {
+  const release = temporaryDirectory(t)
+  await run([process.execPath, 'scripts/pack/release.mjs', '--only', 'jar', '--into', release])
+  t.equal((await run(['sha256sum', '--check', 'SHA256SUMS'], release)).match(/: OK$/gm)?.length, 4)
+  const base = join(release, `java/holdfast-client-${version}`)
+  t.ok(readFileSync(`${base}.jar`).equals(readFileSync(join(libraries, `holdfast-client-${version}.jar`))))
+  t.match(await run(['jar', 'tf', `${base}-sources.jar`]), /^holdfast\/HoldfastClient\.java$/m)
+  t.match(await run(['jar', 'tf', `${base}-javadoc.jar`]), /holdfast\/HoldfastClient\.html$/m)
+  t.notMatch(await run(['jar', 'tf', `${base}.jar`]), /^(?!holdfast\/).*\.class$/m, 'no class can conflict')
+  t.notMatch(readFileSync(`${base}.pom`, 'utf8'), /<artifactId>(gson|httpcore5)</)
+})
+
+for (const { major, java } of [jdk(17), jdk(25)]) {
+  const command = [java, ...quickStart, '-cp', [join(project, 'target/classes'), join(libraries, '*')].join(delimiter)]
+
+  t.test(`the programs run on Java ${major}`, { ...options }, async (t) => {
+    const { env, shipments } = await startServers(t)
+    t.equal(await run([...command, 'Invoices'], project, env), 'sending invoices with fencing token 1\n')
+
+    const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
+    let missing = ['importing a.csv', 'former holder: LK412', 'leader: 10.0.0.7', 'migrating', 'report for', 'shard 11']
+    const exit = once(child, 'exit')
+    for (let line = await nextLine(); line !== null; line = await nextLine()) {
+      missing = missing.filter((text) => !line.includes(text))
+      if (missing.length === 0) child.stdin.end()
+    }
+    t.same({ missing, exit: await exit }, { missing: [], exit: [0, null] })
+    t.same(await shipments(), [{ id: 1 }])
+  })
+
+  t.test(`Spring Boot on Java ${major} drains before it closes its DataSource`, { ...options }, async (t) => {
+    const { env, shipments } = await startServers(t)
+    const read = async (path: string) => (await call(`${env.HOLDFAST_ENDPOINTS}/v1/${path}`, { method: 'GET' })).body
+    const heldMs = async () => ((await read('locks/report'))['holders'] as { heldMs: number }[])[0]?.heldMs ?? Infinity
+    const phaseTimeout = { SPRING_LIFECYCLE_TIMEOUTPERSHUTDOWNPHASE: '1s' }
+    const { child, nextLine } = startProgram(t, [...command, 'Application'], { ...env, ...phaseTimeout })
+    t.equal(await nextLine(), 'started')
+    child.kill('SIGTERM')
+    t.equal(await nextLine(), 'shutting down')
+    const before = await heldMs()
+    await until("the drain outlasts Spring's timeout", async () => (await heldMs()) > before + 3000, 500)
+    child.stdin.end()
+    t.equal(await nextLine(), 'finished')
+    while ((await nextLine()) !== null);
+    t.same(await shipments(), [{ id: 3 }])
+    t.match((await read('jobs/report'))['runs'], [{ state: 'done' }])
+  })
+}
+
+t.test('the first program runs in a Gradle project', { ...options }, async (t) => {
+  const directory = createProject('gradle', {
+    'build.gradle': `plugins { id "application" }\napplication { mainClass = "Invoices" }\n${code(/^repositories/)}`,
+    'src/main/java/Invoices.java': code(/^import/),
+  })
+  const { home, environment } = jdk(25)
+  const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+  const env = { HOLDFAST_ENDPOINTS: url, JAVA_HOME: home, GRADLE_USER_HOME: temporaryDirectory(t) }
+  const gradle = [join(environment, 'bin/gradle'), '--offline', '--no-daemon', '--quiet', 'run']
+  t.equal(await run(gradle, directory, env), 'sending invoices with fencing token 1\n')
+})
