@@ -1,9 +1,10 @@
 // Turns the recipe of each client into the commands of a replica. Only its settings are replaced: they come from the
-// variables JOB, CRON, DRAIN (in seconds), GROUP and PARTITIONS, so that Go needs only one build.
+// variables JOB, CRON, DRAIN (in seconds), GROUP and PARTITIONS, so that Go and Java need only one build.
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { build, moduleDirectory } from '../go/go.ts'
+import { compile, quickStart } from '../java/java.ts'
 import { pythonEnvironment, pythons } from '../python/python.ts'
 import { root } from '../support/compiled.ts'
 import { pathWithCli } from '../support/docs/pages.ts'
@@ -21,7 +22,14 @@ export interface Client {
 }
 
 export async function prepareClients(t: Test): Promise<readonly Client[]> {
-  return [nodeClient(t), pythonClient('Python'), pythonClient('asyncio'), await goClient(t), cliClient(t)]
+  return [
+    nodeClient(t),
+    pythonClient('Python'),
+    pythonClient('asyncio'),
+    await goClient(t),
+    await javaClient(t),
+    cliClient(t),
+  ]
 }
 
 function nodeClient(t: Test): Client {
@@ -69,6 +77,25 @@ async function goClient(t: Test): Promise<Client> {
     [join(directory, 'work.go')]: readFileSync(join(workDirectory, 'work.go'), 'utf8'),
   })
   return { name: 'Go', commands: [[program]], env: { GORACE: 'atexit_sleep_ms=0' }, exit: 0 }
+}
+
+async function javaClient(t: Test): Promise<Client> {
+  const main = recipe(
+    { heading: 'Java', language: 'java' },
+    {
+      '"report", "30 2 * * *"': 'System.getenv("JOB"), System.getenv("CRON")',
+      'Duration.ofMinutes(10)': 'Duration.ofSeconds(Long.parseLong(System.getenv("DRAIN")))',
+      '"orders", 12': 'System.getenv("GROUP"), Integer.parseInt(System.getenv("PARTITIONS"))',
+    },
+  )
+  const imports = ['holdfast.*', 'java.time.Duration'].map((name) => `import ${name};`).join('')
+  const classPath = await compile(t, {
+    Main: `${imports} class Main { ${main} }`,
+    Tasks: readFileSync(join(workDirectory, 'Tasks.java'), 'utf8'),
+  })
+  const oneLineEach = '-Djava.util.logging.SimpleFormatter.format=%5$s%n'
+  // A JVM exits with 128 plus the number of the signal.
+  return { name: 'Java', commands: [['java', ...quickStart, oneLineEach, '-cp', classPath, 'Main']], exit: 143 }
 }
 
 function cliClient(t: Test): Client {

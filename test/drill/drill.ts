@@ -1,4 +1,4 @@
-// Plays a deployment with all five clients at once, each as a service of its own, and expects the same of each.
+// Plays a deployment with all clients at once, each as a service of its own, and expects the same of each.
 import type { Test } from 'tap'
 import { prepareClients } from './clients.ts'
 import type { Client } from './clients.ts'

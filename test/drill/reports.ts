@@ -1,4 +1,4 @@
-// Reduces the logs of the five clients to what they report, so that they can be compared. Each client has its own
+// Reduces the logs of the clients to what they report, so that they can be compared. Each client has its own
 // wording, and names its own options.
 
 const patterns = {
