@@ -27,6 +27,7 @@ import { measureCold } from './peers/cold.ts'
 import { measureDeployment } from './peers/deployment.ts'
 import { measureEveryday } from './peers/everyday.ts'
 import { measureFootprint } from './peers/footprint.ts'
+import { measureJava } from './peers/java.ts'
 import { measureLanguages } from './peers/languages.ts'
 import { measureOverload } from './peers/overload.ts'
 import { measurePeers, measureRedisPort } from './peers/peers.ts'
@@ -67,6 +68,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     measure: measureLanguages,
     about: "the Python and Go clients beside kazoo, go-zookeeper and etcd's Go client; --only Python, Go or a system",
     defaults: { rounds: 5, loadSeconds: 0.8 },
+    present: printTable('Callers', 'System', 'Client'),
+  },
+  java: {
+    measure: measureJava,
+    about: "the Java client beside Curator's InterProcessMutex",
+    defaults: { rounds: 5, loadSeconds: 1.5 },
     present: printTable('Callers', 'System', 'Client'),
   },
   cold: {

@@ -10,6 +10,7 @@ import { rounded, tableOf } from './table.ts'
 export const sections = [
   'peers',
   'languages',
+  'java',
   'cold',
   'deployment',
   'failover',
@@ -37,6 +38,8 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { peers: block(throughputTable(report), costTable(report)), capacity: capacityOf(report) }
     case 'languages':
       return { languages: block(throughputTable(report)) }
+    case 'java':
+      return { java: block(throughputTable(report)) }
     case 'cold':
       return { cold: block(tableOf(only(report, ['pairs', 'p50', 'p99']), ['Cluster'])) }
     case 'deployment': {

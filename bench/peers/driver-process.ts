@@ -1,15 +1,15 @@
-// Runs callers of a Python or Go library in a process of their own (python/driver.py and go/main.go). The process gets
+// Runs callers of a library in a process of their own, whose source is in python/, go/ or java/. The process gets
 // the library and the servers' addresses as arguments. It reads one load per line, and prints one result for each.
 import { execFileSync, spawn } from 'node:child_process'
 import type { ChildProcessByStdio } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { thisBuild } from '../builds.ts'
 
 export interface Library {
-  readonly language: 'Python' | 'Go'
+  readonly language: 'Python' | 'Go' | 'Java'
   readonly system: string
   /** Its name in the driver's arguments. */
   readonly id: string
@@ -41,12 +41,22 @@ export const libraries: readonly Library[] = [
   { language: 'Go', system: 'etcd', id: 'etcd', label: 'Go `clientv3`' },
 ]
 export const holdfastLibraries = libraries.filter(({ system }) => system === 'Holdfast')
+export const javaLibraries: readonly Library[] = [
+  { language: 'Java', system: 'Holdfast', id: 'holdfast', label: 'Java `HoldfastClient`' },
+  { language: 'Java', system: 'ZooKeeper', id: 'curator', label: 'Curator `InterProcessMutex`' },
+]
 
 const kazoo = 'kazoo==2.11.0'
 const sources = join(thisBuild.directory, 'bench/peers')
 const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
 const goProgram = join(cache, 'go-driver')
 const kazooDirectory = join(cache, kazoo)
+const jars = join(cache, 'java')
+const commands = {
+  Python: ['python3', join(sources, 'python/driver.py')],
+  Go: [goProgram],
+  Java: ['java', '-cp', join(jars, '*'), join(sources, 'java/Driver.java')],
+} as const
 
 /** Needs Go, and Python with pip. */
 export function installDrivers(): void {
@@ -57,6 +67,19 @@ export function installDrivers(): void {
     })
 }
 
+/** Needs a JDK and Maven. */
+export function installJavaDriver(): void {
+  const options = { cwd: thisBuild.directory, stdio: 'inherit' } as const
+  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+  rmSync(jars, { recursive: true, force: true })
+  execFileSync(
+    'mvn',
+    ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${jars}`],
+    options,
+  )
+  execFileSync(process.execPath, ['scripts/pack/java.mjs', jars], options)
+}
+
 export class DriverProcess implements Disposable {
   readonly #library: Library
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
@@ -64,7 +87,7 @@ export class DriverProcess implements Disposable {
 
   /** Each address has the form `host:port`. */
   constructor(library: Library, addresses: readonly string[]) {
-    const [program, ...args] = library.language === 'Go' ? [goProgram] : ['python3', join(sources, 'python/driver.py')]
+    const [program, ...args] = commands[library.language]
     const env = { ...process.env, PYTHONPATH: `${join(thisBuild.directory, 'clients/python/src')}:${kazooDirectory}` }
     this.#library = library
     this.#child = spawn(program, [...args, library.id, ...addresses], { env, stdio: ['pipe', 'pipe', 'inherit'] })

@@ -11,12 +11,12 @@ import type { DriverLoad, Library } from './driver-process.ts'
 import { percentilesOf, rewarming, settlingSeconds } from './loads.ts'
 import type { ReplicatedSystem } from './system.ts'
 
-interface Trial {
+export interface Trial {
   readonly library: Library
   readonly system: ReplicatedSystem
 }
 
-const loads = [
+export const loads = [
   { name: 'C = 1', callers: 1, isContended: false },
   { name: 'C = 64', callers: 64, isContended: false },
   { name: '64 for one lock', callers: 64, isContended: true },
@@ -24,7 +24,7 @@ const loads = [
 /** The first warm-up of each system under each load, as a multiple of one sample. */
 const warmUpSamples = 6
 /** A contended load runs longer, so that each caller gets several turns. */
-const contendedSamples = 3
+export const contendedSamples = 3
 
 export async function measureLanguages(settings: Settings, collector: Collector): Promise<void> {
   const { rounds, loadSeconds, isWanted } = settings
@@ -57,6 +57,14 @@ export async function measureLanguages(settings: Settings, collector: Collector)
 async function measure({ library, system }: Trial, load: Omit<DriverLoad, 'prefix'>): Promise<Figures> {
   const { host, port } = await system.leaderAddress()
   using driver = new DriverProcess(library, [`${host}:${port}`])
+  return await measureDriver(driver, system, load)
+}
+
+export async function measureDriver(
+  driver: DriverProcess,
+  system: ReplicatedSystem,
+  load: Omit<DriverLoad, 'prefix'>,
+): Promise<Figures> {
   const prefix = randomUUID().slice(0, 8)
   await driver.run({ prefix, callers: rewarming.clients, isContended: false, seconds: rewarming.seconds })
   await driver.run({ ...load, prefix, seconds: settlingSeconds })
@@ -72,6 +80,6 @@ async function measure({ library, system }: Trial, load: Omit<DriverLoad, 'prefi
   }
 }
 
-function nameOf({ system, label }: Library): string {
+export function nameOf({ system, label }: Library): string {
   return `${system}, ${label}`
 }
