@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { build } from 'esbuild'
 import t from 'tap'
 import type { Test } from 'tap'
+import { dailyAt, minutesAgo } from '../drill/times.ts'
 import { clientTarball } from '../package/projects.ts'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
@@ -23,25 +24,34 @@ async function compileRecipe(t: Test, page: string, others: Readonly<Record<stri
   return application
 }
 
-t.test('NestJS runs a cron method on one replica, and another takes over when that one shuts down', async (t) => {
+t.test('NestJS runs a job on one replica, which finishes the run when it shuts down', async (t) => {
   const application = await compileRecipe(t, 'docs/guides/nestjs.md', {
     'write-report.ts': `import { once } from 'node:events'
-      export async function writeReport({ signal }: { hour: string; signal: AbortSignal; token: number }) {
+      export async function writeReport({ signal }: { signal: AbortSignal }) {
+        process.on('SIGTERM', logSignal)
         console.log('report started')
-        if (process.env.IS_SLOW) await once(signal, 'abort')
-      }`,
+        await once(process.stdin, 'data')
+        process.off('SIGTERM', logSignal)
+        console.log(signal.aborted ? 'report interrupted' : 'report finished')
+      }
+      const logSignal = () => console.log('signaled')`,
   })
+  const compiled = readFileSync(join(application.directory, 'reports.js'), 'utf8')
+  application.write('reports.js', compiled.replace('30 2 * * *', dailyAt(minutesAgo(1))))
   const { client, variables } = await application.startCluster(t)
-  const startReplica = (more = {}) => application.start(['nest-replica.mjs'], { ...variables, ...more })
-  const first = startReplica({ IS_SLOW: '1' })
-  await until('the first replica works', async () => first.output.out.includes('report started'))
-  const others = [startReplica(), startReplica()]
-  await until('the other replicas wait', async () => (await client.inspect('report')).queue.length === 2)
-  first.child.kill('SIGTERM')
-  const exits = await Promise.all(others.map(({ exit }) => exit))
-  t.has(exits, [{ code: 0 }, { code: 0 }])
-  t.equal(exits.filter(({ out }) => out.includes('report started')).length, 1)
-  t.has(await client.runs('report'), [{ state: 'done', attempt: 1 }], 'the orderly shutdown used no attempt')
+  const holder = application.start(['main.js'], variables)
+  await until('the first replica works', async () => holder.output.out.includes('report started'))
+  const standby = application.start(['main.js'], variables)
+  await until('the other replica waits', async () => (await client.inspect('report')).queue.length === 1)
+  for (const count of [1, 2]) {
+    holder.child.kill('SIGTERM')
+    await until('the signal has arrived', async () => holder.output.out.split('signaled').length > count)
+  }
+  holder.child.stdin.end('finish')
+  t.match((await holder.exit).out, 'report finished')
+  t.has(await client.runs('report'), [{ state: 'done', attempt: 1 }])
+  standby.child.kill('SIGTERM')
+  t.notMatch((await standby.exit).out, 'report started')
 })
 
 t.test('a bundled serverless handler survives a freeze, reports a busy lock or an outage, and exits', async (t) => {
