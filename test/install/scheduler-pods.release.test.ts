@@ -38,6 +38,7 @@ t.test('a run outlasts the default grace period of 30 seconds in a rollout', { t
     variables: {
       HOLDFAST_ID: 'n1',
       HOLDFAST_MEMBERS: 'n1=127.0.0.1:7200',
+      HOLDFAST_PEER_LISTEN: '127.0.0.1:7200',
       HOLDFAST_HTTP_CERT: '/etc/holdfast/n1.pem',
       HOLDFAST_HTTP_KEY: '/etc/holdfast/n1.key',
       HOLDFAST_ACCESS_FILE: '/etc/holdfast/access.json',
