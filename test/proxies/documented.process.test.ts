@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import { LockClient } from '../../src/client/index.ts'
 import { environmentFor, holdfast, start } from '../support/processes/command-line.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
@@ -47,3 +48,12 @@ t.test('`holdfast status` says why nginx rejects it', async (t) => {
   t.match((await holdfast(t, ['status'], withoutCertificate)).err, /client certificate/)
   t.match((await holdfast(t, ['status', '--endpoints', `${proxy.url}/more`], variables)).err, /path prefix/)
 })
+
+t.test(
+  'a client takes its certificate from options, and does not mistake a wrong prefix for an old node',
+  async (t) => {
+    const { ca: caFile, clientCertificate: clientCertFile, clientKey: clientKeyFile } = proxy.files
+    await using client = new LockClient({ endpoints: [`${proxy.url}/more`], caFile, clientCertFile, clientKeyFile })
+    await t.rejects(client.revoke('a'), /path prefix \/locks\/more/)
+  },
+)

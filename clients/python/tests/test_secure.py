@@ -1,8 +1,11 @@
 """TLS, access keys and denials."""
 
+import ssl
+
 import pytest
 
 import holdfast
+from holdfast._tls import TlsFiles
 from support.processes import free_port
 from support.stubs import Request
 from support.waiting import until
@@ -66,6 +69,11 @@ def test_a_campaign_outlasts_a_denial_only_with_retry_denied_even_with_a_key_fil
         assert codes == []
         assert client.lead("a", print, on_error=on_error, retry_denied=True) is None
     assert codes == ["forbidden", "forbidden"]
+
+
+def test_the_cas_of_the_system_keep_all_checks_of_this_python():
+    default = ssl.create_default_context().verify_flags
+    assert default in TlsFiles(authorities=None, client_certificate=[]).context().verify_flags
 
 
 @pytest.mark.release

@@ -14,6 +14,7 @@ import { startGuarded } from '../../support/http/guarded.ts'
 import { eventually, tokenOf } from '../../support/http/calling.ts'
 import { listen } from '../../support/http/raw-connection.ts'
 import { startTransports } from '../../support/client/virtual-transports.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import { authority, certificate, days, tlsPort, writeCredentials } from '../../support/tls/test-certificates.ts'
 import { createServer as createTlsServer } from 'node:https'
 
@@ -129,4 +130,18 @@ t.test('rotating the key, certificate and CA affects neither a held lock nor a w
   t.doesNotThrow(() => held.assertHeld(), 'the thread has renewed with the new files')
   await as('bob').lock('release', 'wanted', { token })
   t.equal((await waiting).token, token + 1)
+})
+
+t.test('a new Authorization in the headers file replaces the connection that the old one has opened', async (t) => {
+  const file = join(temporaryDirectory(t), 'headers')
+  const { app, keys } = await startGuarded(t, { ann: { hold: ['*'] }, bob: { hold: ['bob/'] } })
+  const endpoint = `http://127.0.0.1:${await listen(app)}`
+  writeFileSync(file, `Authorization: Bearer ${keys.bob}`)
+  const credentials = new Credentials(resolveCredentials({ endpoints: [endpoint] }, { HOLDFAST_HEADERS_FILE: file }))
+  const { transports } = startTransports(t, credentials)
+  const request = { endpoint, method: 'POST', path: '/v1/locks/a/acquire', body: {}, timeoutMs: 30_000 } as const
+  t.equal((await transports.exchange(request)).status, 403)
+  writeFileSync(file, `Authorization: Bearer ${keys.ann}`)
+  credentials.reload()
+  t.equal((await transports.exchange(request)).status, 200)
 })
