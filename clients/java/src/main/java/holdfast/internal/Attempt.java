@@ -113,10 +113,11 @@ final class Attempt {
   }
 
   private Failure explain(Exception cause) {
+    String message = Tls.explain(cause, hasNewConnection && endpoint.address.isSecure());
     if (state.get() == State.CONNECTING) {
-      return new Failure(Kind.UNREACHABLE, Tls.explain(cause));
+      return new Failure(Kind.UNREACHABLE, message);
     }
-    return new Failure(hasNewConnection ? Kind.UNKNOWN : Kind.STALE, Tls.explain(cause));
+    return new Failure(hasNewConnection ? Kind.UNKNOWN : Kind.STALE, message);
   }
 
   private Verdict interpret(Reply reply, long sentAt) {

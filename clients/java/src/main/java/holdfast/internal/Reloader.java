@@ -21,7 +21,7 @@ final class Reloader<T> implements Supplier<T> {
   private final Log log;
   private List<String> texts;
   private T value;
-  private boolean hasWarned;
+  private String lastWarning = "";
 
   Reloader(List<SettingFile> files, Log log, Parser<T> parser) {
     this.files = files;
@@ -39,12 +39,13 @@ final class Reloader<T> implements Supplier<T> {
         value = parser.parse(current, true);
         texts = current;
       }
-      hasWarned = false;
+      lastWarning = "";
     } catch (IllegalArgumentException e) {
-      if (!hasWarned) {
-        log.warn(e.getMessage() + "; its previous content stays in use");
+      String warning = e.getMessage() + "; its previous content stays in use";
+      if (!warning.equals(lastWarning)) {
+        log.warn(warning);
       }
-      hasWarned = true;
+      lastWarning = warning;
     }
     return value;
   }

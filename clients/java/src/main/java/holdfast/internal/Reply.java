@@ -8,12 +8,14 @@ import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.time.temporal.ChronoUnit;
-import java.util.Locale;
 import java.util.Map;
+import java.util.regex.Pattern;
 
 /** An HTTP response, which may come from a node, a gateway or any other server. */
 record Reply(int status, Map<String, String> headers, String text, Json body) {
   private static final long PAUSE_MIN_MS = 250;
+  private static final Pattern ABOUT_CERTIFICATE =
+      Pattern.compile("(SSL|TLS|client) certificate", Pattern.CASE_INSENSITIVE);
 
   String header(String name) {
     return headers.getOrDefault(name, "");
@@ -29,7 +31,7 @@ record Reply(int status, Map<String, String> headers, String text, Json body) {
       if (status == 400 || status == 404) {
         message += pathAdvice(request, address);
       }
-      if (status / 100 == 4 && text.toLowerCase(Locale.ROOT).contains("certificate")) {
+      if (status / 100 == 4 && ABOUT_CERTIFICATE.matcher(text).find()) {
         message += "; " + Tls.CLIENT_CERTIFICATE_ADVICE;
       }
       return new Failure(

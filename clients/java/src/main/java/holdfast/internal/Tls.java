@@ -35,6 +35,9 @@ final class Tls {
       Pattern.compile(
           "Received fatal alert: (\\w*certificate|unknown_ca|handshake_failure|decrypt_error)");
 
+  /** The JDK is often still writing when a gateway rejects it, and then never reads the alert. */
+  private static final Pattern RESET = Pattern.compile("Broken pipe|Connection reset");
+
   private interface ContextSource {
     SSLContext get() throws GeneralSecurityException, IOException;
   }
@@ -64,6 +67,18 @@ final class Tls {
                     certificate == null ? null : certificate.get())));
   }
 
+  /**
+   * Loads the JDK's TLS classes and trust store, which can take seconds, so that no call spends its
+   * timeout on that.
+   */
+  void initialize() {
+    try {
+      contexts.get().createSSLEngine();
+    } catch (GeneralSecurityException | IOException e) {
+      throw new IllegalArgumentException("the JVM's TLS configuration is invalid", e);
+    }
+  }
+
   Socket handshake(Socket plain, Address address) throws IOException {
     try {
       var socket =
@@ -89,7 +104,7 @@ final class Tls {
   }
 
   /** Describes the failure of a connection, with advice if it is about a certificate. */
-  static String explain(Exception failure) {
+  static String explain(Exception failure, boolean isFirstUseOfTls) {
     String message = failure.getClass().getSimpleName() + ": " + failure.getMessage();
     if (Result.causes(failure).anyMatch(CertificateExpiredException.class::isInstance)) {
       return "the server's certificate has expired";
@@ -101,7 +116,8 @@ final class Tls {
       return "the server's certificate is not trusted: set caFile (HOLDFAST_CA_FILE) to its CA ("
           + message
           + ")";
-    } else if (REJECTED.matcher(message).find()) {
+    } else if (REJECTED.matcher(message).find()
+        || (isFirstUseOfTls && RESET.matcher(message).find())) {
       return message + "; " + CLIENT_CERTIFICATE_ADVICE;
     }
     return message;

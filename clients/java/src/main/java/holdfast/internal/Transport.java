@@ -41,6 +41,9 @@ final class Transport {
     boolean hasKey = !key.equals(AccessKey.NONE);
     extraHeaders = settings.extraHeaders(hasKey, log);
     Tls tls = settings.tls(addresses, log);
+    if (addresses.stream().anyMatch(Address::isSecure)) {
+      tls.initialize();
+    }
     boolean hasSecrets = hasKey || !extraHeaders.get().isEmpty();
     var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
     router =
