@@ -165,12 +165,11 @@ export const suites = [
     about: 'the Java client: `mvn verify`, the conformance suite, 2,000 locks in a small heap, and its guide',
     part: 'clients',
     directory: 'java/',
-    needs: [javaClient],
+    needs: [javaClient, debian('openssl')],
     releaseNeeds: [
       conda('holdfast-java/17', 'java', ['openjdk=17']),
       conda('holdfast-java/25', 'gradle', ['openjdk=25', 'gradle']),
       postgresql,
-      debian('openssl'),
       debian('nginx'),
     ],
     hoursMax: 1,

@@ -1,5 +1,6 @@
 // Runs the Java client's own checks, and a few short conformance cells with its jar. The release tier runs all cells.
 import t from 'tap'
+import { runConnectionCases } from '../conformance/external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
 import { root } from '../support/compiled.ts'
@@ -22,5 +23,7 @@ t.test('the client passes the cells that wait for no lease', { ...options }, asy
   const events = ['work throws', 'closed', 'closed while waiting', 'lost grant', 'partitions: handover']
   const select = (plans: readonly Plan[]) =>
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
-  await runMatrix(t, await startTestbed(t), { ...adapter, select })
+  const testbed = await startTestbed(t)
+  await runMatrix(t, testbed, { ...adapter, select })
+  await runConnectionCases(t, testbed, { ...adapter, select: /rotation of all files/ })
 })

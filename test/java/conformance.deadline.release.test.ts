@@ -1,4 +1,4 @@
-// Runs the Java client through the whole conformance suite.
+// Runs the Java client through every conformance cell.
 import t from 'tap'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import { recipes } from '../conformance/external/protocol.ts'

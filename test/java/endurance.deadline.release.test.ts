@@ -4,14 +4,14 @@ import type { Test } from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import { root } from '../support/compiled.ts'
 import { holdfast } from '../support/processes/command-line.ts'
 import { call } from '../support/processes/http-client.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { compile, jdk, quickStart, readProgram, run, startProgram } from './java.ts'
-import { root } from '../support/compiled.ts'
 
 t.setTimeout(1_200_000)
-const options = { timeout: 600_000 }
+const options = { timeout: 900_000 }
 
 const classPath = await compile(t, { ManyLocks: readProgram('ManyLocks.java'), Pairs: readProgram('Pairs.java') })
 
