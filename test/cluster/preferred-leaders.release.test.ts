@@ -27,8 +27,12 @@ t.test('transfer-leader says that the preferred node will take leadership back, 
   t.match(await holdfast(t, ['transfer-leader', 'n1'], environment), { code: 0, err: /^$/ })
 })
 
-t.test('status shows the list', async (t) => {
-  t.match(await holdfast(t, ['status'], environment), { code: 0, err: 'n1, n2, n3: --preferred-leaders is n1,n9' })
+t.test('status shows the list in its result, and not on stderr', async (t) => {
+  const table = await holdfast(t, ['status'], environment)
+  t.match(table, { code: 0, out: / PREFERRED\n(?:.* n1,n9\n){3}$/ })
+  const json = await holdfast(t, ['status', '--json'], environment)
+  t.same(JSON.parse(json.out).nodes[0].view.preferredLeaders, ['n1', 'n9'])
+  t.notMatch(table.err + json.err, /n1,n9/)
 })
 
 t.test('a rolling restart changes the list, and a holder keeps its lock', async (t) => {
@@ -39,7 +43,7 @@ t.test('a rolling restart changes the list, and a holder keeps its lock', async 
     await node.ready()
     t.match(
       await holdfast(t, ['status'], environment),
-      { code: 0, err: `${node.id}: --preferred-leaders is n3` },
+      { code: 0, out: new RegExp(`^${node.id} .* n3$`, 'm') },
       'different lists are no failure',
     )
   }

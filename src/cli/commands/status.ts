@@ -50,7 +50,6 @@ export function addStatus(program: Command): void {
     const differences = differenceRemarks(configs)
     const leader = leaderOf(nodes)
     output.result({ leader, nodes, pauses }, () => statusLines(nodes))
-    for (const remark of preferenceRemarks(nodes)) output.remark(remark)
     for (const remark of nodes.flatMap(shortageRemarks)) output.remark(remark)
     for (const remark of nodes.flatMap(slownessRemarks)) output.remark(remark)
     for (const remark of limitRemarks(nodes, leader)) output.remark(remark)
@@ -93,7 +92,12 @@ async function whyNotJoined(environment: Environment, node: NodeStatus, timeoutM
 
 function statusLines(nodes: readonly NodeStatus[]): readonly string[] {
   const rows = nodeRows(nodes).map((row, index) => [...row, memoryText(nodes[index])])
-  return tableLines([...nodeHeader, 'MEMORY'], rows)
+  const header = [...nodeHeader, 'MEMORY']
+  if (nodes.some((node) => preferredLeadersText(node) !== null)) {
+    header.push('PREFERRED')
+    for (const [index, row] of rows.entries()) row.push(preferredLeadersText(nodes[index]))
+  }
+  return tableLines(header, rows)
 }
 
 function memoryText(node: NodeStatus | undefined): string | null {
@@ -102,14 +106,9 @@ function memoryText(node: NodeStatus | undefined): string | null {
   return limitBytes === null ? bytesText(usedBytes) : `${bytesText(usedBytes)} of ${bytesText(limitBytes)}`
 }
 
-/** Names the nodes, because each has its own list, and those before 0.9.0 do not report it. */
-function preferenceRemarks(nodes: readonly NodeStatus[]): readonly string[] {
-  const lists = nodes.flatMap((node) => {
-    if (node.kind === 'silent') return []
-    const { self, preferredLeaders = [] } = node.view
-    return preferredLeaders.length === 0 ? [] : [[self, `--preferred-leaders is ${preferredLeaders.join()}`] as const]
-  })
-  return groupByMessage(lists).map(printable)
+/** Each node has its own list. It is not a remark, because scripts expect no output on stderr from a healthy cluster. */
+function preferredLeadersText(node: NodeStatus | undefined): string | null {
+  return node?.kind === 'answered' ? node.view.preferredLeaders?.join() || null : null
 }
 
 function shortageRemarks(node: NodeStatus): readonly string[] {
