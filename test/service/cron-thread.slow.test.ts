@@ -1,6 +1,7 @@
 // Tests the thread that evaluates cron expressions, with a real thread.
 import t from 'tap'
 import type { Test } from 'tap'
+import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 import { CronThread } from '../../src/service/workers/cron-thread.ts'
 import { createLog } from '../../src/telemetry/log.ts'
@@ -81,6 +82,17 @@ t.test('a slow expression is interrupted and logged, and a new thread answers an
     t.match(answer, { problem: { code: 'overloaded', detail: /took more than 1000 ms/ } })
   t.match(warnings.args()[0], [{ job: 'report', cron: slow.cron, identity: 'ann' }, /took too long/])
   t.equal(started.length, 2)
+})
+
+t.test('a new thread knows the times that the previous one computed', async (t) => {
+  const { cron, started } = threadOf(t)
+  const askOn = (day: string) =>
+    cron.ask({ ...question, now: Date.parse(day) }, { identity: null, isWaiting: () => true })
+  await askOn('2027-01-01')
+  await started[0]?.terminate()
+  await askOn('2027-06-01')
+  const [[result]] = await Promise.all([once(started[1] as Worker, 'message'), askOn('2027-06-01')])
+  t.match(result.backup, new RegExp(`"time":${Date.parse('2027-01-02')}`))
 })
 
 t.test('calls fail with 503 if no thread can be started', async (t) => {

@@ -4,8 +4,9 @@
 // Questions wait here rather than in the thread, so that lanes can take turns. Each identity has one lane for its running
 // schedulers and one for its new ones, whose expressions take the most time.
 //
-// A question that exceeds its time (cron-time-limit.ts) ends the thread, and with it the cache. The timeout of `node:vm`
-// would keep both, but it starts another thread for each call, and aborts the process if it cannot.
+// A question that exceeds its time (cron-time-limit.ts) ends the thread. The timeout of `node:vm` would keep it, but
+// starts another thread for each call, and aborts the process if it cannot. The thread's cache is backed up here, because
+// computing thousands of schedules again would delay all schedulers.
 import { Worker } from 'node:worker_threads'
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import { Fifo } from '../../lockfsm/collections/fifo.ts'
@@ -13,7 +14,10 @@ import type { Log } from '../../telemetry/log.ts'
 import { waitedTooLong } from '../core/time-slice.ts'
 import { Cooldowns, TimeBudget, tickMs } from './cron-time-limit.ts'
 import type { CronTask } from './cron-time-limit.ts'
+import type { CronRequest, CronResult } from './cron-worker.ts'
 import type { Answer, Asker, CronEvaluator, Question } from './next-run.ts'
+import { RecentMap } from './recent-map.ts'
+import { scheduleKeyOf, schedulesMax } from './schedule-cache.ts'
 
 /** Enough to keep the thread busy while the event loop is. */
 const sentMax = 4
@@ -48,6 +52,7 @@ export class CronThread implements CronEvaluator {
   readonly #lanes = new Map<string, Fifo<Ticket>>()
   readonly #sent: Ticket[] = []
   readonly #cooldowns: Cooldowns
+  readonly #backups = new RecentMap<string>(schedulesMax)
   #worker: Worker | null = null
   #workerState: 'starting' | 'ready' | 'interrupted' = 'starting'
   /** Times the first of the sent questions. */
@@ -99,9 +104,10 @@ export class CronThread implements CronEvaluator {
     const rejection = this.#isClosed ? { problem: waitedTooLong } : this.#cooldowns.rejectionOf(ticket.task)
     if (rejection !== null) return ticket.resolve(rejection)
     this.#sent.push(ticket)
+    const { question } = ticket.task
     try {
       this.#worker ??= this.#start()
-      this.#worker.postMessage(ticket.task.question)
+      this.#worker.postMessage({ question, backup: this.#backups.get(scheduleKeyOf(question)) } satisfies CronRequest)
       if (this.#sent.length === 1) this.#timeFirst()
     } catch (error) {
       this.#fail(error)
@@ -112,7 +118,7 @@ export class CronThread implements CronEvaluator {
     const worker = this.#deps.start()
     this.#workerState = 'starting'
     let failure: unknown
-    worker.on('message', (message: 'ready' | Answer | Error) => {
+    worker.on('message', (message: 'ready' | CronResult | Error) => {
       if (this.#workerState === 'interrupted') return
       if (message === 'ready') this.#workerState = 'ready'
       else this.#settleFirst(message)
@@ -129,12 +135,13 @@ export class CronThread implements CronEvaluator {
     return worker
   }
 
-  #settleFirst(result: Answer | Error): void {
+  #settleFirst(result: CronResult | Error): void {
     const ticket = this.#sent.shift()
     if (ticket === undefined) return
     if (result instanceof Error) return ticket.reject(result)
     this.#cooldowns.reset(ticket.task)
-    ticket.resolve(result)
+    if (result.backup !== undefined) this.#backups.set(scheduleKeyOf(ticket.task.question), result.backup)
+    ticket.resolve(result.answer)
   }
 
   #timeFirst(): void {

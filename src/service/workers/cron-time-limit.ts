@@ -73,8 +73,8 @@ export class Cooldowns {
 }
 
 /** The key includes the lane, so that one identity cannot cause a cooldown for another. */
-function keyOf({ lane, question: { cron, timeZone = 'UTC' } }: CronTask): string {
-  return `${lane} ${scheduleKeyOf({ cron, timeZone })}`
+function keyOf({ lane, question }: CronTask): string {
+  return `${lane} ${scheduleKeyOf(question)}`
 }
 
 /** The time of one question. It is counted in ticks of a timer, so that a pause of the event loop costs only one tick. */

@@ -22,7 +22,9 @@ interface Entry extends KnownTimes {
   readonly hasWarnings: boolean
 }
 
-const entries = new RecentMap<Entry>(16_000)
+export const schedulesMax = 16_000
+
+const entries = new RecentMap<Entry>(schedulesMax)
 
 /** Throws `InvalidRequest`. */
 export function scheduleOf(given: Expression): Schedule {
@@ -40,7 +42,16 @@ export function scheduleOf(given: Expression): Schedule {
   }
 }
 
-export function scheduleKeyOf({ cron, timeZone }: Expression): string {
+/** Returns an entry as text, which is smaller and quicker to pass between threads. */
+export function backUpEntry(key: string): string | undefined {
+  return entries.has(key) ? JSON.stringify(entries.get(key)) : undefined
+}
+
+export function restoreEntry(key: string, backup: string | undefined): void {
+  if (backup !== undefined && !entries.has(key)) entries.set(key, JSON.parse(backup))
+}
+
+export function scheduleKeyOf({ cron, timeZone = 'UTC' }: { cron: string; timeZone?: string }): string {
   return hash('sha256', JSON.stringify([cron, timeZone]), 'base64')
 }
 
