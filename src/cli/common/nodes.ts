@@ -16,18 +16,21 @@ import { isBehindGateway } from '../../client/shared/endpoint-list.ts'
 import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'
+import type { ProbeEnvironment } from './probe.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
 
 /** How long an unresponsive endpoint may delay a command that other nodes can serve. */
 const probeTimeoutMs = 1000
 const pollMs = 200
+/** Two rounds over five nodes, because the requests of other clients also advance a gateway's rotation. */
+const gatewayQueriesMax = 10
 
 /**
  * Queries the endpoints, then the other members that they report. Returns the results in that order, failures included.
  */
 export async function queryNodes(
-  environment: Environment,
+  environment: ProbeEnvironment,
   options: { readonly endpoints: readonly string[]; readonly timeoutMs: number },
 ): Promise<readonly NodeStatus[]> {
   const query = (url: string): Promise<NodeStatus> => queryNode(environment, url, options.timeoutMs)
@@ -82,8 +85,8 @@ function asUnreachable(node: NodeStatus, views: readonly ClusterStatus[]): NodeS
 }
 
 /**
- * A gateway chooses the node, so it is asked repeatedly for the views of the other members. Those that it never chooses
- * are described by whether a responding node is connected to them.
+ * A gateway chooses the node, so it is asked repeatedly for the views of the other members. Until the leader has
+ * responded, all views may be those of nodes that are isolated or have not joined yet.
  */
 async function queryThroughGateway(
   first: readonly NodeStatus[],
@@ -91,20 +94,37 @@ async function queryThroughGateway(
 ): Promise<readonly NodeStatus[]> {
   const gateway = first.find((node) => node.kind === 'answered')
   if (gateway === undefined) return first
-  const { members } = gateway.view
   const nodes = [...first]
-  const isMissing = (id: string): boolean => viewsOf(nodes).every(({ self }) => self !== id)
-  const isConnected = (id: string): boolean =>
-    viewsOf(nodes).some((view) => view.members.some((member) => member.id === id && member.reachable))
-  for (let left = 2 * members.length; left > 0 && members.some(({ id }) => isMissing(id) && isConnected(id)); left--) {
+  const isComplete = (): boolean => includesLeader(nodes) && !missingMembers(nodes).some(({ reachable }) => reachable)
+  for (let sent = 0; sent < gatewayQueriesMax && !isComplete(); sent++) {
     const node = await query(gateway.url)
-    if (node.kind === 'silent') break
-    if (isMissing(node.view.self)) nodes.push(node)
+    if (node.kind === 'silent') {
+      if (node.detail !== undefined) nodes.push(node)
+      break
+    }
+    if (viewsOf(nodes).every(({ self }) => self !== node.view.self)) nodes.push(node)
   }
-  for (const { id, httpUrl: url } of members)
-    if (url !== null && isMissing(id))
-      nodes.push({ kind: 'silent', url, why: isConnected(id) ? 'behind gateway' : reasons.refused })
-  return nodes
+  return [...nodes, ...describeMissingMembers(nodes)]
+}
+
+/** Describes the members that a gateway has not chosen by whether a responding node is connected to them. */
+function describeMissingMembers(nodes: readonly NodeStatus[]): readonly NodeStatus[] {
+  const whyDisconnected = includesLeader(nodes) ? reasons.refused : 'not connected'
+  const statuses = new Map<string, NodeStatus>()
+  for (const { id, httpUrl: url, reachable } of missingMembers(nodes))
+    if (url !== null && (reachable || !statuses.has(id)))
+      statuses.set(id, { kind: 'silent', url, why: reachable ? 'behind gateway' : whyDisconnected })
+  return [...statuses.values()]
+}
+
+/** The members that have not responded, once for each view that lists them. */
+function missingMembers(nodes: readonly NodeStatus[]): ClusterStatus['members'] {
+  const views = viewsOf(nodes)
+  return views.flatMap(({ members }) => members).filter(({ id }) => views.every(({ self }) => self !== id))
+}
+
+function includesLeader(nodes: readonly NodeStatus[]): boolean {
+  return viewsOf(nodes).some(({ self, leader }) => self === leader)
 }
 
 function viewsOf(nodes: readonly NodeStatus[]): readonly ClusterStatus[] {
@@ -120,7 +140,7 @@ function isDown(node: NodeStatus): boolean {
   return node.kind === 'silent' && (node.why === reasons.refused || node.why === reasons.silent)
 }
 
-async function queryNode(environment: Environment, url: string, timeoutMs: number): Promise<NodeStatus> {
+async function queryNode(environment: ProbeEnvironment, url: string, timeoutMs: number): Promise<NodeStatus> {
   try {
     const response = await probe(environment, { endpoint: url, path: '/v1/cluster', timeoutMs })
     const { status, body } = response

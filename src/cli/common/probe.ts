@@ -5,12 +5,14 @@ import type { Environment } from '../../client/internal.ts'
 /** A timeout that fires this late shows that this process was stalled. */
 const stalledAfterMs = 500
 
+export type ProbeEnvironment = Pick<Environment, 'clock' | 'exchange'>
+
 /**
  * Rejects with an ExchangeError. A timeout during a stall of this process says nothing about the node, so the request is
  * then sent once more.
  */
 export async function probe(
-  environment: Pick<Environment, 'clock' | 'exchange'>,
+  environment: ProbeEnvironment,
   request: { readonly endpoint: string; readonly path: string; readonly timeoutMs: number },
 ): ReturnType<Environment['exchange']> {
   const send = () => environment.exchange({ method: 'GET', ...request })
