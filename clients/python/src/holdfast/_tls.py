@@ -31,10 +31,28 @@ _ENCRYPTED_KEY = re.compile(r"BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTE
 class _ClientCertificate:
     chain: str
     key: str = field(repr=False)
+    chain_source: Source
+    key_source: Source
 
     def load_into(self, context: ssl.SSLContext) -> None:
-        with _as_file(self.chain) as chain, _as_file(self.key) as key:
-            context.load_cert_chain(chain, key)
+        """Prefers the original files, because a copy needs a writable directory and can outlive a killed process."""
+        if paths := self._usable_paths():
+            # Without a password, OpenSSL would prompt for one if an encrypted key has just replaced this one.
+            context.load_cert_chain(*paths, password="")
+            if not self._usable_paths():
+                raise OSError("the client certificate changed while it was being loaded")
+        else:
+            with _as_file(self.chain) as chain, _as_file(self.key) as key:
+                context.load_cert_chain(chain, key)
+
+    def _usable_paths(self) -> tuple[Path, Path] | None:
+        """Returns None unless the files still have this chain and key, in the strict form."""
+        chain = self.chain_source.path
+        key = self.key_source.path
+        joined = (self.chain + self.key, self.key + self.chain)
+        if chain and key and _consists_of(chain, (self.chain, *joined)) and _consists_of(key, (self.key, *joined)):
+            return chain, key
+        return None
 
 
 class TlsFiles:
@@ -93,7 +111,7 @@ def _parse_client_certificate(sources: list[Source], _is_reload: bool) -> _Clien
     chain = _certificates_in(source)
     if None in chain:
         raise ValueError(f"{source} has an unreadable certificate {chain.index(None) + 1}")
-    certificate = _ClientCertificate("".join(filter(None, chain)), _private_key_in(key_source))
+    certificate = _ClientCertificate("".join(filter(None, chain)), _private_key_in(key_source), source, key_source)
     try:
         certificate.load_into(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     except OSError as error:
@@ -141,6 +159,14 @@ def _normalize(block: re.Match[str]) -> str:
     base64.b64decode(body, validate=True)
     lines = [f"-----BEGIN {block['label']}-----", *re.findall(".{1,64}", body), f"-----END {block['label']}-----"]
     return "\n".join(lines) + "\n"
+
+
+def _consists_of(path: Path, alternatives: tuple[str, ...]) -> bool:
+    try:
+        content = path.read_bytes().replace(b"\r\n", b"\n").rstrip() + b"\n"
+    except OSError:
+        return False
+    return any(content == text.encode() for text in alternatives)
 
 
 @contextlib.contextmanager

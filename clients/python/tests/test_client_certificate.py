@@ -1,0 +1,53 @@
+"""How a client certificate gets into the TLS context. The connection cases of the conformance suite present it."""
+
+import shutil
+import ssl
+import tempfile
+
+import pytest
+
+from holdfast._files import Source
+from holdfast._tls import TlsFiles
+from support.nodes import run_cli
+
+
+@pytest.fixture(scope="module")
+def issued(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("issued")
+    run_cli("tls", "ca", "--dir", directory)
+    run_cli("tls", "cert", "client", "--host", "127.0.0.1", "--dir", directory)
+    return directory
+
+
+@pytest.fixture
+def pair(issued, tmp_path):
+    shutil.copytree(issued, tmp_path, dirs_exist_ok=True)
+    return tmp_path / "client.pem", tmp_path / "client.key"
+
+
+def follow(*paths):
+    return TlsFiles(authorities=None, client_certificate=[Source.open("a setting", path) for path in paths])
+
+
+def test_ordinary_files_need_no_writable_directory(pair, tmp_path, monkeypatch):
+    joined = tmp_path / "joined.pem"
+    joined.write_text("".join(path.read_text() for path in pair), newline="\r\n")
+    monkeypatch.setattr(tempfile, "mkdtemp", lambda *_: pytest.fail("a file was copied"))
+    follow(*pair).context()
+    follow(joined).context()
+
+
+def test_a_key_that_is_removed_before_the_first_connection_stays_in_use(pair, caplog):
+    certificate, key = pair
+    files = follow(certificate, key)
+    key.unlink()
+    files.context()
+    assert "stays in use" in caplog.text
+
+
+def test_a_context_is_discarded_if_a_file_changes_while_it_is_loaded(pair, monkeypatch):
+    certificate, key = pair
+    files = follow(certificate, key)
+    monkeypatch.setattr(ssl.SSLContext, "load_cert_chain", lambda *_, **__: certificate.write_text(""))
+    with pytest.raises(OSError, match="changed while"):
+        files.context()
