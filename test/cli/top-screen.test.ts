@@ -150,3 +150,8 @@ t.test('title lines are marked, so that they can be printed in bold', async (t) 
     ['holdfast', 'NODE', 'HELD', 'LOCK', 'QUEUES'],
   )
 })
+
+t.test('top counts a node behind a gateway as running', async (t) => {
+  const nodes = snapshot({}).nodes.with(1, { kind: 'silent', url: 'http://n2', why: 'behind gateway' })
+  t.match(text(snapshot({ nodes })), /2 of 3 nodes/)
+})

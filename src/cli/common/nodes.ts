@@ -17,6 +17,7 @@ import type { Cluster } from './connection.ts'
 import { Failure } from './failures.ts'
 import { probe } from './probe.ts'
 import type { ProbeEnvironment } from './probe.ts'
+import { behindGateway } from '../output/node-status.ts'
 import type { NodeStatus } from '../output/node-status.ts'
 import { printable } from '../output/table.ts'
 
@@ -113,7 +114,7 @@ function describeMissingMembers(nodes: readonly NodeStatus[]): readonly NodeStat
   const statuses = new Map<string, NodeStatus>()
   for (const { id, httpUrl: url, reachable } of missingMembers(nodes))
     if (url !== null && (reachable || !statuses.has(id)))
-      statuses.set(id, { kind: 'silent', url, why: reachable ? 'behind gateway' : whyDisconnected })
+      statuses.set(id, { kind: 'silent', url, why: reachable ? behindGateway : whyDisconnected })
   return [...statuses.values()]
 }
 

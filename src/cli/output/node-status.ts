@@ -14,6 +14,9 @@ export type NodeStatus =
       readonly detail?: string
     }
 
+/** The `why` of a running member that a gateway has not chosen for any request. */
+export const behindGateway = 'behind gateway'
+
 /** Returns the leader that a quorum of its cluster's voters follows, or null if the responses show no such leader. */
 export function leaderOf(nodes: readonly NodeStatus[]): string | null {
   for (const node of nodes) {

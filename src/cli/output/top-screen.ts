@@ -2,7 +2,7 @@
 // longest queues.
 import type { Pause } from '../../client/internal.ts'
 import { durationText } from './durations.ts'
-import { leaderOf, nodeHeader, nodeRows } from './node-status.ts'
+import { behindGateway, leaderOf, nodeHeader, nodeRows } from './node-status.ts'
 import type { NodeStatus } from './node-status.ts'
 import { truncate, tableLines } from './table.ts'
 import type { Cell } from './table.ts'
@@ -81,12 +81,13 @@ export function screenOf(now: Snapshot, before: Snapshot | null, size: Size): re
 function headline(now: Snapshot, before: Snapshot | null): string {
   const leader = leaderOf(now.nodes)
   const views = now.nodes.flatMap((node) => (node.kind === 'answered' ? [node.view] : []))
+  const notChosen = now.nodes.filter((node) => node.kind === 'silent' && node.why === behindGateway)
   const members = Math.max(0, ...views.map((view) => view.members.length))
   const terms = views.map(({ term }) => term)
   const parts = [
     `holdfast ${now.at.toISOString().slice(11, 19)}`,
     leader === null ? 'no leader' : `leader ${leader}, term ${Math.max(...terms)}`,
-    `${views.length} of ${Math.max(members, now.nodes.length)} nodes`,
+    `${views.length + notChosen.length} of ${Math.max(members, now.nodes.length)} nodes`,
   ]
   const rate = before === null ? null : entriesPerSecond(now, before)
   if (rate !== null) parts.push(`${rate} entries/s`)
