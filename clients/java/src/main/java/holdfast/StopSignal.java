@@ -34,7 +34,7 @@ public interface StopSignal {
   /**
    * Calls back once with the reason why the work must stop, even if that has already happened, but
    * not for a release. The callback runs in a thread of the client, where it may block. Its
-   * exceptions are logged.
+   * exceptions are logged. A release does not wait for it.
    */
   void onStop(Consumer<? super HoldfastException> callback);
 }

@@ -12,7 +12,7 @@ import java.util.concurrent.CompletionStage;
 public interface Worker extends AutoCloseable {
   /**
    * Returns true until the worker has ended and its work has returned, and thus also during a
-   * drain.
+   * drain. Closing the client ends a worker even if its work hangs.
    */
   boolean isRunning();
 
@@ -37,7 +37,7 @@ public interface Worker extends AutoCloseable {
 
   /**
    * Stops the worker, and waits regardless of interrupts, for at most the drain time plus the
-   * client's timeout. In the worker's own work or callbacks, it does not wait.
+   * client's timeout. In the worker's own work or error handler, it does not wait.
    */
   @Override
   void close();

@@ -60,7 +60,7 @@ final class Acquisition {
     if (!options.has(Option.MAX_WAIT)) {
       Execution.rejectReentry(engine, names, Mode.requestedBy(body));
     }
-    try (var activity = engine.users.enter()) {
+    try (var activity = engine.pending.enter()) {
       while (true) {
         String requestId = Request.newId();
         try {
@@ -85,6 +85,9 @@ final class Acquisition {
     Response response = awaitGrant(requestId);
     Json granted = response.body();
     List<Json> entries = body.has("locks") ? granted.objects("locks") : List.of(granted);
+    if (entries.size() != names.size()) {
+      throw new HoldfastException("bad_answer", "the grant does not list all of " + names);
+    }
     List<GrantedLock> locks = new ArrayList<>();
     for (Json entry : entries) {
 

@@ -1,7 +1,7 @@
 package holdfast.internal;
 
-import holdfast.internal.Verdict.Failure;
-import holdfast.internal.Verdict.Kind;
+import holdfast.internal.AttemptResult.Failure;
+import holdfast.internal.AttemptResult.Kind;
 import java.io.IOException;
 import java.util.Map;
 import java.util.concurrent.atomic.AtomicReference;
@@ -27,7 +27,7 @@ final class Attempt {
   private final Request request;
   private final Connection connection;
   private final long patienceMs;
-  private final BiConsumer<Attempt, Verdict> listener;
+  private final BiConsumer<Attempt, AttemptResult> listener;
   private final AtomicReference<State> state = new AtomicReference<>(State.CONNECTING);
   private Registration timer = Registration.NONE;
   private long pollMs;
@@ -42,7 +42,7 @@ final class Attempt {
       Endpoint endpoint,
       Connection connection,
       long patienceMs,
-      BiConsumer<Attempt, Verdict> listener) {
+      BiConsumer<Attempt, AttemptResult> listener) {
     this.transport = transport;
     this.request = request;
     this.endpoint = endpoint;
@@ -96,7 +96,7 @@ final class Attempt {
         return;
       }
       long sentAt = transport.clock.now();
-      Reply reply = connection.exchange(request.method, request.path, headers, body);
+      HttpReply reply = connection.exchange(request.method, request.path, headers, body);
       boolean wasKeyRotated =
           reply.status() == 401 && !headers.equals(transport.headers(request.cluster, TIMEOUT_MS));
       loop.execute(
@@ -105,14 +105,14 @@ final class Attempt {
                   wasKeyRotated
                       ? new Failure(Kind.DECLINED, "the key was rotated during the call")
                       : interpret(reply, sentAt)));
-    } catch (IOException | RuntimeException e) {
+    } catch (IOException | RuntimeException | Error e) {
       Failure failure = explain(e);
       connection.close();
       loop.execute(() -> end(failure));
     }
   }
 
-  private Failure explain(Exception cause) {
+  private Failure explain(Throwable cause) {
     String message = Tls.explain(cause, hasNewConnection && endpoint.address.isSecure());
     if (state.get() == State.CONNECTING) {
       return new Failure(Kind.UNREACHABLE, message);
@@ -120,7 +120,7 @@ final class Attempt {
     return new Failure(hasNewConnection ? Kind.UNKNOWN : Kind.STALE, message);
   }
 
-  private Verdict interpret(Reply reply, long sentAt) {
+  private AttemptResult interpret(HttpReply reply, long sentAt) {
     Router router = transport.router;
     // Nodes before 0.6.0 ignore the cluster in the request.
     if (!router.learn(endpoint.address, reply) || router.hasReplaced(request.cluster)) {
@@ -132,10 +132,10 @@ final class Attempt {
     return reply.toFailure(request, endpoint.address);
   }
 
-  private void end(Verdict verdict) {
+  private void end(AttemptResult result) {
     timer.close();
     boolean isWanted = state.getAndSet(State.ENDED) != State.ABANDONED;
-    if (verdict instanceof Failure failure && failure.kind() != Kind.REJECTED) {
+    if (result instanceof Failure failure && failure.kind() != Kind.REJECTED) {
       // A gateway that limits its clients would reject a new connection too. Only a lease is
       // worth the try, in case one of several gateways is down.
       boolean isLimited =
@@ -148,7 +148,7 @@ final class Attempt {
       endpoint.putWorking(connection);
     }
     if (isWanted) {
-      listener.accept(this, verdict);
+      listener.accept(this, result);
     }
   }
 }

@@ -5,8 +5,8 @@ import static java.util.Objects.requireNonNullElse;
 
 import holdfast.ClusterUnavailableException;
 import holdfast.HoldfastException;
-import holdfast.internal.Verdict.Failure;
-import holdfast.internal.Verdict.Kind;
+import holdfast.internal.AttemptResult.Failure;
+import holdfast.internal.AttemptResult.Kind;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -75,6 +75,7 @@ final class Call {
     this.deadline = deadline;
     this.sequence = sequence;
     loop = transport.threads.loop();
+    whenDone(loop.afterFailure(this::giveUp)::close);
   }
 
   /** Waits for the response. An interrupt or the cancellation ends the call. */
@@ -98,7 +99,8 @@ final class Call {
   }
 
   void whenDone(Runnable listener) {
-    var unused = done.thenRun(listener);
+    // A future would swallow an exception of the listener, which the loop reports.
+    var unused = done.thenRun(() -> loop.execute(listener));
   }
 
   void onFailure(Consumer<HoldfastException> listener) {
@@ -134,6 +136,9 @@ final class Call {
   // The remaining methods run on the event loop.
 
   void enqueue(Lane lane) {
+    if (done.isDone()) {
+      return;
+    }
     this.lane = lane;
     timeout = loop.schedule(remainingMs(), this::expire);
     lane.add(this);
@@ -186,19 +191,19 @@ final class Call {
     current.start(isProbing);
   }
 
-  private void handle(Attempt attempt, Verdict verdict) {
+  private void handle(Attempt attempt, AttemptResult result) {
     if (attempt.hasEnded()) {
       open.remove(attempt);
     }
-    if (verdict instanceof Failure failure && failure.kind() != Kind.REJECTED) {
+    if (result instanceof Failure failure && failure.kind() != Kind.REJECTED) {
       retry(attempt, failure);
       return;
     }
     transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
-    if (verdict instanceof Failure rejection) {
+    if (result instanceof Failure rejection) {
       error = rejection.error();
     } else {
-      response = (Response) verdict;
+      response = (Response) result;
     }
     finish();
   }
@@ -259,6 +264,16 @@ final class Call {
     transport.ordinaryThrottle.pause(delayMs + HEAD_START_MS);
     transport.releaseThrottle.pause(Math.min(delayMs, PATIENCE_MAX_MS) + HEAD_START_MS);
     return delayMs;
+  }
+
+  private void giveUp() {
+    if (!done.isDone()) {
+      isInDoubt = true;
+      fail(
+          new ClusterUnavailableException(
+              "outcome_unknown",
+              "the call was abandoned after an error in this JVM, such as a full heap"));
+    }
   }
 
   private void expire() {

@@ -4,6 +4,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -19,10 +20,25 @@ final class Cancellation {
 
   void cancel(StopReason why) {
     if (reason.compareAndSet(null, why)) {
-      for (var entry = listeners.pollFirstEntry();
-          entry != null;
-          entry = listeners.pollFirstEntry()) {
-        entry.getValue().accept(why);
+      notifyListeners(why);
+    }
+  }
+
+  /**
+   * Waits out a full heap, because a skipped listener could leave work running without its lock.
+   */
+  private void notifyListeners(StopReason why) {
+    Consumer<StopReason> listener = null;
+    while (listener != null || !listeners.isEmpty()) {
+      try {
+        if (listener != null) {
+          listener.accept(why);
+          listener = null;
+        }
+        var first = listeners.firstEntry();
+        listener = first == null ? null : listeners.remove(first.getKey());
+      } catch (OutOfMemoryError e) {
+        LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
       }
     }
   }

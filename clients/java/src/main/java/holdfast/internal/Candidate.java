@@ -17,9 +17,9 @@ final class Candidate {
   private static final Backoff BACKOFF = new Backoff(1000, 32_000);
   private static final long HEALTHY_AFTER_MS = 60_000;
 
-  /** A valid key may still arrive, and a quota may free up. */
+  /** A valid key may still arrive, and a quota or the heap may free up. */
   private static final Set<String> TEMPORARY =
-      Set.of("unauthenticated", "forbidden", "not_owner", "quota_exceeded");
+      Set.of("unauthenticated", "forbidden", "not_owner", "quota_exceeded", "outcome_unknown");
 
   private final Supervisor supervisor;
   private final Engine engine;
@@ -71,7 +71,7 @@ final class Candidate {
     }
     long electedAt = engine.clock.now();
     var term = new Term(holding);
-    Result<?> result = holding.run(Execution.bind(work, term));
+    WorkResult<?> result = holding.run(Execution.bind(work, term));
     if (engine.clock.now() - electedAt > HEALTHY_AFTER_MS) {
       failures = 0;
     }

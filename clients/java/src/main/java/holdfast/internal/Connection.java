@@ -73,7 +73,7 @@ final class Connection implements AutoCloseable {
     }
   }
 
-  Reply exchange(String method, String path, Map<String, String> headers, @Nullable Json body)
+  HttpReply exchange(String method, String path, Map<String, String> headers, @Nullable Json body)
       throws IOException {
     ClassicHttpResponse response = send(method, path, headers, body);
     byte[] content = contentOf(response).readNBytes(BODY_BYTES_MAX);
@@ -89,7 +89,7 @@ final class Connection implements AutoCloseable {
       received.put(header.getName(), header.getValue());
     }
     String text = new String(content, UTF_8);
-    return new Reply(response.getCode(), received, text, Json.parse(text));
+    return new HttpReply(response.getCode(), received, text, Json.parse(text));
   }
 
   /** Opens an endless response, whose reads fail after a silence. */

@@ -29,7 +29,7 @@ final class Engine {
   final Activities drains = new Activities();
 
   /** The waiters, the held locks and all other workers. */
-  final Activities users = new Activities();
+  final Activities pending = new Activities();
 
   /** The group of each running partition worker. */
   final Queue<String> partitionGroups = new ConcurrentLinkedQueue<>();
@@ -99,7 +99,7 @@ final class Engine {
 
     closing.cancel(StopReason.CLOSED);
     long deadline = clock.now() + timeoutMs;
-    if (!Waits.awaitUninterruptibly(users.shutDown(), timeoutMs)) {
+    if (!Waits.awaitUninterruptibly(pending.shutDown(), timeoutMs)) {
       log.warn(
           "some work has not returned, or a HeldLock was not closed, so its lock is left to expire");
     }

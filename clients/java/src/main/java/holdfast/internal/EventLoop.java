@@ -3,11 +3,14 @@ package holdfast.internal;
 import static java.util.concurrent.TimeUnit.MILLISECONDS;
 
 import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The thread that runs all timers, and owns the state of calls and connections. Its tasks never
@@ -20,15 +23,19 @@ final class EventLoop implements Executor {
   /** A parked thread does not notice a suspension, so it reads the clock this often. */
   private static final long PARK_MAX_MS = 500;
 
+  static final long PAUSE_AFTER_FAILURE_NANOS = 50_000_000;
+
   private record Key(long dueAt, long sequence) {}
 
   private final ConcurrentSkipListMap<Key, Runnable> tasks =
       new ConcurrentSkipListMap<>(
           Comparator.comparingLong(Key::dueAt).thenComparingLong(Key::sequence));
+  private final Map<Long, Runnable> repairs = new ConcurrentSkipListMap<>();
   private final AtomicLong sequence = new AtomicLong();
   private final Clock clock;
   private final Thread thread;
   private volatile boolean isStopped;
+  private @Nullable Throwable taskFailure;
 
   EventLoop(Clock clock, Function<Runnable, Thread> newThread) {
     this.clock = clock;
@@ -54,6 +61,16 @@ final class EventLoop implements Executor {
     return () -> tasks.remove(key);
   }
 
+  /**
+   * Runs a repair whenever a task has failed, usually on a full heap. That task may have been
+   * anyone's.
+   */
+  Registration afterFailure(Runnable repair) {
+    long key = sequence.incrementAndGet();
+    repairs.put(key, repair);
+    return () -> repairs.remove(key);
+  }
+
   void stop() {
     isStopped = true;
     LockSupport.unpark(thread);
@@ -70,10 +87,25 @@ final class EventLoop implements Executor {
 
   private void run() {
     while (!isStopped) {
-      long idleMs = Math.min(runDueTasks(), PARK_MAX_MS);
-      LockSupport.parkNanos(MILLISECONDS.toNanos(idleMs));
+      try {
+        recover();
+        long idleMs = Math.min(runDueTasks(), PARK_MAX_MS);
+        LockSupport.parkNanos(MILLISECONDS.toNanos(idleMs));
+      } catch (RuntimeException | Error e) {
+        // The leases depend on this thread. The next round reports a failed task.
+        LockSupport.parkNanos(PAUSE_AFTER_FAILURE_NANOS);
+      }
     }
     runDueTasks();
+  }
+
+  private void recover() {
+    Throwable failure = taskFailure;
+    if (failure != null) {
+      List.copyOf(repairs.values()).forEach(Runnable::run);
+      taskFailure = null;
+      thread.getUncaughtExceptionHandler().uncaughtException(thread, failure);
+    }
   }
 
   /** Returns the time until the next task is due. */
@@ -88,8 +120,8 @@ final class EventLoop implements Executor {
           next.getValue().run();
         }
       } catch (RuntimeException | Error e) {
-        // The other leases still depend on their timers.
-        thread.getUncaughtExceptionHandler().uncaughtException(thread, e);
+        taskFailure = e;
+        throw e;
       }
     }
     return PARK_MAX_MS;

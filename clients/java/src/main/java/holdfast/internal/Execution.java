@@ -33,12 +33,12 @@ final class Execution {
   private final Thread thread = Thread.currentThread();
   private final @Nullable Execution outer = CURRENT.get();
   private final Interrupts interrupts = outer == null ? new Interrupts() : outer.interrupts;
-  private final Engine engine;
+  private final LeaseSignal signal;
   private final @Nullable Holding holding;
   private State state = State.RUNNING;
 
-  private Execution(Engine engine, @Nullable Holding holding) {
-    this.engine = engine;
+  private Execution(LeaseSignal signal, @Nullable Holding holding) {
+    this.signal = signal;
     this.holding = holding;
   }
 
@@ -46,13 +46,13 @@ final class Execution {
    * Calls the work in this thread, and interrupts it if the signal fires. A partition has no
    * holding.
    */
-  static <T extends @Nullable Object> Result<T> run(
+  static <T extends @Nullable Object> WorkResult<T> run(
       LeaseSignal signal, @Nullable Holding holding, Callable<T> work) {
-    var execution = new Execution(signal.engine, holding);
+    var execution = new Execution(signal, holding);
     CURRENT.set(execution);
     T value = null;
     Throwable thrown = null;
-    try (var listening = signal.stop.onCancel(reason -> execution.interrupt())) {
+    try (var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
       signal.ensureActive();
       value = work.call();
     } catch (Throwable e) {
@@ -60,7 +60,7 @@ final class Execution {
     } finally {
       execution.end();
     }
-    return new Result<>(value, thrown, signal.reason());
+    return new WorkResult<>(value, thrown, signal.reason());
   }
 
   static <G> Callable<@Nullable Void> bind(Work<? super G, ?> work, G grant) {
@@ -70,8 +70,19 @@ final class Execution {
     };
   }
 
+  /**
+   * Throws the interrupt for a signal that has fired, so that it cannot arrive during the work's
+   * cleanup.
+   */
+  static void takeInterrupt(LeaseSignal fired) throws InterruptedException {
+    enclosing().filter(execution -> execution.signal == fired).forEach(Execution::interrupt);
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
+  }
+
   static boolean isInWorkOf(Engine engine) {
-    return enclosing().anyMatch(execution -> execution.engine == engine);
+    return enclosing().anyMatch(execution -> execution.signal.engine == engine);
   }
 
   /** Throws if this thread would wait forever for a lock that its own work holds. */
@@ -94,6 +105,18 @@ final class Execution {
 
   private static Stream<Execution> enclosing() {
     return Stream.iterate(CURRENT.get(), Objects::nonNull, execution -> execution.outer);
+  }
+
+  /**
+   * An interrupt closes the channel that the work is using, which can block the interrupting
+   * thread.
+   */
+  private void requestInterrupt() {
+    if (thread.equals(Thread.currentThread())) {
+      interrupt();
+    } else {
+      signal.engine.threads.runAside(this::interrupt);
+    }
   }
 
   private void interrupt() {

@@ -1,8 +1,8 @@
 package holdfast.internal;
 
 import holdfast.HoldfastException;
-import holdfast.internal.Verdict.Failure;
-import holdfast.internal.Verdict.Kind;
+import holdfast.internal.AttemptResult.Failure;
+import holdfast.internal.AttemptResult.Kind;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;

@@ -32,14 +32,14 @@ final class Holding {
   }
 
   /** Calls the work, and then releases the locks. */
-  <T extends @Nullable Object> Result<T> run(Callable<T> work) {
-    Result<T> result = Execution.run(signal, this, work);
-    return result.afterRelease(release(Outcome.NONE));
+  <T extends @Nullable Object> WorkResult<T> run(Callable<T> work) {
+    WorkResult<T> result = Execution.run(signal, this, work);
+    return result.afterRelease(release(RunOutcome.NONE));
   }
 
   /** Releases locks whose work the client did not call. */
   void close() {
-    if (!isClosed.getAndSet(true) && release(Outcome.NONE) instanceof LockLostException lost) {
+    if (!isClosed.getAndSet(true) && release(RunOutcome.NONE) instanceof LockLostException lost) {
       throw (LockLostException) lost.fillInStackTrace();
     }
   }
@@ -48,7 +48,7 @@ final class Holding {
    * Releases all locks, regardless of interrupts. Returns a loss if there is one, or else any other
    * failure.
    */
-  @Nullable HoldfastException release(Outcome outcome) {
+  @Nullable HoldfastException release(RunOutcome outcome) {
     long waitMs = releaseWaitMs(outcome);
     var releases = keepers.stream().map(keeper -> keeper.release(outcome)).toList();
     var all = CompletableFuture.allOf(releases.toArray(CompletableFuture<?>[]::new));
@@ -72,8 +72,8 @@ final class Holding {
     return failure;
   }
 
-  private long releaseWaitMs(Outcome outcome) {
-    if (engine.overdueReleases.get() > 0 && !outcome.equals(Outcome.DONE)) {
+  private long releaseWaitMs(RunOutcome outcome) {
+    if (engine.overdueReleases.get() > 0 && !outcome.equals(RunOutcome.DONE)) {
       return BRIEF_WAIT_MS;
     }
     return signal.isActive() ? engine.timeoutMs : engine.shutdownTimeoutMs();

@@ -78,7 +78,7 @@ final class JobRecipe extends Recipe<RunOnceJob> implements RunOnceJob {
    * Work that has returned normally may have been stopped, or its completion may not be recorded.
    */
   private static void throwUnlessDone(RunAttempt.Report report) throws InterruptedException {
-    if (!report.outcome().equals(Outcome.DONE)) {
+    if (!report.outcome().equals(RunOutcome.DONE)) {
       StopReason stop = report.result().stop();
       if (stop != null) {
         throw stop.toException();

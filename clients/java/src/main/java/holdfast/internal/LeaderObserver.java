@@ -104,9 +104,10 @@ final class LeaderObserver {
     if (hasChanged) {
       try {
         listener.accept(current);
-      } catch (RuntimeException e) {
+      } catch (Throwable e) {
         supervisor.report(new HoldfastException("work_failed", "the listener threw " + e, e));
       }
+      Thread.interrupted(); // The listener may have left its thread interrupted.
     }
     return response;
   }

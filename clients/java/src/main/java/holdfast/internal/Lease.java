@@ -35,6 +35,7 @@ final class Lease {
     end.closeOnCancel(() -> timer.close());
     end.closeOnCancel(
         engine.terminated.onCancel(why -> lose("", "the client was closed before the work ended")));
+    end.closeOnCancel(engine.loop.afterFailure(this::watch));
     watch();
   }
 
@@ -97,6 +98,7 @@ final class Lease {
   }
 
   private void watch() {
+    timer.close();
     if (isHeld()) {
       timer = engine.loop.schedule(validity.stopAt() - engine.clock.now(), this::watch);
     }

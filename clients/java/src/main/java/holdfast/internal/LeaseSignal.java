@@ -29,7 +29,8 @@ final class LeaseSignal implements StopSignal {
         return loss;
       }
     }
-    return stop.reason();
+    // Closing reaches the locks one by one, and the work may have learned of it from another.
+    return stop.isCanceled() ? stop.reason() : engine.closing.reason();
   }
 
   @Override
@@ -48,6 +49,7 @@ final class LeaseSignal implements StopSignal {
   @Override
   public void awaitStop() throws InterruptedException {
     stop.sleep(Waits.FOREVER_MS);
+    Execution.takeInterrupt(this);
   }
 
   @Override
@@ -64,7 +66,7 @@ final class LeaseSignal implements StopSignal {
   private void call(Consumer<? super HoldfastException> callback, StopReason reason) {
     try {
       callback.accept(reason.toException());
-    } catch (RuntimeException e) {
+    } catch (Throwable e) {
       engine.log.error("an onStop callback failed", e);
     }
   }

@@ -25,10 +25,11 @@ final class LockKeeper {
   LockKeeper(Engine engine, GrantedLock lock, Cancellation working) {
     this.engine = engine;
     this.lock = lock;
-    activity = engine.users.enter();
+    activity = engine.pending.enter();
     lease = new Lease(engine, lock.name(), lock.response().cluster(), lock.validity(), working);
     scheduleRenewal(lock.validity().renewAt());
     lease.end.closeOnCancel(() -> renewal.close());
+    lease.end.closeOnCancel(engine.loop.afterFailure(() -> scheduleRenewal(0)));
     lease.onLoss(
         loss -> {
           engine.log.warn(loss.toException().getMessage());
@@ -37,6 +38,7 @@ final class LockKeeper {
   }
 
   private void scheduleRenewal(long dueAt) {
+    renewal.close();
     long delayMs = Math.min(dueAt - engine.clock.now(), Router.REFRESH_INTERVAL_MS);
     renewal = engine.loop.schedule(delayMs, () -> renewIfDue(dueAt));
   }
@@ -79,7 +81,7 @@ final class LockKeeper {
    * Releases the lock after its work has ended. The future has the loss, or the failure of the
    * release.
    */
-  CompletableFuture<Optional<HoldfastException>> release(Outcome outcome) {
+  CompletableFuture<Optional<HoldfastException>> release(RunOutcome outcome) {
     try (activity) {
       Loss loss = lease.finish();
       if (loss == null) {
@@ -89,19 +91,19 @@ final class LockKeeper {
       // A revoked grant lasts until its deadline, and leases do not run during an outage. Either
       // would block the next holder.
       if (loss.isRevocation() || (loss.endedBy().isEmpty() && lock.isBoundToCluster())) {
-        sendRelease(outcome.isOfRun() ? Outcome.failed(loss.toException()) : outcome);
+        sendRelease(outcome.isOfRun() ? RunOutcome.failed(loss.toException()) : outcome);
       }
       return CompletableFuture.completedFuture(Optional.of(loss.toException()));
     }
   }
 
-  private Call sendRelease(Outcome outcome) {
+  private Call sendRelease(RunOutcome outcome) {
     // After the deadline, the token may belong to a holder in a rebuilt cluster.
     long timeoutMs = lock.isBoundToCluster() ? Waits.FOREVER_MS : lease.remainingMs();
     return engine.cleanUp(lock.request("release", outcome.toJson()), timeoutMs);
   }
 
-  private Optional<HoldfastException> interpret(Call release, Outcome outcome) {
+  private Optional<HoldfastException> interpret(Call release, RunOutcome outcome) {
     try {
       boolean wasTaken = release.response().body().isTrue("repeated") && !release.isInDoubt();
       return wasTaken ? lost("released", "another client released it") : Optional.empty();

@@ -44,6 +44,9 @@ final class Log {
     // begins.
     if (isJvmExiting()) {
       System.err.println("holdfast: " + message);
+      if (cause != null && cause.getCause() != null) {
+        cause.getCause().printStackTrace(System.err);
+      }
     }
   }
 

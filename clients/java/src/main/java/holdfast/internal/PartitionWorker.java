@@ -154,7 +154,7 @@ final class PartitionWorker {
     long began = engine.clock.now();
     var signal = new LeaseSignal(engine, List.of(claim.lease));
     var partition = new Handles.OfPartition(claim.partition, claim.lock, signal);
-    Result<?> result = Execution.run(signal, null, Execution.bind(work, partition));
+    WorkResult<?> result = Execution.run(signal, null, Execution.bind(work, partition));
     signal.stop.cancel(StopReason.RELEASED);
     long delayMs = recordResult(partition, result, engine.clock.now() - began);
     // The work may have left its thread interrupted.
@@ -162,7 +162,7 @@ final class PartitionWorker {
   }
 
   /** Returns the delay before the restart. */
-  private long recordResult(Partition grant, Result<?> result, long lastedMs) {
+  private long recordResult(Partition grant, WorkResult<?> result, long lastedMs) {
     String partition = grant.partitionName();
     Throwable failure = result.failure();
     if (failure != null) {
@@ -188,7 +188,7 @@ final class PartitionWorker {
     int count = previous == null ? 1 : previous.count() + 1;
     failures.put(
         partition,
-        new Failure(partition, Outcome.describe(cause), count, lastedMs, engine.clock.now()));
+        new Failure(partition, RunOutcome.describe(cause), count, lastedMs, engine.clock.now()));
     return count;
   }
 

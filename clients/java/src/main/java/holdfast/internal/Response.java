@@ -7,7 +7,7 @@ package holdfast.internal;
  * @param sentAt the time just before the attempt was sent
  */
 record Response(Json body, boolean isQueued, String cluster, long sentAt, Endpoint endpoint)
-    implements Verdict {
+    implements AttemptResult {
   /**
    * Returns the end of a duration. It counts from the request, so it holds however late the
    * response arrives.

@@ -98,7 +98,7 @@ final class Router {
   }
 
   /** Reads the headers of a response, and returns whether it comes from the cluster in use. */
-  boolean learn(Address source, Reply reply) {
+  boolean learn(Address source, HttpReply reply) {
     String named = reply.header("Holdfast-Cluster");
     if (configured.contains(source)) {
       if (named.isEmpty()) {

@@ -10,7 +10,8 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
   /**
    * How an attempt has ended. The cluster has recorded the outcome unless the release has failed.
    */
-  record Report(Result<?> result, Outcome outcome, @Nullable HoldfastException releaseFailure) {}
+  record Report(
+      WorkResult<?> result, RunOutcome outcome, @Nullable HoldfastException releaseFailure) {}
 
   private final Holding holding;
   private final String run;
@@ -27,23 +28,23 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
   }
 
   Report execute(Work<? super ScheduledRun, ?> work) {
-    Result<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
-    Outcome outcome = outcomeOf(result);
+    WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
+    RunOutcome outcome = outcomeOf(result);
     HoldfastException releaseFailure = holding.release(outcome);
     return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
   }
 
-  private Outcome outcomeOf(Result<?> result) {
+  private RunOutcome outcomeOf(WorkResult<?> result) {
     if (isMarkedDone) {
-      return Outcome.DONE;
+      return RunOutcome.DONE;
     } else if (result.stop() != null) {
-      return Outcome.interrupted(result.stop());
+      return RunOutcome.interrupted(result.stop());
     } else if (result.thrown() instanceof InterruptedException
         || Thread.currentThread().isInterrupted()) {
       // The application has stopped the work, which may have returned without finishing.
-      return Outcome.interrupted(StopReason.INTERRUPTED);
+      return RunOutcome.interrupted(StopReason.INTERRUPTED);
     }
-    return result.thrown() == null ? Outcome.DONE : Outcome.failed(result.thrown());
+    return result.thrown() == null ? RunOutcome.DONE : RunOutcome.failed(result.thrown());
   }
 
   @Override

@@ -55,6 +55,9 @@ final class Scheduler {
   }
 
   void run() throws InterruptedException {
+    if (options.get(Option.DRAIN) == 0) {
+      working.follow(supervisor.stopping);
+    }
     try {
       requestRuns();
     } finally {
@@ -174,7 +177,7 @@ final class Scheduler {
       }
       // After a pause of the process, the grant can overtake the timer.
       if (engine.clock.now() > waitUntil + LATE_GRANT_MS) {
-        holding.release(Outcome.interrupted(StopReason.SUPERSEDED));
+        holding.release(RunOutcome.interrupted(StopReason.SUPERSEDED));
       } else {
         execute(holding);
       }
@@ -218,7 +221,7 @@ final class Scheduler {
 
       var grant = new RunAttempt(holding, run);
       RunAttempt.Report attempt = grant.execute(work);
-      Result<?> result = attempt.result();
+      WorkResult<?> result = attempt.result();
       Throwable failure = result.failure();
       if (failure != null) {
         report(new WorkFailedException(grant, failure));
@@ -226,7 +229,7 @@ final class Scheduler {
       if (attempt.releaseFailure() != null && lease.loss() == null) {
         report(attempt.releaseFailure());
       }
-      if (failure != null || result.isLost() || attempt.outcome().equals(Outcome.DONE)) {
+      if (failure != null || result.isLost() || attempt.outcome().equals(RunOutcome.DONE)) {
         return;
       }
       if (result.thrown() == null) {

@@ -33,6 +33,7 @@ final class Supervisor implements Worker {
   private final Set<Thread> ownThreads = ConcurrentHashMap.newKeySet();
   private final Semaphore news = new Semaphore(0);
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
+  private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
   private List<String> warnings = List.of();
   private boolean wasAccepted;
@@ -50,7 +51,7 @@ final class Supervisor implements Worker {
    * worker.
    */
   Worker start(Task main) {
-    Registration activity = (drainMs > 0 ? engine.drains : engine.users).enter();
+    Registration activity = (drainMs > 0 ? engine.drains : engine.pending).enter();
     try {
       stopping.follow(drainMs > 0 ? engine.draining : engine.closing);
       stopping.throwIfCanceled();
@@ -73,6 +74,8 @@ final class Supervisor implements Worker {
     Waits.uninterruptibly(() -> engine.terminated.await(tasks.shutDown(), Waits.FOREVER_MS));
     engine.log.flush();
     ended.complete(null);
+    // The callbacks of the application run in this thread, which keeps the JVM alive for them.
+    termination.complete(null);
   }
 
   /** Runs a task in a new thread, so that no work inherits an interrupt or a thread-local value. */
@@ -101,7 +104,7 @@ final class Supervisor implements Worker {
     ownThreads.add(Thread.currentThread());
     try {
       task.run();
-    } catch (InterruptedException | RuntimeException | Error e) {
+    } catch (Throwable e) {
       fail(e);
     } finally {
       ownThreads.remove(Thread.currentThread());
@@ -219,7 +222,7 @@ final class Supervisor implements Worker {
 
   @Override
   public CompletionStage<Void> termination() {
-    return ended.thenRunAsync(this::throwFatalError, engine.threads::callBack);
+    return termination.thenRun(this::throwFatalError);
   }
 
   private void throwFatalError() {

@@ -8,24 +8,29 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import org.jspecify.annotations.Nullable;
 
 /** All threads of a client. It shares none with the application or with another client. */
 final class Threads {
   private static final long JOIN_TIMEOUT_MS = 1000;
+  private static final long IDLE_TIMEOUT_MS = 60_000;
+  private static final long RETRY_MS = 100;
+  private static final int RESERVED_THREADS = 2;
 
   private final Queue<Thread> all = new ConcurrentLinkedQueue<>();
   private final @Nullable ClassLoader classLoader = Thread.currentThread().getContextClassLoader();
-  private final ExecutorService renewals = newPool("renewal");
-  private final ExecutorService requests = newPool("request");
-  private final ExecutorService callbacks = newPool("callback");
+  private final ThreadPoolExecutor renewals = newPool("renewal", RESERVED_THREADS);
+  private final ExecutorService requests = newPool("request", 0);
+  private final ExecutorService callbacks = newPool("callback", 0);
   private final EventLoop loop;
 
   Threads(Clock clock) {
     loop = new EventLoop(clock, task -> newThread("loop", task));
     loop.start();
+    renewals.prestartAllCoreThreads();
   }
 
   EventLoop loop() {
@@ -42,12 +47,23 @@ final class Threads {
 
   /** Runs code of the application, which may block. */
   void callBack(Runnable callback) {
+    dispatch(callback, () -> loop.schedule(RETRY_MS, () -> callBack(callback)));
+  }
+
+  /** Runs a task that rarely blocks and cannot wait. Without a thread for it, the loop runs it. */
+  void runAside(Runnable task) {
+    dispatch(task, task);
+  }
+
+  private void dispatch(Runnable task, Runnable withoutThread) {
     loop.execute(
         () -> {
           try {
-            callbacks.execute(callback);
+            callbacks.execute(task);
           } catch (RejectedExecutionException closed) {
-            newThread("callback", callback).start();
+            newThread("callback", task).start();
+          } catch (OutOfMemoryError noThread) {
+            withoutThread.run();
           }
         });
   }
@@ -57,11 +73,15 @@ final class Threads {
    * create it.
    */
   Thread newThread(String name, Runnable task) {
-    var thread = new Thread(null, task, "holdfast-" + name, 0, false);
+    Runnable registered =
+        () -> {
+          all.removeIf(other -> !other.isAlive());
+          all.add(Thread.currentThread());
+          task.run();
+        };
+    var thread = new Thread(null, registered, "holdfast-" + name, 0, false);
     thread.setDaemon(true);
     thread.setContextClassLoader(classLoader);
-    all.removeIf(other -> other.getState() == Thread.State.TERMINATED);
-    all.add(thread);
     return thread;
   }
 
@@ -80,7 +100,13 @@ final class Threads {
     }
   }
 
-  private ExecutorService newPool(String name) {
-    return Executors.newCachedThreadPool(task -> newThread(name, task));
+  private ThreadPoolExecutor newPool(String name, int reserved) {
+    return new ThreadPoolExecutor(
+        reserved,
+        Integer.MAX_VALUE,
+        IDLE_TIMEOUT_MS,
+        MILLISECONDS,
+        new SynchronousQueue<>(),
+        task -> newThread(name, task));
   }
 }

@@ -19,6 +19,7 @@ final class Throttle {
   Throttle(Clock clock, EventLoop loop) {
     this.clock = clock;
     this.loop = loop;
+    loop.afterFailure(paused::clear); // Their calls have given up.
   }
 
   void pause(long durationMs) {
@@ -38,7 +39,7 @@ final class Throttle {
 
   private void resumeNext() {
     long remainingMs = pausedUntil - clock.now();
-    if (remainingMs <= 0) {
+    if (remainingMs <= 0 && !paused.isEmpty()) {
       loop.execute(paused.remove());
     }
     if (!paused.isEmpty()) {

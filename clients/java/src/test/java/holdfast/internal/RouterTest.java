@@ -34,7 +34,8 @@ class RouterTest {
             "http://b",
             "Holdfast-Members",
             members);
-    return router.learn(Address.parseAll(source).get(0), new Reply(200, headers, "", new Json()));
+    return router.learn(
+        Address.parseAll(source).get(0), new HttpReply(200, headers, "", new Json()));
   }
 
   @ParameterizedTest

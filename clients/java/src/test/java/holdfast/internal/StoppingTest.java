@@ -25,6 +25,8 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -79,7 +81,7 @@ class StoppingTest extends NodeFixture {
     Holding outer = hold(name);
     Holding inner = hold(name + "/inner");
     List<Holding> lost = losesOuter ? List.of(inner, outer) : List.of(inner);
-    Result<Boolean> result =
+    WorkResult<Boolean> result =
         outer.run(
             () -> {
               inner.run(Execution.bind(all -> all.forEach(StoppingTest::lose), lost));
@@ -204,6 +206,52 @@ class StoppingTest extends NodeFixture {
         assertThrows(ExecutionException.class, read::get);
       }
     }
+  }
+
+  @Test
+  void interruptThatBlocksDelaysNoOtherCall() throws Exception {
+    var isBlocking = new CountDownLatch(1);
+    var unblocked = new CompletableFuture<Void>();
+    DistributedLock brief = client.mutex(name).withMaxHold(Duration.ofSeconds(1));
+    var work = new FutureTask<>(() -> brief.callLocked(grant -> unblocked.join()));
+    new Thread(work) {
+      @Override
+      public void interrupt() {
+        isBlocking.countDown();
+        unblocked.join();
+      }
+    }.start();
+    isBlocking.await();
+    assertTrue(client.mutex(name + "/other").tryRunLocked(grant -> {}));
+    unblocked.complete(null);
+    assertThrows(ExecutionException.class, work::get);
+  }
+
+  @Test
+  void fullHeapEndsNeitherTheLoopNorTheReportOfALoss() throws Exception {
+    Holding holding = hold(name);
+    var repaired = new CountDownLatch(1);
+    holding.engine.loop.afterFailure(repaired::countDown);
+    holding.engine.loop.execute(
+        () -> {
+          throw new OutOfMemoryError("simulated");
+        });
+    repaired.await();
+    var calls = new AtomicInteger();
+    holding.signal.stop.onCancel(
+        reason -> {
+          if (calls.incrementAndGet() == 1) {
+            throw new OutOfMemoryError("simulated");
+          }
+        });
+    WorkResult<Boolean> result =
+        holding.run(
+            () -> {
+              lose(holding);
+              return Thread.interrupted();
+            });
+    assertEquals(true, result.value());
+    assertTrue(client.mutex(name + "/other").tryRunLocked(grant -> {}));
   }
 
   private static List<Thread> clientThreads() {

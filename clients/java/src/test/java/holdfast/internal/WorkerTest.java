@@ -9,12 +9,14 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Election;
+import holdfast.Grant;
 import holdfast.HoldfastException;
 import holdfast.Leader;
 import holdfast.Leadership;
 import holdfast.Partition;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
+import holdfast.StopSignal;
 import holdfast.WorkFailedException;
 import holdfast.Worker;
 import java.io.IOException;
@@ -130,6 +132,35 @@ class WorkerTest extends NodeFixture {
         .await();
     assertNotEquals("done", runState());
     assertEquals(List.of(), node.holders(name));
+  }
+
+  @Test
+  void runStopsAsSoonAsAnyOtherLockLearnsOfClosing() throws Exception {
+    var started = new CompletableFuture<Grant>();
+    var wasActive = new CompletableFuture<Boolean>();
+    ((DefaultClient) client)
+        .engine()
+        .closing
+        .onCancel(reason -> wasActive.complete(started.join().isActive()));
+    dueJob()
+        .start(
+            run -> {
+              started.complete(run);
+              run.awaitStop();
+            });
+    started.get();
+    client.close();
+    assertFalse(wasActive.get());
+  }
+
+  @Test
+  void terminationCallbacksKeepTheJvmAlive() throws Exception {
+    Worker worker = client.election(name).start(StopSignal::awaitStop);
+    BlockingQueue<Boolean> wasDaemon = new LinkedBlockingQueue<>();
+    var unused =
+        worker.termination().thenRun(() -> wasDaemon.add(Thread.currentThread().isDaemon()));
+    worker.stop();
+    assertFalse(wasDaemon.take());
   }
 
   @Test

@@ -3,7 +3,7 @@ package holdfast.internal;
 import holdfast.HoldfastException;
 
 /** How an attempt has ended. */
-sealed interface Verdict permits Response, Verdict.Failure {
+sealed interface AttemptResult permits Response, AttemptResult.Failure {
   enum Kind {
     /** Every node would reject the request. */
     REJECTED,
@@ -24,7 +24,7 @@ sealed interface Verdict permits Response, Verdict.Failure {
   }
 
   /** A failed attempt, whose response may ask for a pause. */
-  record Failure(Kind kind, HoldfastException error, long retryAfterMs) implements Verdict {
+  record Failure(Kind kind, HoldfastException error, long retryAfterMs) implements AttemptResult {
     Failure(Kind kind, String message) {
       this(kind, new HoldfastException("unreachable", message), 0);
     }

@@ -1,8 +1,8 @@
 package holdfast.internal;
 
 import holdfast.HoldfastException;
-import holdfast.internal.Verdict.Failure;
-import holdfast.internal.Verdict.Kind;
+import holdfast.internal.AttemptResult.Failure;
+import holdfast.internal.AttemptResult.Kind;
 import java.time.Instant;
 import java.time.ZonedDateTime;
 import java.time.format.DateTimeFormatter;
@@ -12,7 +12,7 @@ import java.util.Map;
 import java.util.regex.Pattern;
 
 /** An HTTP response, which may come from a node, a gateway or any other server. */
-record Reply(int status, Map<String, String> headers, String text, Json body) {
+record HttpReply(int status, Map<String, String> headers, String text, Json body) {
   private static final long PAUSE_MIN_MS = 250;
   private static final Pattern ABOUT_CERTIFICATE =
       Pattern.compile("(SSL|TLS|client) certificate", Pattern.CASE_INSENSITIVE);

@@ -1,19 +1,19 @@
 package holdfast.internal;
 
 /** What a release reports about an attempt at a run. */
-record Outcome(String kind, String cause) {
+record RunOutcome(String kind, String cause) {
   /** For a lock that is not a run. */
-  static final Outcome NONE = new Outcome("", "");
+  static final RunOutcome NONE = new RunOutcome("", "");
 
-  static final Outcome DONE = new Outcome("done", "");
+  static final RunOutcome DONE = new RunOutcome("done", "");
 
-  static Outcome failed(Throwable failure) {
-    return new Outcome("failed", describe(failure));
+  static RunOutcome failed(Throwable failure) {
+    return new RunOutcome("failed", describe(failure));
   }
 
   /** An orderly shutdown does not use up an attempt. */
-  static Outcome interrupted(StopReason reason) {
-    return new Outcome("interrupted", reason.toException().getMessage());
+  static RunOutcome interrupted(StopReason reason) {
+    return new RunOutcome("interrupted", reason.toException().getMessage());
   }
 
   /** Returns a cause that the API accepts, because a rejection would prevent the release. */

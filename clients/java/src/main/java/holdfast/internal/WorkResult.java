@@ -15,16 +15,21 @@ import org.jspecify.annotations.Nullable;
  *
  * @param stop why the work was told to stop, or null if it was not
  */
-record Result<T extends @Nullable Object>(
+record WorkResult<T extends @Nullable Object>(
     @Nullable T value, @Nullable Throwable thrown, @Nullable StopReason stop) {
   /** A chain of causes can be circular. */
   private static final int CAUSES_MAX = 32;
 
   /** Adds a loss that only the release has revealed. */
-  Result<T> afterRelease(@Nullable HoldfastException failure) {
-    return failure instanceof LockLostException lost
-        ? new Result<>(value, thrown, Loss.of(lost))
-        : this;
+  WorkResult<T> afterRelease(@Nullable HoldfastException failure) {
+    if (!(failure instanceof LockLostException lost)) {
+      return this;
+    }
+    if (stop == null && thrown instanceof InterruptedException) {
+      // The loss replaces this exception, and must not swallow the application's interrupt.
+      Thread.currentThread().interrupt();
+    }
+    return new WorkResult<>(value, thrown, Loss.of(lost));
   }
 
   boolean isLost() {
