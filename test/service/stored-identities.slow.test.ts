@@ -85,6 +85,24 @@ t.test('a survivor that restarts without a quorum accepts the new key, and never
   t.has(await follower.call(admin.key, 'readCluster'), { code: 'no_leader' })
 })
 
+t.test('B71 the response to a read of the previous process does not bring back an older revision', async (t) => {
+  const cluster = await startReplicated(t)
+  const { administer, leader, follower, admin, time } = cluster
+  await administer('removeCredentials', { target: 'ann' })
+  await time.advance(1000)
+  follower.isolate()
+  await restart(cluster, follower)
+  const replica = follower.member.node?.replica
+  t.equal(await revisionAt(follower, admin.key), 2)
+  replica?.receive(leader.member.id, {
+    kind: 'raft',
+    voter: null,
+    message: { kind: 'readIndexResponse', term: replica.core.raft.currentTerm, id: 7, index: replica.appliedIndex },
+  })
+  await time.advance(1000)
+  t.equal(replica?.identities.current?.revision, 2)
+})
+
 // `holdfast status` takes a 503 from `/v1/cluster` for a missing access file, and fails.
 t.test('a node that is loading its data delays its status and metrics, and rejects other calls at once', async (t) => {
   const { follower, ann, time, until } = await startIdentityCluster(t)
