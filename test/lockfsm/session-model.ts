@@ -10,7 +10,7 @@ export class SessionModel {
   protected tombstoneList: ModelTombstone[] = []
   /** Nodes that have announced too little memory for any record. All other nodes have more than any history needs. */
   private readonly tiny = new Set<string>()
-  protected readonly version: number
+  version: number
 
   /** `version` is the cluster version to model. */
   constructor(version: number) {

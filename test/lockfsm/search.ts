@@ -1,0 +1,31 @@
+// One seed of the search of the lock table: a few histories for each of its properties. A history of a table alone costs far
+// less than one with whole nodes, so a timed search of the simulator begins with these.
+import { asError } from '../../src/base/assert.ts'
+import { fc } from '../support/fast-check.ts'
+import {
+  anyCrowding,
+  anyLimits,
+  anyVersion,
+  checkAgainstModel,
+  checkCheckpoints,
+  checkGuarantees,
+  checkReloads,
+} from './properties.ts'
+import { anyWorld, focusedWorld } from './world.ts'
+
+const histories = fc.oneof({ weight: 4, arbitrary: focusedWorld }, anyWorld)
+
+/** Returns the violation; null if there is none. With `shrinks`, the shortest failing history follows on the next line. */
+export function runTableSeed(seed: number, { shrinks = false } = {}): string | null {
+  const options = { seed, endOnFailure: !shrinks, unbiased: true }
+  // The model finds the most, and costs the least.
+  const failure = [
+    fc.check(fc.property(histories, anyVersion, anyCrowding, checkAgainstModel), { numRuns: 30, ...options }),
+    fc.check(fc.property(histories, anyLimits, checkGuarantees), { numRuns: 6, ...options }),
+    fc.check(fc.property(histories, anyLimits, checkReloads), { numRuns: 4, ...options }),
+    fc.check(fc.property(focusedWorld, anyLimits, checkCheckpoints), { numRuns: 6, ...options }),
+  ].find(({ failed }) => failed)
+  if (failure === undefined) return null
+  const { message } = asError(failure.errorInstance)
+  return shrinks ? `${message}\n${JSON.stringify(failure.counterexample)}` : message
+}
