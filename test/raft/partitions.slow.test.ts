@@ -6,7 +6,7 @@ import { assert } from '../../src/base/assert.ts'
 import { asNodeId, asTerm } from '../../src/base/ids.ts'
 import { cutLink } from '../support/raft/network.ts'
 import { run } from '../support/raft/run.ts'
-import { seededRandom } from '../support/raft/schedule.ts'
+import { createRandom } from '../support/random.ts'
 import { createWorld, give, newestLeader } from '../support/raft/world.ts'
 import type { World } from '../support/raft/world.ts'
 import { runCount } from '../support/run-count.ts'
@@ -28,7 +28,8 @@ t.test('L3 one stable leader emerges wherever every pair in some majority can ta
   const isCut = fc.array(fc.boolean(), { minLength: 20, maxLength: 20 })
   fc.assert(
     fc.property(memberCount, isCut, fc.nat(), fc.nat(3000), (members, cuts, seed, before) => {
-      const random = seededRandom(seed)
+      const timeouts = createRandom(seed)
+      const random = () => timeouts.next()
       const ids = Array.from({ length: members }, (_, position) => asNodeId(`n${position + 1}`))
       const stored = { term: asTerm(0), votedFor: null, entries: [] }
       const world = createWorld({ members: ids.map((id) => ({ id, random, stored })), networkMs: 1, diskMs: 1 })

@@ -88,7 +88,7 @@ const layers: Record<string, string[]> = {
   'src/cli': ['output', 'common', 'supervise', 'commands'],
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
-    ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties'],
+    ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties', 'core'],
   ],
 }
 

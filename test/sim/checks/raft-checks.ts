@@ -16,6 +16,7 @@ import type { HasEntry, SentMessage } from '../../support/raft/invariants.ts'
 import type { Machine } from '../machines/machine.ts'
 import { DiskPromises } from './disk-promises.ts'
 import { VoterDisks, entryOf } from './voter-disks.ts'
+import { isSameEntry } from '../../support/raft/log-image.ts'
 
 /** A member's state at its last check. It is discarded when the member's process ends. */
 interface MemberState {
@@ -190,7 +191,7 @@ export class RaftChecks {
         this.#voterDisks.committed(entry)
         this.#committedSink(entry)
       } else {
-        invariants.checkSameCommit(machine.id, index, invariants.isSameEntry(committed, entry))
+        invariants.checkSameCommit(machine.id, index, isSameEntry(committed, entry))
       }
     }
     seen.appliedIndex = raft.appliedIndex

@@ -12,9 +12,9 @@ import { currentDisk } from '../../../src/raft/voter-disks.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import type { Disk } from './disk.ts'
 import * as invariants from './invariants.ts'
-import { hasEntryIn, isConfirmedVoter, isSameEntry, LogMatching, Votes } from './invariants.ts'
+import { hasEntryIn, isConfirmedVoter, LogMatching, Votes } from './invariants.ts'
 import type { SentMessage } from './invariants.ts'
-import { emptyPrefix, imageTermAt, namingIn, prefixAt, votersAfter } from './log-image.ts'
+import { emptyPrefix, imageTermAt, isSameEntry, namingIn, prefixAt, votersAfter } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {
@@ -90,7 +90,7 @@ export function advanceTimeBound(member: ObservedMember, now: number): void {
 export function checkPersist(history: History, member: ObservedMember, write: Persist, at: number): void {
   const { state } = member
   const leads = state.role.kind === 'leader'
-  assert(!leads || write.truncateFrom === null, `${member.id} leads term ${state.currentTerm} and drops entries`)
+  assert(!leads || write.truncateFrom === null, () => `${member.id} leads term ${state.currentTerm} and drops entries`)
   for (const entry of write.entries) {
     checkLogMatching(history, member.log, entry)
     assert(entry.time >= (member.log.entries[entry.index - 2]?.time ?? 0), 'cluster time never runs backwards')
@@ -138,7 +138,7 @@ export function checkMember(
   const durable = prefixAt(log, state.durability.durableIndex)
   assert(
     durable === prefixAt(member.disk.log, state.durability.durableIndex),
-    `${member.id} believes that more is durable than its disk has`,
+    () => `${member.id} believes that more is durable than its disk has`,
   )
   if (state.role.kind === 'leader') checkLeader(history, member)
   else member.timeBound = null
@@ -163,7 +163,7 @@ function checkCommit(history: History, member: ObservedMember, all: readonly Obs
     if (member.timeBound !== null) member.timeBound.committed = log.entries[commitIndex - 1]?.time ?? null
   }
   if (commitIndex <= history.committed.length) return
-  assert(state.role.kind === 'leader', `${id} commits ${commitIndex} before any leader does`)
+  assert(state.role.kind === 'leader', () => `${id} commits ${commitIndex} before any leader does`)
   const prefix = prefixAt(log, commitIndex)
   const count = invariants.countVoterDisks(log.entries, history.initialMembers, (voter) => {
     const disk = all.find((each) => each.id === voter)?.disk
@@ -186,14 +186,14 @@ function voterDiskOf({ diskId, voterSince, log }: Pick<Disk, 'diskId' | 'voterSi
 export function checkMatch(
   { state, log }: ObservedMember,
   id: NodeId,
-  { diskId, hardState, lost, ...disk }: Disk,
+  { diskId, hardState, lost, log: stored }: Disk,
 ): void {
   const progress = state.role.kind === 'leader' ? state.role.progress.get(id) : undefined
   if (progress === undefined) return
   const { matchIndex, voterMatchIndex } = progress
   invariants.checkProgress(
     { term: state.currentTerm, entries: log.entries, peerDisk: currentDisk(state, id), matchIndex, voterMatchIndex },
-    { id, diskId, term: hardState.currentTerm, entries: disk.log.entries, hasLostDisk: lost.length > 0 },
+    { id, diskId, term: hardState.currentTerm, entries: stored.entries, hasLostDisk: lost.length > 0 },
   )
 }
 
@@ -213,7 +213,7 @@ export function checkStillDurable(history: History, members: readonly Pick<Obser
       disk.diskId === named && isConfirmedVoter(voterDiskOf(disk), namingIn(history.committedLog, id))
     return !isDurableVoter || prefixAt(disk.log, committed) === prefix
   }).length
-  assert(durableOn * 2 >= voters.length, `committed entry ${committed} is durable on ${durableOn} disks only`)
+  assert(durableOn * 2 >= voters.length, () => `committed entry ${committed} is durable on ${durableOn} disks only`)
 }
 
 export function checkApply(member: ObservedMember, effect: Apply, applied: number): void {
@@ -221,14 +221,17 @@ export function checkApply(member: ObservedMember, effect: Apply, applied: numbe
   for (const entry of effect.entries) {
     assert(entry.index === next++, 'entries are applied once, in order, without gaps')
     const own = member.log.entries[entry.index - 1]
-    assert(own !== undefined && isSameEntry(own, entry), `what is applied at ${entry.index} is what the log holds`)
+    assert(
+      own !== undefined && isSameEntry(own, entry),
+      () => `what is applied at ${entry.index} is what the log holds`,
+    )
   }
   assert(next - 1 <= member.state.commitIndex, 'only committed entries are applied')
 }
 
 export function checkRead(history: History, effect: ReadReady): void {
   const atLeast = history.readsAt.get(effect.id)
-  assert(atLeast !== undefined, `read ${effect.id} was asked for`)
+  assert(atLeast !== undefined, () => `read ${effect.id} was asked for`)
   invariants.checkReadIndex(effect.index, atLeast)
 }
 
@@ -240,7 +243,7 @@ export function promisedPrefix(log: LogImage, message: Message): number | null {
   if (message.kind !== 'appendAccepted' && message.kind !== 'requestVote') return null
   const index = message.kind === 'appendAccepted' ? message.matchIndex : message.lastLogIndex
   const prefix = prefixAt(log, index)
-  assert(prefix !== null, `${message.kind} promises entry ${index} of a log that ends at ${log.entries.length}`)
+  assert(prefix !== null, () => `${message.kind} promises entry ${index} of a log that ends at ${log.entries.length}`)
   return prefix
 }
 
@@ -249,12 +252,15 @@ export function checkSent(history: History, disk: Disk, sent: SentMessage & { pr
   const { from, message, promised } = sent
   const { diskId, hardState, log } = disk
   const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(log, from))
-  const end = { lastIndex: log.entries.length, lastTerm: log.entries.at(-1)?.term ?? 0 }
-  invariants.checkMessage(sent, { diskId, isVoter, hardState, ...end }, history.votes)
+  const lastTerm = log.entries.at(-1)?.term ?? 0
+  invariants.checkMessage(sent, { diskId, isVoter, hardState, lastIndex: log.entries.length, lastTerm }, history.votes)
   assert(
     promised === null || promised === emptyPrefix || disk.everDurable.has(promised),
-    `${from} promises entries that its disk never had`,
+    () => `${from} promises entries that its disk never had`,
   )
   if (message.kind === 'appendAccepted' && message.term === hardState.currentTerm)
-    assert(prefixAt(log, message.matchIndex) === promised, `${from} acknowledges entries that its disk no longer has`)
+    assert(
+      prefixAt(log, message.matchIndex) === promised,
+      () => `${from} acknowledges entries that its disk no longer has`,
+    )
 }

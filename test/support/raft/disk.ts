@@ -130,13 +130,13 @@ function mount(disk: Disk, { everDurable, ...contents }: Contents): void {
 /** The core of a process that starts with this disk. */
 export function loadCore(
   { id, random, disk }: { id: NodeId; random: () => number; disk: Disk },
-  { initialMembers, ...setup }: { initialMembers: Configuration; options: RaftOptions; now: number },
+  { initialMembers, options, now }: { initialMembers: Configuration; options: RaftOptions; now: number },
 ): RaftState {
   const { diskId, voterSince, checkpoint, log, hardState } = disk
-  const stored = { ...storedLogOf(log), hardState }
+  const stored = { hardState, ...storedLogOf(log) }
   // Lost records can be rebuilt as long as the log starts at its first entry.
   const hasState = checkpoint !== null || log.start === 0
   const applied = checkpoint ?? log.start
   const { configuration } = snapshotAt(log, applied, initialMembers)
-  return createRaft({ ...setup, self: id, random, stored, diskId, voterSince, applied, configuration, hasState })
+  return createRaft({ self: id, options, now, random, stored, diskId, voterSince, applied, configuration, hasState })
 }

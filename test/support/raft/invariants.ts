@@ -6,8 +6,7 @@ import { assert } from '../../../src/base/assert.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Configuration, Entry, HardState } from '../../../src/raft/entry.ts'
 import type { Message, VoterProof } from '../../../src/raft/message.ts'
-import { isSameBytes, isSameData } from '../same-data.ts'
-import { namingIn, votersAfter } from './log-image.ts'
+import { isSameEntry, namingIn, votersAfter } from './log-image.ts'
 
 /** Given log matching, an index and a term identify an entry and all entries before it. */
 export interface EntryId {
@@ -20,12 +19,6 @@ export type HasEntry = (entry: EntryId) => boolean
 
 export function hasEntryIn(entries: readonly Entry[]): HasEntry {
   return ({ index, term }) => entries[index - 1]?.term === term
-}
-
-export function isSameEntry(a: Entry, b: Entry): boolean {
-  if (a === b) return true
-  const isSamePlace = a.index === b.index && a.term === b.term && a.time === b.time
-  return isSamePlace && isSameData(a.note, b.note) && isSameBytes(a.payload, b.payload)
 }
 
 /** Election safety (§5.2). Records the leader, and returns whether it is new. */

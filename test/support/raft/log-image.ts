@@ -6,9 +6,10 @@ import { asClusterTime, asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Configuration, Entry, LogStart, SnapshotMeta } from '../../../src/raft/entry.ts'
 import type { StoredLog, TermSpan } from '../../../src/raft/log.ts'
+import { isSameBytes, isSameData } from '../same-data.ts'
 
-/** Numbers for each (prefix, next entry) ever seen; 0 is the empty log. */
-export type PrefixNames = Map<string, number>
+/** For each named prefix, the entries that have followed it, with the names of the longer prefixes. 0 is the empty log. */
+export type PrefixNames = Map<number, { readonly entry: Entry; readonly name: number }[]>
 
 export const emptyPrefix = 0
 
@@ -21,11 +22,20 @@ export interface LogImage {
 }
 
 export function namePrefix(names: PrefixNames, prefix: number, entry: Entry): number {
-  const key = `${prefix} ${entry.index} ${entry.term} ${entry.time} ${payloadText(entry)} ${JSON.stringify(entry.note)}`
-  const known = names.get(key)
-  if (known !== undefined) return known
-  names.set(key, names.size + 1)
-  return names.size
+  const successors = names.get(prefix) ?? []
+  const known = successors.find((successor) => isSameEntry(successor.entry, entry))
+  if (known !== undefined) return known.name
+  names.set(prefix, successors)
+  const name = names.size
+  names.set(name, [])
+  successors.push({ entry, name })
+  return name
+}
+
+export function isSameEntry(a: Entry, b: Entry): boolean {
+  if (a === b) return true
+  const isSamePlace = a.index === b.index && a.term === b.term && a.time === b.time
+  return isSamePlace && isSameData(a.note, b.note) && isSameBytes(a.payload, b.payload)
 }
 
 /** Payloads in tests are Latin-1 text. */
@@ -46,17 +56,26 @@ export function writeImage(
   write: { truncateFrom: Index | null; entries: readonly Entry[]; trimTo: Index | null },
 ): void {
   if (write.truncateFrom !== null) {
-    assert(write.truncateFrom <= image.entries.length, `truncation at ${write.truncateFrom} behind the end of the log`)
+    assert(
+      write.truncateFrom <= image.entries.length,
+      () => `truncation at ${write.truncateFrom} behind the end of the log`,
+    )
     image.entries.length = write.truncateFrom - 1
     image.prefixes.length = write.truncateFrom - 1
   }
   for (const entry of write.entries) {
-    assert(entry.index === image.entries.length + 1, `entry ${entry.index} written behind ${image.entries.length}`)
+    assert(
+      entry.index === image.entries.length + 1,
+      () => `entry ${entry.index} written behind ${image.entries.length}`,
+    )
     image.prefixes.push(namePrefix(names, prefixAt(image, asIndex(entry.index - 1)) ?? emptyPrefix, entry))
     image.entries.push(entry)
   }
   if (write.trimTo !== null) {
-    assert(write.trimTo > image.start && write.trimTo <= image.entries.length, `trim to ${write.trimTo} in the log`)
+    assert(
+      write.trimTo > image.start && write.trimTo <= image.entries.length,
+      () => `trim to ${write.trimTo} in the log`,
+    )
     image.start = write.trimTo
   }
 }
@@ -68,7 +87,10 @@ export function installedImage(
   { index, keepsTail }: { index: Index; keepsTail: boolean },
 ): LogImage {
   const same = prefixAt(image, index) === prefixAt(committed, index)
-  assert(same === keepsTail, `the log ${same ? 'holds' : 'does not hold'} the last entry of the snapshot, ${index}`)
+  assert(
+    same === keepsTail,
+    () => `the log ${same ? 'holds' : 'does not hold'} the last entry of the snapshot, ${index}`,
+  )
   const tail = keepsTail ? index : Infinity
   return {
     entries: [...committed.entries.slice(0, index), ...image.entries.slice(tail)],

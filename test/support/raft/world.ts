@@ -34,6 +34,7 @@ import { firstDiskOf, bootstrappedWith } from './bootstrap.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 import { createNetwork, linkName, loseAll, post, take } from './network.ts'
 import type { Flight, Network } from './network.ts'
+import { Evidence } from './evidence.ts'
 
 /** An input without its time, which the world adds. */
 export type UntimedInput = Input extends infer Each ? (Each extends Input ? Omit<Each, 'now'> : never) : never
@@ -84,6 +85,9 @@ export interface World {
   readonly members: readonly Member[]
   readonly network: Network
   readonly history: History
+  readonly evidence: Evidence
+  /** Whether every step also checks the member's whole state and freezes its effects, which is slow. */
+  readonly isThorough: boolean
   /** Acts at a fixed interval while the world runs by itself. */
   timer: { readonly everyMs: number; dueAt: number; readonly act: () => void } | null
   readonly watch: (event: WorldEvent) => void
@@ -94,6 +98,8 @@ export interface WorldOptions {
   readonly options?: Partial<RaftOptions>
   /** The number of initial members; by default all. The others have empty disks and can be added. */
   readonly initialMembers?: number | undefined
+  /** Default: true. */
+  readonly isThorough?: boolean
   readonly networkMs: number
   readonly diskMs: number | null
   readonly watch?: (event: WorldEvent) => void
@@ -107,11 +113,7 @@ export function createWorld(setup: WorldOptions): World {
     const disk = createDisk(names, firstDiskOf(id), stored, setup.diskMs)
     if (!initialMembers.some((initialMember) => initialMember.id === id)) disk.voterSince = null
     const state = loadCore({ id, random, disk }, { initialMembers, options, now: 0 })
-    const queues = { outbox: [], loads: [], inbox: [], transfers: [], received: new Map() }
-    const clock = { isStalled: false, clockAhead: 0, lastTickAt: 0, timeBound: null }
     return {
-      ...queues,
-      ...clock,
       id,
       isUp: true,
       isNew: false,
@@ -120,6 +122,15 @@ export function createWorld(setup: WorldOptions): World {
       log: copyImage(disk.log),
       random,
       appliedIndex: asIndex(0),
+      outbox: [],
+      loads: [],
+      inbox: [],
+      transfers: [],
+      received: new Map(),
+      isStalled: false,
+      clockAhead: 0,
+      lastTickAt: 0,
+      timeBound: null,
     }
   })
   const startTime = Math.max(0, ...members.map(({ state }) => state.log.lastTime))
@@ -133,6 +144,8 @@ export function createWorld(setup: WorldOptions): World {
     members,
     network,
     history,
+    evidence: new Evidence(history),
+    isThorough: setup.isThorough ?? true,
     timer: null,
     watch: setup.watch ?? (() => undefined),
   }
@@ -140,7 +153,7 @@ export function createWorld(setup: WorldOptions): World {
 
 export function memberOf(world: World, id: NodeId): Member {
   const member = world.members.find((candidate) => candidate.id === id)
-  assert(member !== undefined, `${id} is a member`)
+  assert(member !== undefined, () => `${id} is a member`)
   return member
 }
 
@@ -165,17 +178,30 @@ export function give(world: World, member: Member, happening: UntimedInput): voi
   if (happening.kind === 'peerConnected') dropTransfers(member, ({ to }) => to === happening.peer)
   advanceTimeBound(member, now)
   const commitBefore = member.state.commitIndex
-  const effects = step(member.state, { ...happening, now } as Input)
-  checkState(member.state)
-  for (const effect of effects) carryOut(world, member, effect)
+  const input = withTime(happening, now)
+  world.evidence.beforeStep(member, input)
+  const effects = step(member.state, input)
+  if (world.isThorough) checkState(member.state)
+  for (const effect of effects) {
+    carryOut(world, member, effect)
+    world.evidence.afterEffect(member, effect)
+  }
+  world.evidence.afterStep(member, effects, commitBefore)
   startWriting(member.disk, world.now)
   checkMember(world.history, member, world.members, commitBefore)
   if (happening.kind === 'message') checkMatch(member, happening.from, memberOf(world, happening.from).disk)
 }
 
+/** Most inputs are messages and ticks, and a spread would take longer than their step. */
+function withTime(input: UntimedInput, now: number): Input {
+  if (input.kind === 'tick') return { kind: 'tick', now }
+  if (input.kind !== 'message') return { now, ...input }
+  return { kind: 'message', from: input.from, voter: input.voter, message: input.message, now }
+}
+
 function carryOut(world: World, member: Member, effect: Effect): void {
   const { history } = world
-  freeze(effect)
+  if (world.isThorough) freeze(effect)
   world.watch({ kind: 'effect', member, effect })
   switch (effect.kind) {
     case 'persist':
@@ -264,6 +290,7 @@ export function loseTransfers(world: World, peer: NodeId): void {
 }
 
 function releaseSends(world: World, member: Member, writeNumber: WriteNumber): void {
+  if (member.outbox.length === 0) return
   const free = member.outbox.filter(({ after }) => after <= writeNumber)
   member.outbox.splice(0, member.outbox.length, ...member.outbox.filter(({ after }) => after > writeNumber))
   for (const waiting of free) send(world, member, waiting.send, waiting.promised)
@@ -321,7 +348,7 @@ export function completeLoad(world: World, member: Member): void {
   const { from, to, bytesMax, load: number } = request.effect
   // A snapshot has replaced the entries to be read.
   if (!member.state.loads.has(number)) return
-  assert(from > member.disk.log.start, `${member.id} reads entry ${from}, which it has trimmed`)
+  assert(from > member.disk.log.start, () => `${member.id} reads entry ${from}, which it has trimmed`)
   const entries: Entry[] = []
   let bytes = 0
   for (const entry of member.disk.log.entries.slice(from - 1, to)) {
@@ -329,7 +356,7 @@ export function completeLoad(world: World, member: Member): void {
     bytes += entry.payload.length
     if (bytes > bytesMax) break
   }
-  assert(entries.length > 0, `${member.id} reads entry ${from} which is not on its disk`)
+  assert(entries.length > 0, () => `${member.id} reads entry ${from} which is not on its disk`)
   give(world, member, { kind: 'entriesLoaded', load: number, entries })
 }
 
@@ -417,6 +444,6 @@ export function dropTransfers(member: Member, isForgotten: (transfer: SnapshotTr
 
 /** The description of a checkpoint of committed entries. */
 export function snapshotOf({ history }: World, index: Index): SnapshotMeta {
-  assert(index > 0 && index <= history.committed.length, `a snapshot of ${index}, which is not committed`)
+  assert(index > 0 && index <= history.committed.length, () => `a snapshot of ${index}, which is not committed`)
   return snapshotAt(history.committedLog, index, history.initialMembers)
 }

@@ -1,0 +1,62 @@
+// A few seconds of the search of the Raft core, and its histories. situations.slow.test.ts continues with further seeds.
+import t from 'tap'
+import { printMember } from '../../support/raft/print.ts'
+import { replay, runCoreSeed, scenarioOf, shrinkHistory } from './run.ts'
+import type { CoreRun } from './run.ts'
+import { formatHistory, parseHistory } from './steps.ts'
+import type { Step } from './steps.ts'
+
+t.test('C33 the first seeds of the Raft core violate no invariant, and decide nothing without evidence', async (t) => {
+  const failures = Array.from({ length: 200 }, (_, seed) => ({ seed, violation: runCoreSeed(seed).violation }))
+  t.same(
+    failures.filter(({ violation }) => violation !== null),
+    [],
+  )
+})
+
+t.test('the text of a history replays to the same state', async (t) => {
+  for (let seed = 0; seed < 10; seed++) {
+    const { steps, world } = runCoreSeed(seed)
+    const replayed = replay(scenarioOf(seed), parseHistory(formatHistory(steps), world.members.length))
+    t.same(replayed.world.members.map(printMember), world.members.map(printMember))
+  }
+})
+
+t.test('a mistake in the text of a history is named', async (t) => {
+  t.throws(() => parseHistory('tick n1; tock n1', 3), { message: '"tock n1" is not a step of a history' })
+  t.throws(() => parseHistory('cut n1 n4', 3), { message: '"cut n1 n4" names an unknown member' })
+})
+
+const threeMembers = { ...scenarioOf(1), members: 3, initialMembers: 3, keepsQuorum: true, options: {} }
+const election =
+  'timeout n1; deliver n1 n3 preVote; deliver n3 n1 preVoteResponse; write n1 1; deliver n1 n3 requestVote; write n3 2; ' +
+  'deliver n3 n1 requestVoteResponse'
+
+t.test('a history shrinks to the steps that its failure needs', async (t) => {
+  const failsWithLeader = (steps: readonly Step[]): CoreRun => {
+    const run = replay(threeMembers, steps)
+    return { ...run, violation: run.world.history.leaderOf.size > 0 ? 'a leader was elected' : null }
+  }
+  const noisy = parseHistory(election.replaceAll(';', '; read n2 1; restart n2; deliver n1 n2 preVote;'), 3)
+  t.equal(formatHistory(shrinkHistory(failsWithLeader(noisy), failsWithLeader).steps), election)
+})
+
+/** Plays a history after the election of n1, then tries to wipe n3 and lets the cluster recover. */
+function disksAfter(history: string): readonly string[] {
+  const { world, violation } = replay(threeMembers, parseHistory(`${election}; ${history}; wipe n3; recover n1`, 3))
+  return violation === null ? world.members.map(({ disk }) => disk.diskId) : [violation]
+}
+
+const commit = 'tick n1; deliver n1 n3 appendEntries; write n1 9; write n3 9; deliver n3 n1 appendAccepted; '
+  .repeat(4)
+  .slice(0, -2)
+
+t.test('a disk counts as lost once an operator has asked a stalled leader to replace it', async (t) => {
+  t.same(disksAfter(commit), ['n1.1', 'n2.1', 'n3.2'], 'three members may lose one disk')
+  t.same(disksAfter(`${commit}; wipe n2; stall n1; replace n1 n2; remount n2`), ['n1.1', 'n2.1', 'n3.1'])
+})
+
+t.test('a reinstated disk counts as lost until it has stored the entry that reinstates it', async (t) => {
+  const history = `${commit}; wipe n2; replace n1 n2; ${commit}; remount n2; replace n1 n2; ${commit}`
+  t.same(disksAfter(history), ['n1.1', 'n2.1', 'n3.1'])
+})
