@@ -4,7 +4,7 @@ import t from 'tap'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
-import { faultKinds } from '../sim/scenario/scenario.ts'
+import { faultKinds } from '../sim/scenario/fault-kinds.ts'
 
 const folder = join(root, 'test')
 const read = (file: string): string => readFileSync(join(folder, file), 'utf8')

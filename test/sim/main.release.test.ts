@@ -2,6 +2,10 @@ import t from 'tap'
 import { spawnSync } from 'node:child_process'
 import { compiled } from '../support/compiled.ts'
 import { runSeed } from './runner/run.ts'
+import { BuildCopy } from '../mutants/build-copy.ts'
+import { mutants } from '../mutants/catalog.ts'
+
+t.setTimeout(300_000)
 
 t.test('C18 a seed gives the same run in another process', async (t) => {
   const plan = { change: { faultsMs: 2000, members: 3, clients: 2, restores: 0 } } as const
@@ -9,4 +13,24 @@ t.test('C18 a seed gives the same run in another process', async (t) => {
   const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
   const traceIn = /trace (\w+)$/m.exec(stdout)?.[1]
   t.equal(traceIn, runSeed(9, plan).trace)
+})
+
+t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for any other error', async (t) => {
+  using copy = new BuildCopy()
+  const run = (...args: string[]) =>
+    spawnSync(process.execPath, ['build/test/sim/main.js', ...args], { cwd: copy.root, encoding: 'utf8' })
+  t.match(run('--core', '--seconds', '1'), { status: 0, stdout: /^\d+ seeds: .* 0 failed\n.*terms late/ })
+  t.match(run('--seconds', '1'), { status: 0, stdout: /of the lock table, 0 failed\n\d+ seeds: .* 0 failed\n/ })
+  t.match(run('--seconds', 'long'), { status: 2, stderr: /^--seconds must be a whole number/ })
+  t.match(run('--seed', '1', '--plan', '{'), { status: 2, stderr: /SyntaxError/ })
+
+  copy.apply(mutants.find(({ name }) => name === 'reads are served without a heartbeat round')?.edits ?? [])
+  t.match(run('--seconds', '10'), { status: 1, stdout: /^seed \d+ at .*: 33: /m })
+  const { status, stdout } = run('--core', '--seconds', '60')
+  t.equal(status, 1)
+  const [, seed = '', history = ''] = /--seed (\d+) --history '(.*)'/.exec(stdout) ?? []
+  t.ok(history.split(';').length < 40, history)
+  t.match(run('--core', '--seed', seed, '--history', history), { status: 1, stdout: /\n33: n\d confirms read/ })
+  copy.apply([])
+  t.equal(run('--core', '--seed', seed, '--history', history).status, 0, 'the history passes without the bug')
 })

@@ -1,9 +1,15 @@
-// The simulator's command line, `npm run sim`. The exit code is 1 if a guarantee was violated.
+// The simulator's command line, `npm run sim`. The exit code is 1 if a guarantee was violated, and 2 for any other error.
 //
 // - `--seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`.
+// - `--seconds N [--from S]` searches for that long, or up to the first violation, and prints only the result. It uses dense
+//   scenarios unless `--faults` or `--calm` chooses others, after a fifth of the time for the lock table alone.
+// - `--table` searches only the lock table, in one thread. It takes the same flags as `--core`, except `--history`.
+// - `--core` searches the Raft core alone, in one thread. It can be combined with `--seconds`, `--seeds`, `--seed` and `--quiet`.
+//   A failure shrinks to a short history, which `--history` replays.
 // - `--seed S` runs one seed and prints its full log.
 // - `--twice` runs each seed twice and compares the traces.
 // - `--faults disk` injects only disk and process faults. `--faults members` adds membership changes to every seed.
+// - `--dense` uses short runs with busy clients and frequent faults.
 // - `--calm` uses three members and few clients.
 // - `--quiet` prints only failures and totals.
 // - `--shrink` reduces a failing seed to the events that the failure needs, and prints a `--plan` that replays them. A
@@ -19,15 +25,19 @@ import type { SeedOptions } from './runner/workers.ts'
 import { runCallsVerbose, runCallsSeeds } from './calls/command.ts'
 import { logCalls, Totals } from './runner/report.ts'
 import type { Plan } from './scenario/plan.ts'
-import { runSeed, runTwice, SeedFailed, summary } from './runner/run.ts'
+import { runSeed, runToFailure, runTwice, SeedFailed, summary } from './runner/run.ts'
 import type { RunOptions } from './runner/run.ts'
 import { shrink } from './runner/shrink.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 import { profileNamed } from './scenario/scenario.ts'
+import { printCoreSeed, searchCore } from './core/command.ts'
+import { shortenWarmUp } from './engine/compiler.ts'
+import { searchTable } from './table-command.ts'
 
 const { values } = readFlags(import.meta.url, {
   options: {
-    seeds: { type: 'string', default: '100' },
+    seeds: { type: 'string' },
+    seconds: { type: 'string' },
     from: { type: 'string', default: '1' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     seed: { type: 'string' },
@@ -35,7 +45,11 @@ const { values } = readFlags(import.meta.url, {
     shrink: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
-    faults: { type: 'string', default: 'all' },
+    faults: { type: 'string' },
+    dense: { type: 'boolean', default: false },
+    core: { type: 'boolean', default: false },
+    table: { type: 'boolean', default: false },
+    history: { type: 'string' },
     calm: { type: 'boolean', default: false },
     redis: { type: 'boolean', default: false },
     liveness: { type: 'boolean', default: false },
@@ -43,28 +57,73 @@ const { values } = readFlags(import.meta.url, {
     calls: { type: 'boolean', default: false },
   },
 })
-checkFlag(['all', 'disk', 'members'].includes(values.faults), '--faults must be all, disk or members')
+checkFlag(['all', 'disk', 'members'].includes(values.faults ?? 'all'), '--faults must be all, disk or members')
+const modes = (['core', 'table', 'calls', 'redis', 'liveness', 'overload', 'dense', 'calm'] as const).filter(
+  (mode) => values[mode],
+)
+checkFlag(modes.length <= 1, `--${modes.join(' and --')} cannot be combined`)
+const isTimed = values.seconds !== undefined
+checkFlag(!isTimed || values.seed === undefined, '--seconds runs many seeds, so give the first one with --from')
+checkFlag(
+  !isTimed || !(values.calls || values.redis || values.liveness || values.overload),
+  `--${modes[0]} takes --seeds, not --seconds`,
+)
+checkFlag(
+  values.history === undefined || (values.core && values.seed !== undefined),
+  '--history needs --core and --seed',
+)
+
+const from = integerFlag('from')
+const count = values.seeds !== undefined ? integerFlag('seeds') : isTimed ? Infinity : 100
+const until = isTimed ? performance.now() + integerFlag('seconds') * 1000 : Infinity
+const printsEachSeed = !values.quiet && !isTimed
+const isDense = values.dense || (isTimed && values.faults === undefined)
 const manner: SeedOptions = {
-  only: values.calm ? 'calm' : profileNamed(values.faults),
+  only: values.calm ? 'calm' : isDense ? 'dense' : profileNamed(values.faults),
   twice: values.twice,
 }
 
 /** The time limits for `--shrink` and for each automatic shrink, and the maximum number of automatic shrinks. */
 const [shrinkMs, autoShrinkMs, autoShrinksMax] = [600_000, 60_000, 3]
 
-if (values.redis) await runInThisThread((await import('./redis/run.ts')).runRedisSeeds)
+// Node.js would exit with 1, which must mean a violation.
+process.on('uncaughtException', (error) => {
+  console.error(error)
+  process.exit(2)
+})
+shortenWarmUp()
+
+if (values.core) runCore()
+else if (values.table) runTable(until)
+else if (values.redis) await runInThisThread((await import('./redis/run.ts')).runRedisSeeds)
 else if (values.liveness) await runInThisThread((await import('./liveness/run.ts')).runLivenessSeeds)
 else if (values.overload) await runInThisThread((await import('./overload/run.ts')).runOverloadSeeds)
 else if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
-else await runMany({ count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs') })
+else if (!isTimed || runTable(until / 5)) await runMany(integerFlag('jobs'))
+
+/** Returns whether all seeds passed. */
+function runTable(endsAt: number): boolean {
+  const seeds = values.seed === undefined ? { from, count } : { from: integerFlag('seed'), count: 1 }
+  const hasPassed = searchTable({ ...seeds, until: endsAt, quiet: !printsEachSeed })
+  if (!hasPassed) process.exitCode = 1
+  return hasPassed
+}
+
+function runCore(): void {
+  const hasPassed =
+    values.seed === undefined
+      ? searchCore({ from, count, until, quiet: !printsEachSeed })
+      : printCoreSeed(integerFlag('seed'), values.history)
+  if (!hasPassed) process.exitCode = 1
+}
 
 async function runInThisThread(
   run: (from: number, count: number, output: { quiet: boolean; log?: (line: string) => void }) => Promise<boolean>,
 ): Promise<void> {
   const hasPassed =
     values.seed === undefined
-      ? await run(integerFlag('from'), integerFlag('seeds'), values)
+      ? await run(from, count, values)
       : await run(integerFlag('seed'), 1, { quiet: true, log: console.log })
   if (!hasPassed) process.exitCode = 1
 }
@@ -72,15 +131,12 @@ async function runInThisThread(
 async function runCalls(): Promise<void> {
   const hasPassed =
     values.seed === undefined
-      ? await runCallsSeeds(
-          { count: integerFlag('seeds'), from: integerFlag('from'), jobs: integerFlag('jobs'), manner },
-          values,
-        )
+      ? await runCallsSeeds({ count, from, jobs: integerFlag('jobs'), manner }, values)
       : await runCallsVerbose(integerFlag('seed'), values.quiet ? () => {} : (line) => console.log(line))
   if (!hasPassed) process.exitCode = 1
 }
 
-function integerFlag(name: 'seeds' | 'from' | 'jobs' | 'seed'): number {
+function integerFlag(name: 'seeds' | 'seconds' | 'from' | 'jobs' | 'seed'): number {
   const number = Number(values[name])
   checkFlag(
     Number.isSafeInteger(number) && number >= (name === 'from' || name === 'seed' ? 0 : 1),
@@ -127,15 +183,16 @@ function shrinkAndPrint(failed: SeedFailed, budgetMs: number): void {
   console.log(smallest.message)
 }
 
-async function runMany({ count, from, jobs }: { count: number; from: number; jobs: number }): Promise<void> {
+async function runMany(jobs: number): Promise<void> {
   const began = performance.now()
   const totals = new Totals(manner.twice ? 2 : 1)
   await runSeeds({
     ...{ count, from, jobs, manner },
+    isOver: () => isTimed && (performance.now() >= until || totals.failed.length > 0),
     onVerdict: (verdict) => {
       if (verdict.kind === 'passed') {
         totals.add(verdict.result)
-        if (!values.quiet) console.log(summary(verdict.result))
+        if (printsEachSeed) console.log(summary(verdict.result))
       } else {
         totals.failed.push(verdict.seed)
         process.exitCode = 1
@@ -147,8 +204,8 @@ async function runMany({ count, from, jobs }: { count: number; from: number; job
   const effort = { elapsedMs: performance.now() - began, cpuMs: (user + system) / 1000, jobs }
   for (const line of totals.lines(effort)) console.log(line)
   if (totals.failed.length > 0) console.log(`failed: ${totals.failed.join(' ')}`)
-  for (const seed of totals.failed.slice(0, autoShrinksMax)) {
-    const failed = failureOf(() => runSeed(seed, { only: manner.only }))
-    if (failed !== null) shrinkAndPrint(failed, autoShrinkMs)
+  for (const seed of totals.failed.slice(0, isTimed ? 1 : autoShrinksMax)) {
+    const failed = runToFailure(seed, { only: manner.only })
+    if (failed !== null) shrinkAndPrint(failed, Math.min(autoShrinkMs, until - performance.now()))
   }
 }

@@ -1,7 +1,7 @@
 // Runs the seeds after those of smoke.test.ts, and scenarios tailored to events that seeds seldom draw. The tests also
 // require enough load and faults, because checks on a quiet cluster prove nothing.
 import t from 'tap'
-import { rareEventKinds } from './coverage/rare-events.ts'
+import { lateEventKinds, rareEventKinds } from './coverage/rare-events.ts'
 import { missingCommands, whyNotSimulated } from './coverage/commands.ts'
 import { describeMessageCases } from './coverage/message-cases.ts'
 import { runSeed } from './runner/run.ts'
@@ -63,9 +63,10 @@ t.test('coverage: there are enough operations, messages, faults and leader chang
 })
 
 t.test('coverage: every rare event occurs, such as an interrupted snapshot or a damaged disk', async (t) => {
-  // Random clients almost never cause these. histories/backlogs.slow.test.ts scripts them.
-  const scripted = ['unfinished breaks', 'unserved multi-locks']
-  for (const kind of rareEventKinds.filter((each) => !scripted.includes(each))) {
+  // Random clients almost never cause these. histories/backlogs.slow.test.ts scripts the first two, and
+  // dense.slow.test.ts requires the late events.
+  const elsewhere = ['unfinished breaks', 'unserved multi-locks', ...lateEventKinds]
+  for (const kind of rareEventKinds.filter((each) => !elsewhere.includes(each))) {
     const times = runs.reduce((total, { rareEvents }) => total + rareEvents[kind], 0)
     t.ok(times > 0, `${times} ${kind}`)
   }

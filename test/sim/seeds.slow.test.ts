@@ -25,7 +25,7 @@ t.test('C18 a run that depends on more than its seed is detected, with the secon
     timeline.at(3500, () => (isSecond ? machines[0]?.process?.defer(() => {}) : undefined))
   }
   t.throws(
-    () => runTwice(1, { prepare, change: { faultsMs: 3000 } }),
+    () => runTwice(1, { prepare, change: { faultsMs: 3000, faults: [] } }),
     /^seed 1 at [34]\.0000 s: 18: played a second time, it diverged/,
   )
   t.equal(played, 2)

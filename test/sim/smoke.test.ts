@@ -3,8 +3,9 @@
 import t from 'tap'
 import { createRandom } from '../support/random.ts'
 import { runSeed } from './runner/run.ts'
-import { drawScenario, faultKinds } from './scenario/scenario.ts'
-import type { Scenario } from './scenario/scenario.ts'
+import { drawScenario } from './scenario/scenario.ts'
+import { faultKinds } from './scenario/fault-kinds.ts'
+import type { Scenario } from './scenario/parameters.ts'
 import { runCount } from '../support/run-count.ts'
 
 t.setTimeout(120_000)

@@ -1,6 +1,6 @@
 // Scenarios for events that seeds seldom draw.
 import { eagerCompaction } from './histories/fixture.ts'
-import type { Scenario } from './scenario/scenario.ts'
+import type { Scenario } from './scenario/parameters.ts'
 
 const far = { delayMinMs: 1, delayMeanMs: 30, loss: 0, duplicate: 0, reorder: 0, backoff: true }
 

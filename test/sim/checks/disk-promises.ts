@@ -39,6 +39,11 @@ export class DiskPromises {
     if (isNewer) Object.assign(promised, { ackTerm: message.term, ackIndex: message.matchIndex })
   }
 
+  /** H24: a process epoch is on disk before a peer learns of it, or the next process could use it again. */
+  handshakeSent({ id, disk }: Machine, epoch: number): void {
+    assert((disk.durable().meta?.epoch ?? 0) >= epoch, () => `11: ${id} sends a process epoch that it has not stored`)
+  }
+
   highestTermSent(diskId: DiskId | null): Term {
     return diskId === null ? asTerm(0) : this.#promisedBy(diskId).term
   }

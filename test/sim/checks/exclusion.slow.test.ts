@@ -78,5 +78,13 @@ t.test('S1 clients that rely on locks for too long are detected in a full simula
     beliefs.begin = (held) => begin({ ...held, until: () => held.until() + 60_000 })
   }
   const change = { clocks: 'good', faults: [], locks: 1 } as const
-  t.throws(() => runSeed('for too long', { prepare, change }), /S1: \S+ \(token \d+\) and .* both count on lock 0/)
+  t.throws(() => runSeed('for too long', { prepare, change }), /S5: token \d+ may end .* before its guaranteed time/)
+  const withoutEvidence = (world: World): void => {
+    prepare(world)
+    world.lockChecks.leases.applied = () => {}
+  }
+  t.throws(
+    () => runSeed('for too long', { prepare: withoutEvidence, change }),
+    /S1: \S+ \(token \d+\) and .* both count on lock 0/,
+  )
 })

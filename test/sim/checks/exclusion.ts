@@ -24,6 +24,11 @@ export class ExclusionChecks {
     this.#now = now
   }
 
+  /** The grants on which clients rely now. */
+  get current(): readonly Belief[] {
+    return [...this.#beliefs.values()].flat().filter((belief) => belief.until() > this.#now())
+  }
+
   begin(belief: Belief): void {
     const { lock, token, client } = belief
     const others = (this.#beliefs.get(lock) ?? []).filter((other) => other.until() > this.#now())

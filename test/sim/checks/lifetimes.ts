@@ -42,6 +42,8 @@ export interface Grant {
   claimed: boolean
   /** The grant is a Redis key whose client has moved its deadline earlier. */
   isShortened?: boolean
+  /** The revision of a Redis key from which its last change started. */
+  changedRevision?: number
   /** Changes when an exclusive holder downgrades to shared mode. */
   share: HoldMode
   ended: End | null
@@ -130,6 +132,11 @@ export class LifetimeChecks {
         if (typeof expected === 'string' || change === null) continue
         const key = this.grants.get(expected.token)
         assert(key?.ended === null, () => `S1: key ${expected.token} was changed after its end`)
+        assert(
+          expected.revision > (key.changedRevision ?? -1),
+          () => `S6: a change of key ${key.token} overwrites another`,
+        )
+        key.changedRevision = expected.revision
         if (change.kind !== 'update') this.#end(key, { at, time, wasRequested: true })
         else if (change.ttlMs !== 'keep') {
           const deadline = time + leaseForMs(change.ttlMs ?? Infinity)
@@ -327,14 +334,14 @@ export class LifetimeChecks {
     if (grant.ended === null) this.#live.add(grant)
   }
 
-  /** S4, H15: a request is granted again only if a client retried it after its grant had ended. */
+  /** S4, H15: a request is granted again only if a client retried it after its end, and a minute has passed. */
   #checkOnce(grant: Grant): void {
     const key = keyOf(grant)
     const before = this.#byRequest.get(key)
     if (before === undefined) return
     // The additional locks of a multi-lock request share the submission time of its first lock.
     const askedAt = this.#submittedAt.get(key.replace(/\+\d+$/, '')) ?? 0
-    const again = before.ended !== null && askedAt > before.ended.time
+    const again = before.ended !== null && askedAt > before.ended.time && grant.grantedAt >= before.ended.time + 60_000
     assert(
       again,
       () => `S4: request ${key} was granted tokens ${before.token} and ${grant.token}, last asked for at ${askedAt}`,

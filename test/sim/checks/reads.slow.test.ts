@@ -1,6 +1,6 @@
 // Tests the read checks with fabricated, premature and stale reads, and with correct reads of past states.
 import t from 'tap'
-import { asIndex, asToken } from '../../../src/base/ids.ts'
+import { asIndex, asSessionId, asToken } from '../../../src/base/ids.ts'
 import { lockNamed } from '../../lockfsm/table.ts'
 import { ReadChecks } from './reads.ts'
 import { ObservedTable } from './observed-table.ts'
@@ -47,4 +47,16 @@ t.test('S6 a read that shows a queue of the wrong length is detected', async (t)
 
 t.test('S6 a read of the future is detected', async (t) => {
   t.throws(() => history().checkRead(read(2, 2, 2, 0)), /^S6: x at entry 2/)
+})
+
+t.test('S6 a list that omits a held lock or invents a session is detected', async (t) => {
+  const checks = history()
+  checks.checkLocks(3, [{ lock: x, holders: [{ token: asToken(2) }], queueLength: 0 }])
+  checks.checkSessions(3, [])
+  t.throws(() => checks.checkLocks(3, []), /^S6: x at entry 3: read token null/)
+  t.throws(
+    () => checks.checkSessions(3, [{ session: asSessionId('s-1') }]),
+    /^S6: at entry 3, s-1 is wrongly read as live/,
+  )
+  t.throws(() => checks.checkIsLive(asToken(2), 3, false), /^S6: at entry 3, 2 is wrongly read as ended/)
 })

@@ -59,7 +59,7 @@ export class ResponseChecks {
 
   /** Checks the service's response to an attempt. The body of a success is the outcome, or lists it first. */
   responded(tag: string, response: ApiResponse): void {
-    if (response.kind === 'notDone') this.definitelyNotDone(tag, response.problem.code)
+    if (response.kind === 'notDone') this.#checkNotExecuted(tag, response.problem.code)
     else if (response.kind === 'rejected')
       this.#checkLogged(tag, response.problem, (logged) => isSameRejection(logged, response.problem))
     else if ('body' in response) {
@@ -89,6 +89,15 @@ export class ResponseChecks {
   definitelyNotDone(tag: string, answer: string): void {
     assert(!this.#effective.has(tag), () => `S4: attempt ${tag} was answered ${answer}, but had an effect`)
     this.#notDone.set(tag, answer)
+  }
+
+  /** If a node reports an executed attempt as not done, it is only luck that the lock table has rejected that attempt. */
+  #checkNotExecuted(tag: string, code: string): void {
+    this.definitelyNotDone(tag, code)
+    assert(
+      this.#outcomesByTag.get(tag)?.every(isSkipped) ?? true,
+      () => `33: attempt ${tag} got ${code}, but was executed`,
+    )
   }
 
   /**
@@ -158,6 +167,11 @@ function isSameRejection({ kind, ...logged }: Result, problem: ProblemDetails): 
     typeof value === 'object' && value !== null ? String([value].flat().map((each) => Object(each).token)) : value
   const fields = Object.entries(logged).filter(([name]) => name !== 'ownedBy')
   return kind === 'rejected' && fields.every(([name, value]) => summary(value) === summary(Object(problem)[name]))
+}
+
+/** Whether the lock table has passed over the command without deciding it. */
+export function isSkipped(result: Result): boolean {
+  return result.kind === 'rejected' && (result.code === 'too_old' || result.code === 'deferred')
 }
 
 function keyOf({ node, epoch, number }: CommandId): string {

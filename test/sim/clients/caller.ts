@@ -8,15 +8,16 @@ import { isDecided, operations, tagOf } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
 import type { Frontend, Received, TransactionReply } from '../machines/frontend.ts'
 import type { Random } from '../../support/random.ts'
-import { wait } from '../engine/task.ts'
+import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { HistoryRecorder } from '../../linearizability/recorder.ts'
 import type { EventSchedule } from '../scenario/events.ts'
 import type { RequestName } from '../checks/guarantees.ts'
 import type { LockChecks } from '../checks/lock-checks.ts'
-import type { ClientBehavior } from '../scenario/scenario.ts'
+import type { ClientBehavior } from '../scenario/parameters.ts'
 import type { IntruderDeps } from './intruder.ts'
+import type { CommandWindow } from '../../../src/service/key-transaction.ts'
 
 /** State that all clients of a simulation share. */
 export interface SharedClientState {
@@ -26,6 +27,8 @@ export interface SharedClientState {
   grants: number
   /** For each lock, the latest token that a client has received. */
   readonly tokens: Map<LockName, Token>
+  /** For each lock, the latest request without a session. */
+  readonly lastRequests: Map<LockName, string>
   /** The session that was opened most recently by any client. */
   lastSession: SessionId | null
   /** Tokens for which a break was requested. Their holders no longer rely on them. */
@@ -81,6 +84,20 @@ export interface CallOptions {
   readonly identity?: string | null
 }
 
+/** The commands that any client may send again at any time. An acquire needs the bookkeeping of its job. */
+const repeatable: ReadonlySet<OperationName> = new Set([
+  'releaseLock',
+  'releaseLocks',
+  'renewLock',
+  'downgradeLock',
+  'proclaim',
+  'cancelRequest',
+  'breakLock',
+  'openSession',
+  'renewSession',
+  'closeSession',
+])
+
 export class Caller {
   readonly #deps: ClientDeps & { readonly home: PreferredNode }
 
@@ -96,11 +113,12 @@ export class Caller {
 
   /** Runs a key transaction. Without a response, its outcome is unknown. */
   *transact<T>(call: { owner: string; body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
-    const { shared, frontend, timeline, identity } = this.#deps
+    const { shared, frontend, timeline, identity, random } = this.#deps
     shared.operations++
     const after = shared.ackedIndex
+    const window = random.chance(0.7) ? windowUntil(timeline, timeline.now + call.timeoutMs) : undefined
     const { result, index } = yield* wait<TransactionReply<T>>((settle) => {
-      const exchange = frontend.transact(this.pickNode(), { ...call, identity, reply: settle })
+      const exchange = frontend.transact(this.pickNode(), { ...call, identity, window, reply: settle })
       timeline.after(call.timeoutMs, () => {
         exchange.hangUp()
         settle({ result: { kind: 'unknown' }, index: 0 })
@@ -118,9 +136,12 @@ export class Caller {
     const { node = this.pickNode(), timeoutMs = random.pick(style.timeoutMs), identity = this.#deps.identity } = options
     shared.operations++
     const after = shared.ackedIndex
+    if (repeatable.has(request.operation)) this.maybeRetryLate(() => this.call(withNewTag(request), { identity }))
+    const checkNotExecuted = checks.executions.called(node, request)
+    const hangsUp = random.chance(style.habits.hangUp)
     const response = yield* wait<Received<ApiResponse<Name>>>((settle) => {
       const exchange = frontend.call(node, request, { identity, reply: settle })
-      timeline.after(timeoutMs, () => {
+      timeline.after(hangsUp ? random.exponential(20) : timeoutMs, () => {
         exchange.hangUp()
         settle({ kind: 'broken' })
       })
@@ -128,16 +149,25 @@ export class Caller {
     if (response.kind === 'broken' && random.chance(0.5)) home.node = random.pick(nodes)
     // A node that shuts down tells its waiters to continue elsewhere, without a log entry.
     if (response.kind === 'waiting' && response.atStop === true) return response
+    if (response.kind === 'notDone') checkNotExecuted()
     const tag = tagOf(request)
     if (tag !== null) checks.responses.responded(tag, response)
+    if (tag !== null && response.kind === 'notDone') checks.forwarding.checkNotDone(tag)
     if (!('index' in response)) return response
     const { index, atStop } = response
-    if ('view' in operations[request.operation])
+    if (!('command' in operations[request.operation]))
       assert(index >= after, () => `S6: a read saw entry ${index}, but ${after} was answered before`)
     else if (atStop !== true)
       assert(index > after, () => `S6: answered with entry ${index}, although ${after} was answered before it was sent`)
     shared.ackedIndex = Math.max(shared.ackedIndex, index)
     return response
+  }
+
+  /** Sometimes runs `retry` much later, as a proxy does that has lost a response. */
+  maybeRetryLate(retry: () => Task<unknown>): void {
+    const { random, style, timeline, shared } = this.#deps
+    if (!random.chance(style.habits.lateRetry)) return
+    timeline.after(random.between(0, random.pick([500, style.retryMaxMs])), () => shared.closing || start(retry()))
   }
 
   /** Repeats a call until the lock table has decided it, at most `tries` times. Returns the last response. */
@@ -157,5 +187,22 @@ export class Caller {
     const response = yield* this.retry(3, { operation: 'cancelRequest', ...request }, { timeoutMs: 6000 })
     if (response.kind === 'ok')
       this.#deps.checks.guarantees.cancelled(name, { index: response.index, state: response.body.state })
+  }
+}
+
+/** Each attempt to open a session has a unique name (checks/responses.ts). */
+function withNewTag(request: ApiRequest): ApiRequest {
+  return request.operation === 'openSession'
+    ? { ...request, body: { ...request.body, name: `${tagOf(request)}+` } }
+    : request
+}
+
+/** With a window, reads use the log barrier and writes have a time limit. redis/ simulates the real window of a connection. */
+function windowUntil(timeline: Timeline, end: number): CommandWindow {
+  return {
+    timeLeftMs: () => end - timeline.now,
+    covers: () => true,
+    refresh: (then) => then(),
+    wrote: (_, then) => then(),
   }
 }

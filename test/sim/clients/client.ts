@@ -65,8 +65,8 @@ export class Client {
     this.#busyTasks++
     const deps = this.#depsFor(job)
     this.#maybeRevokeKey(deps)
-    const isMultiLock = deps.locks.length > 1 && deps.random.fork('several').chance(0.1)
-    const isRedis = deps.random.fork('keys').chance(0.12)
+    const isMultiLock = deps.locks.length > 1 && deps.random.fork('several').chance(deps.style.habits.multiLock)
+    const isRedis = deps.random.fork('keys').chance(deps.style.habits.redisKey)
     yield* (isMultiLock ? new MultiLockJob(deps) : isRedis ? new KeyJob(deps) : new Job(deps)).run()
     this.#busyTasks--
     return true

@@ -9,7 +9,7 @@ import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import type { ProblemDetails } from '../../../src/api/problem.ts'
 import { assert } from '../../../src/base/assert.ts'
 import { asRequestId } from '../../../src/base/ids.ts'
-import type { LockName, NodeId, RequestId, SessionId } from '../../../src/base/ids.ts'
+import type { LockName, NodeId, RequestId, SessionId, Token } from '../../../src/base/ids.ts'
 import { exclusive, shared } from '../../linearizability/lock-model.ts'
 import type { HoldMode } from '../../linearizability/lock-model.ts'
 import type { Random } from '../../support/random.ts'
@@ -22,6 +22,7 @@ import { isDecided } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse } from '../machines/api.ts'
 import { sleep, start } from '../engine/task.ts'
 import { RunRequest, forgetRun } from './run-request.ts'
+import { inspect, misuseToken, operate } from './inspection.ts'
 
 /**
  * `name` and `random` belong to the job. Its requests and attempts are named after it, which makes their names unique.
@@ -80,14 +81,18 @@ export class Job {
   *run(): Task {
     const { random, style, locks, session: shared, dropSessionChance: leaves } = this.#deps
     if (random.chance(style.reads)) return yield* this.read(this.#caller.pickNode())
-    if (random.chance(0.03)) return yield* this.#break()
-    if (random.fork('revoke').chance(0.06)) return yield* revoke(this.#deps, this.#caller)
-    if (random.fork('pause').chance(0.02)) return yield* pause(this.#deps, this.#caller)
+    const { habits } = style
+    if (random.chance(habits.break)) return yield* this.#break()
+    if (random.chance(habits.misuseToken)) return yield* misuseToken(this.#deps, this.#caller)
+    if (random.chance(habits.operate)) return yield* operate(this.#deps, this.#caller)
+    if (random.chance(habits.revoke)) return yield* revoke(this.#deps, this.#caller)
+    if (random.chance(habits.pause)) return yield* pause(this.#deps, this.#caller)
     if (random.chance(0.01)) return yield* forgetRun(this.#deps, this.#caller)
     const session = random.chance(style.withSession) ? yield* shared.get() : null
     const grant = yield* this.#acquire(random.pick(locks), session)
     // Sometimes acquire a second lock, so that sessions end while holding more than one.
-    const second = grant !== null && random.chance(0.3) ? yield* this.#acquire(random.pick(locks), session) : null
+    const second =
+      grant !== null && random.chance(habits.secondLock) ? yield* this.#acquire(random.pick(locks), session) : null
     for (const each of [grant, second]) if (each?.run) yield* each.run.confirm(this.#caller, each.granted.token)
     if (grant !== null) yield* this.#hold(grant, second)
     if (session !== null && random.chance(leaves)) {
@@ -98,21 +103,23 @@ export class Job {
 
   *#acquire(lock: LockName, session: SessionHandle | null): Task<HeldGrant | null> {
     const { random, timeline, style, name, history } = this.#deps
-    const share = drawHoldMode(random)
+    const { habits, delayMaxMs } = style
+    const share = random.chance(habits.sharedMode) ? drawSharedMode(random) : exclusive
     const called = history.acquire(lock, share)
     const requestId = asRequestId(`${name}-request-${++this.#count}-0000000000`)
     const { pollMs, times } = drawTimes(this.#deps, session)
-    const minHoldMs = random.chance(0.2) ? random.whole(1, 5000) : 0
-    const maxHoldMs = random.chance(0.05) ? random.whole(5000, 20_000) : 0
-    const lockDelayMs = random.chance(0.03) ? random.whole(1, 5000) : 0
+    const minHoldMs = random.chance(habits.minHold) ? random.whole(1, delayMaxMs) : 0
+    const maxHoldMs = random.chance(habits.maxHold) ? random.whole(Math.max(1000, delayMaxMs), 4 * delayMaxMs) : 0
+    const lockDelayMs = random.chance(habits.lockDelay) ? random.whole(1, delayMaxMs) : 0
     const mayCoolDown = minHoldMs > 0 || lockDelayMs > 0
     // The history models a possible cooldown as an extra acquire that never gets a response.
     if (mayCoolDown) history.acquire(lock, share)
-    const run = share.mode === 'exclusive' && random.chance(0.25) ? new RunRequest(this.#deps, lock) : null
+    const run = share.mode === 'exclusive' && random.chance(habits.jobRun) ? new RunRequest(this.#deps, lock) : null
     const mode = share.mode === 'permits' ? share : { mode: share.mode }
     const options = { ...times, minHoldMs, maxHoldMs, lockDelayMs, ...mode, ...run?.acquireFields }
     const request = { lock, session: session?.id ?? null, requestId, pollMs, options }
     const asked: PendingAcquire = { request, run, liveAttempts: 0 }
+    if (session === null) this.#deps.shared.lastRequests.set(lock, requestId)
     const attempts = random.whole(1, 5)
     for (let attempt = 0; attempt < attempts; attempt++) {
       // Sometimes send the same request twice at once, to one node or two. Only one response is used.
@@ -123,6 +130,7 @@ export class Job {
       run?.recordResponse(response, asked.liveAttempts)
       if (response.kind === 'ok') {
         called.answered({ kind: 'acquire', token: response.body.token })
+        this.#maybeRetryLate(asked, share, response.body.token)
         return this.#granted(response.body, { lock, session, run, share, mayCoolDown, until, maxHoldUntil })
       }
       if (response.kind === 'rejected') {
@@ -135,9 +143,26 @@ export class Job {
     }
     // The client gives up, and cancels the request immediately, late or never.
     if (random.chance(style.abandonChance)) return null
-    if (random.chance(0.3) && !this.#deps.shared.closing) yield* sleep(timeline, random.between(0, 10_000))
+    if (random.chance(0.3) && !this.#deps.shared.closing) yield* sleep(timeline, random.between(0, 2 * delayMaxMs))
     yield* this.#caller.cancel({ lock, session: request.session, requestId })
+    this.#maybeRetryLate(asked, share, null)
     return null
+  }
+
+  /** Sometimes sends a finished request again, even more often than the lock table records attempts. */
+  #maybeRetryLate(asked: PendingAcquire, share: HoldMode, token: Token | null): void {
+    if (asked.run !== null) return
+    for (let left = this.#deps.random.pick([2, 2, 2, 2, 20]); left > 0; left--)
+      this.#caller.maybeRetryLate(() => this.#retryLate(asked, share, token))
+  }
+
+  /** Once its tombstone has expired, the request may get a new grant and a cooldown, which the history must allow. */
+  *#retryLate(asked: PendingAcquire, share: HoldMode, token: Token | null): Task {
+    const calls = ['grant', 'cooldown'].map(() => this.#deps.history.acquire(asked.request.lock, share))
+    const { response } = yield* this.#attempt(asked, this.#caller.pickNode())
+    const isSameGrant = response.kind === 'ok' && response.body.token === token
+    if (isSameGrant || response.kind === 'rejected' || response.kind === 'notDone')
+      for (const called of calls) called.answered({ kind: 'noRun' })
   }
 
   *#attempt(
@@ -146,14 +171,21 @@ export class Job {
   ): Task<{ response: ApiResponse<'acquireLock'>; until: number; maxHoldUntil: number }> {
     const { random, timeline, name, style } = this.#deps
     const { lock, session, requestId, pollMs, options } = asked.request
-    const body = { session: session ?? undefined, requestId, owner: `${name}.${++this.#count}`, ...options }
+    const body = { session: session ?? undefined, owner: `${name}.${++this.#count}`, ...options }
+    const named = random.chance(0.2) ? { idempotencyKey: requestId, body } : { body: { requestId, ...body } }
     const sentAt = timeline.now
     asked.liveAttempts++
     const timeoutMs = random.chance(0.3) ? random.pick(style.timeoutMs) : pollMs + 10_000
-    const response = yield* this.#caller.call({ operation: 'acquireLock', params: { lock }, body }, { node, timeoutMs })
+    const response = yield* this.#caller.call(
+      { operation: 'acquireLock', params: { lock }, ...named },
+      { node, timeoutMs },
+    )
     if (hasNoGrant(response)) asked.liveAttempts--
     if (response.kind !== 'ok') return { response, until: 0, maxHoldUntil: 0 }
     const { token, validForMs, maxValidForMs } = response.body
+    const isOwn =
+      response.body.requestId === requestId && response.body.lock === lock && response.body.session === session
+    assert(isOwn, () => `S4: request ${requestId} for ${lock} got the grant ${JSON.stringify(response.body)}`)
     const until = this.#deps.trackGuarantee({ token, session, sentAt, validForMs })
     if (maxValidForMs === undefined) return { response, until, maxHoldUntil: Infinity }
     const maxHoldUntil = this.#deps.trackGuarantee({ token: null, session: null, sentAt, validForMs: maxValidForMs })
@@ -191,13 +223,15 @@ export class Job {
     const { timeline, random, style } = this.#deps
     const grants = second === null ? [first] : [first, second]
     const shortestMs = Math.min(...grants.map(({ granted }) => granted.ttlMs))
-    if (random.fork('value').chance(0.1)) yield* proclaimTwice(this.#deps, this.#caller, first.granted)
+    if (random.chance(style.habits.proclaim)) yield* proclaimTwice(this.#deps, this.#caller, first.granted)
+    if (first.session === null && random.chance(style.habits.changeTtl))
+      yield* this.#renewGrant(first, random.whole(...style.ttlMs))
     // Sometimes stay idle for most of the TTL, which exposes a grant that was wrongly released early (H10, H11).
-    const isIdle = first.session === null && random.chance(0.15)
+    const isIdle = first.session === null && random.chance(style.habits.idle)
     if (isIdle) yield* sleep(timeline, shortestMs * random.between(0.5, 0.95))
     // Sometimes simulate a hung holder: its session is still renewed, its lock is revoked, and it outlasts its
     // deadline.
-    const hangs = first.session !== null && random.fork('hangs').chance(0.15)
+    const hangs = first.session !== null && random.chance(style.habits.hang)
     if (hangs) yield* revoke(this.#deps, this.#caller, first.lock)
     const end = timeline.now + (hangs ? 1.2 * shortestMs : isIdle ? 0 : random.exponential(style.holdMs))
     while (timeline.now < end) {
@@ -206,9 +240,9 @@ export class Job {
       for (const grant of grants) if (!(yield* this.#renewGrant(grant))) return
     }
     for (const grant of grants)
-      if (grant.share.mode === 'exclusive' && random.chance(0.1)) yield* this.#downgrade(grant)
+      if (grant.share.mode === 'exclusive' && random.chance(style.habits.downgrade)) yield* this.#downgrade(grant)
     // Sometimes the client dies while holding its locks, which then only their TTL can free.
-    if (random.chance(0.05)) return first.session === null ? undefined : this.#deps.session.abandon()
+    if (random.chance(style.habits.die)) return first.session === null ? undefined : this.#deps.session.abandon()
     for (const grant of grants) {
       if (random.chance(style.duplicateChance)) start(this.#release(grant))
       yield* this.#release(grant)
@@ -268,11 +302,10 @@ export class Job {
       called.answered({ kind: 'release', token, result: wasEnded(response) ? 'released' : 'stale' })
   }
 
-  *#renewGrant(grant: HeldGrant): Task<boolean> {
+  *#renewGrant(grant: HeldGrant, ttlMs = grant.granted.ttlMs + (++this.#count % 500)): Task<boolean> {
     const { timeline, checks, name } = this.#deps
     const { token, lock } = grant.granted
     const sentAt = timeline.now
-    const ttlMs = grant.granted.ttlMs + (++this.#count % 500)
     const request = { operation: 'renewLock', params: { lock }, body: { token, ttlMs } } as const
     const response = yield* this.#caller.call(request, { timeoutMs: 1500 })
     if (!isDecided(response)) return true
@@ -289,16 +322,19 @@ export class Job {
     return true
   }
 
-  /** Reads a lock's holder or, equally often, checks whether the lock's last known token is still valid. */
+  /** Reads a lock's holder, checks whether the lock's last known token is still valid, or calls another read. */
   *read(node: NodeId): Task {
     const { random, locks, shared, checks, history } = this.#deps
+    if (random.chance(0.4)) return yield* inspect(this.#deps, this.#caller, node)
     const lock = random.pick(locks)
     const called = history.beginRead(lock)
     const token = random.chance(0.5) ? shared.tokens.get(lock) : undefined
     const options = { node, timeoutMs: 10_000 }
     if (token !== undefined) {
       const response = yield* this.#caller.call({ operation: 'checkToken', params: { lock }, body: { token } }, options)
-      if (response.kind === 'ok') called.answered({ kind: 'check', token, result: response.body.valid })
+      if (response.kind !== 'ok') return
+      checks.reads.checkIsLive(token, response.index, response.body.valid)
+      called.answered({ kind: 'check', token, result: response.body.valid })
       return
     }
     const after = shared.ackedIndex
@@ -323,9 +359,9 @@ export function hasNoGrant({ kind }: ApiResponse): boolean {
   return kind === 'notDone' || kind === 'rejected' || kind === 'waiting'
 }
 
-/** Draws a lock mode, most often exclusive. Some semaphore requests use a limit that conflicts with the others. */
-function drawHoldMode(random: Random): HoldMode {
-  const mode = random.pick(['exclusive', 'exclusive', 'exclusive', 'shared', 'shared', 'permits'] as const)
+/** Draws a mode that allows several holders. Some semaphore requests use a limit that conflicts with the others. */
+function drawSharedMode(random: Random): HoldMode {
+  const mode = random.pick(['shared', 'shared', 'permits'] as const)
   if (mode !== 'permits') return { mode, permits: 0, limit: 0 }
   return { mode, permits: random.whole(1, 2), limit: random.chance(0.05) ? 4 : 3 }
 }
@@ -395,12 +431,15 @@ export function* revoke(
 }
 
 /** Pauses a lock or all locks. Every pause has a duration, because its resume may be lost or overtaken. */
-function* pause({ random, timeline, locks, history, operator: identity }: ClientDeps, caller: Caller): Task {
+function* pause({ random, style, timeline, locks, history, operator: identity }: ClientDeps, caller: Caller): Task {
   const paused = random.chance(0.2) ? locks : [random.pick(locks)]
   const scope = paused === locks ? '*' : paused[0]
   // Redis clients see a paused lock as held, so the history gets an acquire that never has a response.
   for (const lock of paused) history.acquire(lock, exclusive)
-  yield* caller.call({ operation: 'pause', body: { scope, durationMs: random.whole(1, 4000) } }, { identity })
+  yield* caller.call(
+    { operation: 'pause', body: { scope, durationMs: random.whole(1, style.delayMaxMs) } },
+    { identity },
+  )
   if (random.chance(0.3)) return
   yield* sleep(timeline, random.exponential(500))
   yield* caller.call({ operation: 'resume', query: { scope } }, { identity })

@@ -6,7 +6,7 @@ import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
 import type { Keys } from '../../../src/service/key-transaction.ts'
 import { exclusive } from '../../linearizability/lock-model.ts'
-import { sleep } from '../engine/task.ts'
+import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
 import { Caller } from './caller.ts'
 import type { JobDeps } from './job.ts'
@@ -29,17 +29,20 @@ export class KeyJob {
     this.#deps = deps
     this.#caller = new Caller(deps)
     this.#value = deps.identity === null ? deps.name : `${deps.name} of ${deps.identity}`
-    this.#ttlMs = deps.random.chance(0.15) ? deps.random.whole(1, 300) : deps.random.whole(...deps.style.ttlMs)
+    this.#ttlMs = deps.random.whole(1, deps.random.chance(0.3) ? 100 : 2 * deps.style.ttlMs[1])
   }
 
   *run(): Task {
     const { random, style, timeline, locks } = this.#deps
     const held = yield* this.#acquire([...new Set([random.pick(locks), random.pick(locks)].slice(random.whole(0, 1)))])
     for (let left = held.length === 0 ? 0 : random.whole(0, 3); left > 0; left--) {
-      yield* sleep(timeline, Math.min(this.#ttlMs / 2, random.exponential(style.holdMs)))
+      yield* sleep(timeline, Math.min(this.#ttlMs, random.exponential(style.holdMs)))
+      // Concurrent transactions start from the same state of a key, so one of them must run again.
+      if (random.chance(style.duplicateChance)) yield* this.#extendTwice(held)
       yield* random.chance(0.5) ? this.#extend(held) : this.#readTtl(random.pick(held))
     }
     for (const key of held) {
+      if (random.chance(style.duplicateChance)) start(this.#release(key))
       if (random.chance(0.2)) yield* this.#holdWithoutTtl(key)
       else if (random.chance(0.7)) yield* this.#release(key)
       else if (random.chance(0.6)) yield* this.#shorten(key)
@@ -85,6 +88,14 @@ export class KeyJob {
       return true
     })
     if (result.kind === 'done' && result.value) for (const key of held) this.#rely(key, sentAt, this.#ttlMs)
+  }
+
+  *#extendTwice(held: readonly HeldKey[]): Task {
+    let running = 2
+    yield (resume) => {
+      for (const extension of [this.#extend(held), this.#extend(held)])
+        start(extension, () => --running === 0 && resume())
+    }
   }
 
   *#readTtl(key: HeldKey): Task {

@@ -42,10 +42,9 @@ export class MultiLockJob {
     const session = random.chance(style.withSession) ? yield* own.get() : null
     const held = yield* this.#acquire(session)
     if (held.length === 0) return
-    for (const grant of held) this.#recordGrant(grant, session)
     yield* sleep(timeline, random.exponential(style.holdMs))
     // Sometimes the client dies while holding the locks.
-    if (random.chance(0.05)) return session === null ? undefined : own.abandon()
+    if (random.chance(style.habits.die)) return session === null ? undefined : own.abandon()
     for (const together of random.chance(0.6) ? [held] : held.map((grant) => [grant]))
       yield* this.#release(together, session)
   }
@@ -64,6 +63,9 @@ export class MultiLockJob {
       const { response, held } = yield* this.#attempt(request)
       if (held.length > 0) {
         called.granted(held.map(({ token }) => token))
+        for (const grant of held) this.#recordGrant(grant, session)
+        if (random.chance(style.habits.changeTtl)) yield* this.#renewOne(random.pick(held))
+        if (random.chance(style.duplicateChance + style.habits.lateRetry)) yield* this.#retryGranted(request, held)
         return held
       }
       if (response.kind === 'rejected') {
@@ -79,7 +81,29 @@ export class MultiLockJob {
     return []
   }
 
-  *#attempt({ locks, pollMs, body }: Request): Task<{ response: ApiResponse; held: readonly HeldLock[] }> {
+  /** The locks of a request are separate grants, so their deadlines can differ. */
+  *#renewOne({ lock, token }: HeldLock): Task {
+    const { random, style } = this.#deps
+    yield* this.#caller.call({
+      operation: 'renewLock',
+      params: { lock },
+      body: { token, ttlMs: random.whole(...style.ttlMs) },
+    })
+  }
+
+  /** A retry that is delayed beyond its tombstones may get new grants, which the history must allow. */
+  *#retryGranted(request: Request, [first]: readonly HeldLock[]): Task {
+    const calls = request.locks.map((lock) => this.#deps.history.acquire(lock))
+    const { response } = yield* this.#attempt(request)
+    const isSameGrant = response.kind === 'ok' && response.body.locks[0]?.token === first?.token
+    if (isSameGrant || response.kind === 'rejected') for (const called of calls) called.answered({ kind: 'noRun' })
+  }
+
+  *#attempt({
+    locks,
+    pollMs,
+    body,
+  }: Request): Task<{ response: ApiResponse<'acquireLocks'>; held: readonly HeldLock[] }> {
     const { random, timeline, name, style } = this.#deps
     const owner = `${name}.${++this.#attempts}`
     const sentAt = timeline.now

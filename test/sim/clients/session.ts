@@ -12,6 +12,7 @@ import { isDecided } from '../machines/api.ts'
 import type { Random } from '../../support/random.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
+import type { Renewal } from '../machines/api.ts'
 
 export interface SessionHandle {
   readonly id: SessionId
@@ -121,16 +122,28 @@ export class ClientSession {
       yield* sleep(timeline, (session.ttlMs / 3) * random.between(0.5, 1.2))
       if (!isOurs()) return
       if (random.chance(style.duplicateChance)) start(this.#renewOnce(session))
-      yield* this.#renewOnce(session)
+      yield* random.chance(0.15) ? this.#renewWithOther(session) : this.#renewOnce(session)
     }
   }
 
+  /** Renews the session in one call with the newest session of any client. */
+  *#renewWithOther(session: SessionHandle): Task {
+    const { timeline, shared } = this.#deps
+    const sessions = [...new Set([shared.lastSession ?? session.id, session.id])]
+    const sentAt = timeline.now
+    const response = yield* session.caller.call({ operation: 'renewSessions', body: { sessions } })
+    const renewed =
+      response.kind === 'ok' ? response.body.renewed.find((each) => each.session === session.id) : undefined
+    if (renewed !== undefined) this.#renewed(session, renewed, sentAt)
+  }
+
   *#renewOnce(session: SessionHandle): Task {
-    const { timeline } = this.#deps
+    const { timeline, style } = this.#deps
     const { random, caller } = session
     yield* sleep(timeline, random.between(0, 100))
     // A unique TTL shows whether the response belongs to this renewal (H1).
-    const ttlMs = random.chance(0.8) ? session.ttlMs + (++this.#renewals % 500) : undefined
+    const baseMs = random.chance(style.habits.changeTtl) ? random.whole(...style.ttlMs) : session.ttlMs
+    const ttlMs = random.chance(0.8) ? baseMs + (++this.#renewals % 500) : undefined
     const sentAt = timeline.now
     const request = { operation: 'renewSession', params: { session: session.id }, body: { ttlMs } } as const
     const response = yield* caller.call(request, { timeoutMs: session.ttlMs })
@@ -142,11 +155,16 @@ export class ClientSession {
       return this.markEnded(session, response.problem)
     }
     const renewed = response.body
-    assert(renewed.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed.session}`)
     assert(
       ttlMs === undefined || renewed.ttlMs === ttlMs,
       () => `H1: a renewal to ${ttlMs} ms was answered with ${renewed.ttlMs} ms`,
     )
+    this.#renewed(session, renewed, sentAt)
+  }
+
+  #renewed(session: SessionHandle, renewed: Renewal, sentAt: number): void {
+    const { timeline } = this.#deps
+    assert(renewed.session === session.id, () => `H1: a renewal of ${session.id} was answered for ${renewed.session}`)
     const until = this.#deps.trackGuarantee({
       token: null,
       session: session.id,

@@ -3,8 +3,19 @@
 import type { Report } from '../../../src/node/host/host.ts'
 import type { LogBatch } from '../../../src/storage/log-store.ts'
 import { backlogKinds } from '../../lockfsm/backlogs.ts'
+import type { Message } from '../../../src/raft/message.ts'
+import type { Machine } from '../machines/machine.ts'
+
+/** The events in which a message or a call has outlived the term or the process for which it was meant. */
+export const lateEventKinds = [
+  'calls at a deposed leader',
+  'messages that are several terms late',
+  'responses of an earlier term at a leader',
+  'responses to reads of an earlier process',
+] as const
 
 export const rareEventKinds = [
+  ...lateEventKinds,
   'checkpoints',
   'restarts from a checkpoint',
   'trims',
@@ -39,6 +50,8 @@ const logPatterns: readonly (readonly [RegExp, RareEvent])[] = [
 
 export class RareEventCounter {
   readonly #counts: Record<RareEvent, number> = noRareEvents()
+  /** For each read ID, the process that has sent it. */
+  readonly #readers = new Map<number, Machine['process']>()
 
   get counts(): RareEventCounts {
     return this.#counts
@@ -58,6 +71,20 @@ export class RareEventCounter {
     if (begins !== 0) this.count('restarts from a checkpoint')
     if (message.startsWith('installed a snapshot') && unanswered > 0)
       this.count('snapshots over commands without a result')
+  }
+
+  sent({ process }: Machine, message: Message): void {
+    if (message.kind === 'readIndex') this.#readers.set(message.id, process)
+  }
+
+  received({ node, process }: Machine, message: Message): void {
+    const raft = node?.replica?.core.raft
+    if (raft === undefined) return
+    if (message.term < raft.currentTerm - 1) this.count('messages that are several terms late')
+    if (message.kind === 'appendAccepted' && message.term < raft.currentTerm && raft.role.kind === 'leader')
+      this.count('responses of an earlier term at a leader')
+    if (message.kind === 'readIndexResponse' && this.#readers.get(message.id) !== process)
+      this.count('responses to reads of an earlier process')
   }
 
   /** Called when a log write begins. */

@@ -4,7 +4,7 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import { DiskFaults } from './disk-faults.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../../support/random.ts'
-import type { FaultKind } from '../scenario/scenario.ts'
+import type { FaultKind } from '../scenario/fault-kinds.ts'
 import type { World } from '../world/world.ts'
 
 type Direction = readonly [from: NodeId, to: NodeId]
@@ -82,6 +82,12 @@ export class Fault {
       case 'away':
       case 'hitInstalls':
         return this.#disturbProcess(kind, victim, triggers)
+      case 'holdAcrossTerms':
+        return this.#holdAcrossTerms(victim)
+      case 'restartInFlight':
+        return this.#restartInFlight(victim)
+      case 'lag':
+        return this.#lag(victim)
       case 'shortage':
         return injectShortage(this.#world, this.#random, this.#durationMs())
       case 'changeMembers':
@@ -211,6 +217,53 @@ export class Fault {
     }
   }
 
+  /** Holds some links of the leader while leadership moves away and often back, so that their frames outlive their term. */
+  #holdAcrossTerms(successor: Machine): void {
+    const { timeline, leader, machines } = this.#world
+    if (leader === null || leader === successor) return
+    const random = this.#random
+    const termMs = random.between(50, 400)
+    for (const other of machines.filter((machine) => machine !== leader)) {
+      // The transfers need the successor's links, so those are held less often.
+      const isSuccessor = other === successor
+      for (const direction of both(leader, other).filter(() => random.chance(isSuccessor ? 0.25 : 0.5))) {
+        timeline.after(isSuccessor ? random.exponential(10) : 0, () => {
+          if (timeline.now < this.#world.healedAt) this.#cut([direction], random.between(1, 4) * termMs)
+        })
+      }
+    }
+    timeline.after(random.pick([0, termMs / 2]), () => this.#transferTo(successor))
+    if (random.chance(0.7)) timeline.after(termMs, () => this.#transferTo(leader))
+  }
+
+  /** Restarts a machine with calls in progress while the leader lacks a quorum, so that it responds to the next process. */
+  #restartInFlight(victim: Machine): void {
+    const { timeline, operator, leader, clients, machines } = this.#world
+    const random = this.#random
+    const crashesInMs = random.between(0, random.pick([20, 150]))
+    if (leader !== null) {
+      // The victim's own requests must still reach the leader, so its link is held in the other direction.
+      const others = machines.filter((other) => other !== leader && other !== victim && random.chance(0.85))
+      for (const other of others) this.#cut([[other.id, leader.id]], random.between(crashesInMs, 700))
+      if (victim !== leader) this.#cut([[leader.id, victim.id]], crashesInMs)
+    }
+    for (const client of clients) timeline.after(random.between(0, 2 * crashesInMs), () => client.readAt(victim.id))
+    timeline.after(crashesInMs, () => {
+      if (timeline.now >= this.#world.healedAt || !victim.isUp) return
+      victim.crash(false)
+      operator.startIfAllowed(victim)
+    })
+  }
+
+  /** A follower hears nothing while its own commands still reach the log, and then loses what it has missed. */
+  #lag(victim: Machine): void {
+    const { timeline, network, leader } = this.#world
+    if (leader === null || leader === victim) return
+    const forMs = this.#durationMs()
+    timeline.after(forMs, () => timeline.now < this.#world.healedAt && network.reset(leader.id, victim.id))
+    this.#cut([[leader.id, victim.id]], forMs + 50)
+  }
+
   /** Transfers leadership to a member that has only just reconnected, before the leader knows which entries it has. */
   #transferAfterReconnect(victim: Machine): void {
     const { network, timeline, leader } = this.#world
@@ -255,7 +308,9 @@ export class Fault {
     if (!machine.isUp) return
     operator.hold(machine)
     machine.crash(this.#random.chance(0.5))
-    timeline.after(this.#random.between(2000, 12_000), () => operator.release(machine))
+    timeline.after(this.#random.between(0.8, 4.8) * (this.#world.scenario.restartMs ?? 2500), () =>
+      operator.release(machine),
+    )
   }
 
   #pause(machines: readonly Machine[]): void {

@@ -5,7 +5,7 @@ import { Fault } from './fault.ts'
 import type { FaultTrigger, FaultTriggers } from './fault.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { Random } from '../../support/random.ts'
-import { faultKinds } from '../scenario/scenario.ts'
+import { faultKinds } from '../scenario/fault-kinds.ts'
 import { start } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
 
@@ -67,6 +67,15 @@ export class FaultScheduler {
     if (!this.#active) return
     this.#readAtDeposed(machine)
     this.#fire(this.#triggers.leaders)?.hitLeader(machine)
+  }
+
+  committed(index: number): void {
+    const { schedule, clients, machines, scenario } = this.#world
+    if (!this.#active || clients.length === 0) return
+    const name = `read after commit ${index}`
+    const random = this.#random.fork(name)
+    if (random.chance(scenario.style.habits.readAfterCommit) && schedule.happens(name))
+      random.pick(clients).readAt(random.pick(machines).id)
   }
 
   takesSnapshot(machine: Machine): void {

@@ -6,7 +6,7 @@ import type { DiskId } from '../../../src/base/ids.ts'
 import type { CompactionOptions } from '../../../src/node/checkpoints/compaction.ts'
 import type { MemoryDisk } from '../../../src/testing/memory-disk.ts'
 import type { Machine } from '../machines/machine.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import { Script } from '../world/script.ts'
 
 export interface Fixture {

@@ -5,7 +5,7 @@ import type { NodeId } from '../../../src/base/ids.ts'
 import type { MemberRequest, MemberResult } from '../../../src/node/operators/member-requests.ts'
 import type { Machine } from '../machines/machine.ts'
 import { addressOf } from '../machines/network.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import { outcomeOf, grantOf, Script } from '../world/script.ts'
 import { eagerCompaction, countLogLines, acceptDisk, isLeader, work } from './fixture.ts'
 

@@ -1,7 +1,7 @@
 // The API as simulated clients see it: a request names an operation of the service, and a response is classified by its
 // status or error code, as the documentation tells every client to do.
 import type { ProblemDetails } from '../../../src/api/problem.ts'
-import type { Token } from '../../../src/base/ids.ts'
+import type { LockName, SessionId, Token } from '../../../src/base/ids.ts'
 import type * as outcome from '../../../src/lockfsm/state/outcome.ts'
 import type { Result } from '../../../src/service/core/responder.ts'
 import * as table from '../../../src/service/operations/index.ts'
@@ -15,7 +15,10 @@ export interface ApiRequest<Name extends OperationName = OperationName> {
   readonly params?: Readonly<Record<string, string>>
   readonly query?: Readonly<Record<string, string | undefined>>
   readonly body?: Readonly<Record<string, unknown>>
+  readonly idempotencyKey?: string
 }
+
+export type Renewal = Exclude<outcome.SessionRenewed, { readonly rejection: string }>
 
 /** The response bodies that clients read. The schemas in `src/api` lack the branded ids. */
 interface Bodies {
@@ -27,7 +30,10 @@ interface Bodies {
   releaseLock: Omit<outcome.ReleaseResult, 'kind'>
   releaseLocks: Omit<outcome.ReleaseAllResult, 'kind'>
   openSession: outcome.SessionOpened
-  renewSession: Exclude<outcome.SessionRenewed, { readonly rejection: string }>
+  renewSession: Renewal
+  renewSessions: { readonly renewed: readonly Renewal[] }
+  listLocks: { readonly locks: readonly (Bodies['readLock'] & { readonly lock: LockName })[] }
+  listSessions: { readonly sessions: readonly { readonly session: SessionId }[] }
   checkToken: { readonly valid: boolean }
   readLock: {
     readonly holders: readonly { readonly token: Token; readonly metadata: { readonly revision?: number } | null }[]
@@ -54,6 +60,20 @@ export function classify(result: Result, index: number | null): ApiResponse {
   if (problem.code === 'outcome_unknown' || problem.code === 'unauthenticated') return { kind: 'unknown' }
   const isNotDone = index === null || problem.code === 'no_leader' || problem.code === 'overloaded'
   return isNotDone ? { kind: 'notDone', problem } : { kind: 'rejected', problem, index }
+}
+
+/** Whether the result must be linearizable: that of a command, or of a read that does not ask for a stale one (S6). */
+export function isLinearizable({ operation: name, query }: ApiRequest): boolean {
+  const operation = operations[name]
+  const hasConsistency = 'consistency' in Object(Object(operation.query).properties)
+  const isRead = 'view' in operation || hasConsistency
+  return 'command' in operation || (isRead && query?.['consistency'] !== 'stale')
+}
+
+/** Whether a read has failed with an error that describes the lock table, such as `not_found`. */
+export function isReadError({ operation: name }: ApiRequest, result: Result): boolean {
+  const operation = operations[name]
+  return !('command' in operation) && 'problem' in result && operation.errors?.includes(result.problem.code) === true
 }
 
 /** Whether the lock table has decided the call, so that a retry is pointless. */

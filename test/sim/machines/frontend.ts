@@ -12,11 +12,14 @@ import type { Responder } from '../../../src/service/core/responder.ts'
 import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
-import { classify, operations, tagOf } from './api.ts'
+import { classify, isDecided, isLinearizable, isReadError, operations, tagOf } from './api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from './api.ts'
 import type { Machine } from './machine.ts'
 import type { SimProcess } from './process.ts'
 import { Services } from './services.ts'
+import { Readable } from 'node:stream'
+import { RawBody } from '../../../src/service/core/responder.ts'
+import type { CommandWindow } from '../../../src/service/key-transaction.ts'
 
 /**
  * What a client receives: a response, or `broken` if the connection was refused or reset and the outcome is unknown.
@@ -63,6 +66,8 @@ interface FrontendDeps {
   readonly random: Random
   /** The cluster version of the committed log. */
   readonly clusterVersion: () => ClusterVersion
+  /** Called when a call arrives. The returned function checks a linearizable result, given the log index that it reflects. */
+  readonly beginCall: (machine: Machine, operation: OperationName | 'transaction') => (index: number) => void
 }
 
 export class Frontend {
@@ -91,6 +96,7 @@ export class Frontend {
     const versionAtStart = this.#deps.clusterVersion()
     return this.exchange<ApiResponse<Name>>(node, reply, (end) => {
       this.onRequest(node, request)
+      const checkResult = this.#deps.beginCall(end.machine, request.operation)
       const responder: Responder = {
         get isOpen() {
           return end.isOpen()
@@ -100,7 +106,13 @@ export class Frontend {
         whenGone: (gone) => (end.onClose = gone),
         queued: () => {},
         respond: (result, index) => {
-          const response = classify(result, index)
+          const response = classify(
+            result,
+            index ?? (isReadError(request, result) ? appliedIndexOf(end.machine) : null),
+          )
+          // A node that stops or stalls sends its waiters elsewhere without a log entry.
+          if (isDecided(response) && isLinearizable(request)) checkResult(response.index)
+          if ('body' in result && result.body instanceof RawBody) discard(result.body)
           checkIsValid(request, response, versionAtStart)
           const [isSent, tag] = [end.respond(response as ApiResponse<Name>), tagOf(request)]
           if (isSent && response.kind === 'ok' && tag !== null) this.grantsSent.add(tag)
@@ -110,12 +122,13 @@ export class Frontend {
         },
         openStream: (cluster) => {
           assert(openStream !== undefined, 'the client expects a stream')
+          checkResult(appliedIndexOf(end.machine))
           return openStream(cluster, end.machine)
         },
       }
       // Serializing the request removes its undefined fields, as on the wire.
       const { params = {}, query = {}, body }: ApiRequest = JSON.parse(JSON.stringify(request))
-      const input = { params, query, body, apiVersion: newestClusterVersion }
+      const input = { params, query, body, idempotencyKey: request.idempotencyKey, apiVersion: newestClusterVersion }
       this.services.logIn(end.machine, identity, (service, caller) =>
         service.run(operations[request.operation], caller, input, responder),
       )
@@ -128,6 +141,7 @@ export class Frontend {
     request: {
       owner: string
       identity: string | null
+      window?: CommandWindow | undefined
       body: (keys: Keys) => T
       reply(reply: TransactionReply<T>): void
     },
@@ -136,10 +150,13 @@ export class Frontend {
       node,
       (reply) => request.reply(reply.kind === 'broken' ? { result: { kind: 'unknown' }, index: 0 } : reply),
       (end) => {
+        const checkResult = this.#deps.beginCall(end.machine, 'transaction')
         this.services.logIn(end.machine, request.identity, (service, caller) => {
           end.onClose = service.transact(caller, request, request.body, (result) => {
             if (result.kind === 'failed' && !(result.error instanceof ProblemError)) throw result.error
-            end.respond({ kind: 'transaction', result, index: service.node.replica?.appliedIndex ?? 0 })
+            const index = appliedIndexOf(end.machine)
+            if (result.kind === 'done') checkResult(index)
+            end.respond({ kind: 'transaction', result, index })
           })
         })
       },
@@ -225,6 +242,15 @@ export class Frontend {
     const { random } = this.#deps
     return 0.1 + random.exponential(0.5) + (random.chance(slow.chance) ? random.between(0, slow.msMax) : 0)
   }
+}
+
+function appliedIndexOf({ node }: Machine): number {
+  return node?.replica?.appliedIndex ?? 0
+}
+
+/** Ends a download at once, because streams do not run on virtual time. */
+function discard({ content }: RawBody): void {
+  if (content instanceof Readable) content.destroy()
 }
 
 /**

@@ -7,6 +7,8 @@ import type { Link, LinkClosed, LinkHandlers } from '../../../src/node/links/wir
 import type { SimProcess } from './process.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
+import { assert } from '../../../src/base/assert.ts'
+import { isSameBytes } from '../../support/same-data.ts'
 
 const frameBytesMax = 16 * 1024 * 1024
 const heldBytesMax = 64 * 1024 * 1024
@@ -157,6 +159,7 @@ class End implements Link {
   #corruptsNext = false
   /** After a corrupted frame, parses all further input as a raw byte stream. */
   #broken: FrameReader | null = null
+  readonly #sentSinceBreak: Uint8Array[] = []
 
   constructor(network: LinkNetwork, place: Endpoint, toward: NodeId, handlers: LinkHandlers | null) {
     this.#network = network
@@ -287,7 +290,7 @@ class End implements Link {
     const bytes = framed(frame)
     const place = random.whole(1, bytes.length - 1)
     const part = random.chance(0.5) ? bytes.subarray(0, place) : withFlippedBit(bytes, place)
-    this.#deliverAt(this.#arrivalTime(), () => this.other?.receivePart(part))
+    this.#deliverAt(this.#arrivalTime(), () => this.other?.receivePart(part, frame))
   }
 
   /** The arrival time of a frame that is sent now. It never precedes that of an earlier frame. */
@@ -312,10 +315,16 @@ class End implements Link {
     for (const arrival of this.#inFlight) this.#network.timeline.at(this.#arrivalTime(), arrival)
   }
 
-  receivePart(bytes: Buffer): void {
+  /** `bytes` are what has arrived of the frame `sent`. */
+  receivePart(bytes: Buffer, sent: Uint8Array): void {
+    this.#sentSinceBreak.push(sent)
     this.#broken ??= new FrameReader(frameBytesMax)
     this.#deliver(() => (this.receivedBytes += bytes.length))
     const problem = this.#broken.read(bytes, (frame) => {
+      assert(
+        this.#sentSinceBreak.some((each) => isSameBytes(each, frame)),
+        '33: a corrupted frame is accepted',
+      )
       this.#deliver(() => this.#handlers?.onFrame(frame))
       return true
     })
@@ -326,7 +335,7 @@ class End implements Link {
 
   receive({ bytes, read }: FrameInFlight): void {
     if (this.isClosed) return this.#reset()
-    if (this.#broken !== null) return this.receivePart(framed(bytes))
+    if (this.#broken !== null) return this.receivePart(framed(bytes), bytes)
     this.#network.arrived++
     this.#deliver(() => {
       read()

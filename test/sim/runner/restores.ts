@@ -13,6 +13,7 @@ import { bootstrap } from '../faults/bootstrap.ts'
 import { World } from '../world/world.ts'
 import { checkCarriedState, loseQuorum, passQuarantine, readCommitted } from './disasters.ts'
 import { checkRecovery } from './recovery.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 
 /** State shared by all clusters: the wall clock, the backups, and the highest counters that any of them has issued. */
 interface GlobalState {
@@ -34,7 +35,9 @@ export function restoreRepeatedly(lost: World): void {
 
 /** Recovers a cluster like `lost`, as one member that two join or as three at once, and serves clients. */
 function recover(lost: World, random: Random): void {
-  const scenario = { ...lost.scenario, faults: [], bootstrapWipes: 0, restores: 0 }
+  // A single member cannot be cut off from a quorum.
+  const members = lost.scenario.members === 1 ? 3 : lost.scenario.members
+  const scenario: Scenario = { ...lost.scenario, members, faults: [], bootstrapWipes: 0, restores: 0 }
   const old = new World(`${random.next()}`, scenario, (line) => lost.note(`doomed site: ${line}`))
   const backup = loseQuorum(old, random, 'f'.repeat(64))
   const site: World = new World(

@@ -22,6 +22,7 @@ import type { CheckResult } from '../../linearizability/recorder.ts'
 
 /** The state limit of the linearizability search. A lock that needs more states is counted as undecided. */
 const historyStatesMax = 20_000
+const shortRunStatesMax = 2000
 
 /** How many lock histories were checked for linearizability, and how many of them were undecided. */
 export type HistoryCounts = Pick<CheckResult, 'checked' | 'undecided'>
@@ -39,6 +40,8 @@ export interface RunResult {
   readonly messageCounts: MessageCounts
   /** The kinds of commands that were applied. */
   readonly commandKinds: readonly string[]
+  /** The operations of which a result was checked for linearizability. */
+  readonly checkedOperations: readonly string[]
   readonly histories: HistoryCounts
   readonly trace: string
 }
@@ -75,13 +78,24 @@ export interface RunOptions extends Plan {
   readonly log?: (line: string) => void
   /** Receives the world before the simulation starts, to observe it or to inject a bug. */
   readonly prepare?: (world: World) => void
-  /** Skips the recovery checks, to speed up the search for a failure that occurs before them. */
-  readonly skipsRecovery?: boolean
+  /** Skips all final checks, to speed up the search for a failure that occurs before them. */
+  readonly stopsAfterFaults?: boolean
 }
 
 /** Runs a seed; throws SeedFailed. */
 export function runSeed(seed: number | string, options: RunOptions = {}): RunResult {
   return runOnce(seed, options).result
+}
+
+/** Runs a seed, and returns its failure; null if it passes. */
+export function runToFailure(seed: number | string, options: RunOptions): SeedFailed | null {
+  try {
+    runSeed(seed, options)
+    return null
+  } catch (error) {
+    if (error instanceof SeedFailed) return error
+    throw error
+  }
 }
 
 /** 18: runs a seed twice, and fails if the runs differ. Only the first one is logged. */
@@ -101,14 +115,14 @@ interface CompletedRun {
 }
 
 function runOnce(seed: number | string, options: RunOptions): CompletedRun {
-  const { log = () => {}, prepare, skipsRecovery: isLeftHealed = false, ...plan } = options
+  const { log = () => {}, prepare, stopsAfterFaults = false, ...plan } = options
   const { only = null, change, events = null, noise = 0 } = plan
   const scenario = { ...drawScenario(createRandom(seed).fork('scenario'), only), ...change }
   const world = new World(seed, scenario, log, { events, noise })
   prepare?.(world)
   let histories: HistoryCounts
   try {
-    histories = simulate(world, isLeftHealed)
+    histories = simulate(world, stopsAfterFaults)
   } catch (cause) {
     // Planned events that did not happen before the failure had no part in it.
     const happened = events === null ? plan : { ...plan, events: world.schedule.happened }
@@ -126,6 +140,7 @@ function runOnce(seed: number | string, options: RunOptions): CompletedRun {
     rareEvents: world.rareEvents.counts,
     messageCounts: world.messageCounts.counts,
     commandKinds: [...world.lockChecks.responses.commandKinds],
+    checkedOperations: [...world.checkedOperations],
     histories,
     trace: world.trace.hash,
   }
@@ -141,7 +156,7 @@ export function summary(result: RunResult): string {
   )
 }
 
-function simulate(world: World, isLeftHealed: boolean): HistoryCounts {
+function simulate(world: World, stopsAfterFaults: boolean): HistoryCounts {
   const none = { checked: 0, undecided: 0 }
   if (!bootstrap(world)) return none
   const faults = new FaultScheduler(world)
@@ -156,19 +171,31 @@ function simulate(world: World, isLeftHealed: boolean): HistoryCounts {
   world.onNewLeader = (machine) => faults.newLeader(machine)
   world.onSnapshot = (machine) => faults.takesSnapshot(machine)
   world.onChange = (machine) => faults.writesChange(machine)
+  world.onEntry = ({ index }) => faults.committed(index)
   faults.start()
   world.healedAt = world.timeline.now + world.scenario.faultsMs
   world.run(world.healedAt)
   faults.stop()
   checkStability(world)
-  if (isLeftHealed) return none
+  if (stopsAfterFaults) return none
+  if (world.scenario.skipsRecovery === true) deliverLateFrames(world)
+  else recover(world)
+  compareReplicas(world)
+  restoreRepeatedly(world)
+  return checkHistory(world)
+}
+
+/** Lets the frames arrive that the last faults have held back. */
+function deliverLateFrames(world: World): void {
+  world.clientState.closing = true
+  world.run(world.timeline.now + 500)
+}
+
+function recover(world: World): void {
   if (world.scenario.faults.includes('changeMembers')) world.memberChanges.addAllMachines()
   const members = world.machines.filter(({ id }) => !world.wiped.has(id))
   // If too many disks were wiped, there is no quorum, and the other members must wait forever without doing harm.
   if (members.length * 2 > world.machines.length) checkRecovery(world, members)
-  compareReplicas(world)
-  restoreRepeatedly(world)
-  return checkHistory(world)
 }
 
 /** In half of the seeds with identities, the cluster replicates them. */
@@ -191,8 +218,10 @@ function startObservers(world: World): void {
 }
 
 /** S1, S2, S3, S6 as clients see them: the history of their calls must be linearizable. */
-function checkHistory({ history }: World): HistoryCounts {
-  const { broken, checked, undecided } = history.check(historyStatesMax)
+function checkHistory({ history, scenario }: World): HistoryCounts {
+  const { broken, checked, undecided } = history.check(
+    scenario.skipsRecovery === true ? shortRunStatesMax : historyStatesMax,
+  )
   assert(broken.length === 0, () => `linearizability: ${broken.join('\n')}`)
   return { checked, undecided }
 }
@@ -238,6 +267,7 @@ function compareReplicas(world: World): void {
   world.lockChecks.ended()
   for (const { id, node } of world.machines) {
     const replica = node?.replica
-    if (replica?.appliedIndex === world.lockChecks.index) world.lockChecks.replicas.compareAll(id, replica.table)
+    if (replica?.hasState === true && replica.appliedIndex === world.lockChecks.index)
+      world.lockChecks.replicas.compareAll(id, replica.table)
   }
 }

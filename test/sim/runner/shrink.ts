@@ -5,10 +5,10 @@ import type { Events } from '../scenario/events.ts'
 import type { Plan } from '../scenario/plan.ts'
 import { isSameData } from '../../support/same-data.ts'
 import { createRandom } from '../../support/random.ts'
-import { runSeed, SeedFailed } from './run.ts'
-import type { RunOptions } from './run.ts'
+import { runToFailure } from './run.ts'
+import type { RunOptions, SeedFailed } from './run.ts'
 import { drawScenario } from '../scenario/scenario.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import type { World } from '../world/world.ts'
 
 /** How often a candidate is run before it is discarded. */
@@ -16,7 +16,7 @@ const runsMax = 3
 
 /** The adverse conditions that a scenario can have, each with the change that removes it. */
 const troubles: Readonly<Record<string, (scenario: Scenario) => Partial<Scenario>>> = {
-  'five members': () => ({ members: 3 }),
+  'five members': ({ members }) => ({ members: members === 5 ? 3 : members }),
   'wild clocks': () => ({ clocks: 'good' }),
   stalls: () => ({ stallChance: 0 }),
   'slow disks': () => ({ writeMs: [0.2, 1] }),
@@ -111,7 +111,7 @@ class Shrinker implements ShrinkResult {
       const noise = (plan.noise ?? 0) + play
       const smaller: Plan = { ...plan, change: this.#changeFor(candidate), events: candidate.events, noise }
       this.runs++
-      const failed = runToFailure(seed, { ...smaller, prepare: this.#prepare, skipsRecovery: leftMs > 0 })
+      const failed = runToFailure(seed, { ...smaller, prepare: this.#prepare, stopsAfterFaults: leftMs > 0 })
       if (failed === null || guaranteeOf(failed) !== guaranteeOf(this.failed)) continue
       this.failed = failed
       // Drop the time after the failure, except for a margin of 1 s, because a smaller plan may fail later.
@@ -132,16 +132,6 @@ class Shrinker implements ShrinkResult {
   }
 }
 
-function runToFailure(seed: number | string, options: RunOptions): SeedFailed | null {
-  try {
-    runSeed(seed, options)
-    return null
-  } catch (error) {
-    if (error instanceof SeedFailed) return error
-    throw error
-  }
-}
-
 /** Groups the events: all faults of a kind, all jobs of a client. */
 function groupsOf(events: Events): readonly (readonly string[])[] {
   const groups = new Map<string, string[]>()
@@ -154,6 +144,6 @@ function groupsOf(events: Events): readonly (readonly string[])[] {
 
 /** The tag of the violated guarantee or, without a tag, the whole message with its numbers removed. */
 function guaranteeOf({ reason }: SeedFailed): string {
-  const [tag] = /^([A-Z]?\d+|linearizability)(?=:)/.exec(reason) ?? []
+  const [tag] = /^([A-Z]?\d+|linearizability|model)(?=:)/.exec(reason) ?? []
   return tag ?? reason.replace(/\d+/g, '')
 }

@@ -3,7 +3,8 @@
 import { Worker } from 'node:worker_threads'
 import { compiled } from '../../support/compiled.ts'
 import type { RunResult } from './run.ts'
-import type { Profile, Scenario } from '../scenario/scenario.ts'
+import type { Profile } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 
 /** Options that apply to all seeds of a command. */
 export interface SeedOptions {
@@ -28,6 +29,8 @@ type FailedVerdict = Failure & { readonly kind: 'failed' }
 export interface WorkerPlan<Result> {
   readonly from: number
   readonly count: number
+  /** Asked before each seed starts. */
+  readonly isOver?: () => boolean
   readonly jobs: number
   readonly manner: SeedOptions
   /** The module that each thread runs: it receives seeds and posts verdicts. Defaults to the cluster simulation. */
@@ -55,6 +58,7 @@ class Queue<Result> {
   }
 
   take(): number | null {
+    if (this.#deps.isOver?.() === true) return null
     return this.#next < this.#deps.from + this.#deps.count ? this.#next++ : null
   }
 

@@ -1,7 +1,8 @@
 // A plan overrides parts of what a seed draws. It is plain data, so a seed and its plan give the same run on the
 // command line and in a test.
 import type { Events } from './events.ts'
-import type { Profile, Scenario } from './scenario.ts'
+import type { Profile } from './scenario.ts'
+import type { Scenario } from './parameters.ts'
 
 export interface Plan {
   readonly only?: Profile | null
@@ -14,7 +15,9 @@ export interface Plan {
 
 /** The command that replays the seed and plan with a full log. */
 export function commandOf(seed: number | string, { only, ...plan }: Plan): string {
-  const worlds = { disk: '--faults disk ', members: '--faults members ', calm: '--calm ', any: '' }[only ?? 'any']
+  const worlds = { disk: '--faults disk ', members: '--faults members ', calm: '--calm ', dense: '--dense ', any: '' }[
+    only ?? 'any'
+  ]
   const text = JSON.stringify(plan)
   const name = /\s/.test(String(seed)) ? `'${seed}'` : seed
   return `npm run sim -- ${worlds}--seed ${name}${text === '{}' ? '' : ` --plan '${text}'`}`

@@ -5,143 +5,18 @@
 import type { Events } from './events.ts'
 import type { CompactionOptions } from '../../../src/node/checkpoints/compaction.ts'
 import type { Random } from '../../support/random.ts'
-import type { NetworkFaults } from '../machines/link.ts'
-
-/** Each scenario draws one or two of these fault kinds, or about a third of them. */
-const commonKinds = [
-  'crash',
-  'crashBetweenEffects',
-  'crashAll',
-  'powerLoss',
-  'stop',
-  'isolate',
-  'isolateLeader',
-  'isolateOneWay',
-  'split',
-  'cutLink',
-  'cutLeaderFromOne',
-  'holdLink',
-  'leaderWithOne',
-  'hitNewLeaders',
-  'slowLink',
-  'reset',
-  'breakOff',
-  'pause',
-  'pauseLeader',
-  'suspendLeader',
-  'pauseAll',
-  'slowDisk',
-  'slowDisks',
-  'writeError',
-  'transfer',
-  'clockJump',
-] as const
-
-/** Fault kinds that are drawn separately and less often, because they would mask the others. */
-const rareKinds = [
-  'wipe',
-  'slowedDisk',
-  'fullDisk',
-  'shortage',
-  'loseDisk',
-  'rotLog',
-  'rotState',
-  'loseTail',
-  'revert',
-  'away',
-  'hitInstalls',
-  'handOver',
-  'changeMembers',
-] as const
-
-export const faultKinds = [...commonKinds, ...rareKinds] as const
-
-export type FaultKind = (typeof faultKinds)[number]
-
-/** Disk faults. All but the first four damage synced data. */
-export const diskFaultKinds = [
-  'slowDisk',
-  'slowedDisk',
-  'fullDisk',
-  'writeError',
-  'loseDisk',
-  'rotLog',
-  'rotState',
-  'loseTail',
-] as const satisfies readonly FaultKind[]
-
-/** The process faults that `--faults disk` combines with the disk faults. */
-const crashKinds = ['crash', 'crashBetweenEffects', 'crashAll', 'powerLoss', 'stop', 'away', 'hitInstalls'] as const
-
-/** The parameters from which the clients draw each of their choices. Times are in milliseconds. */
-export interface ClientBehavior {
-  /** Concurrent tasks of one client, which share its session. */
-  readonly tasks: number
-  readonly thinkMs: number
-  readonly holdMs: number
-  readonly waitMs: readonly number[]
-  readonly ttlMs: readonly [number, number]
-  /** The probability that a job reads instead of acquiring a lock. */
-  readonly reads: number
-  /** The probability that a request has a session. */
-  readonly withSession: number
-  /** The probability that a request or a renewal is sent twice at once. */
-  readonly duplicateChance: number
-  /** The probability that a client that gives up does not cancel its request. */
-  readonly abandonChance: number
-  /** Client timeouts for calls that should return immediately. */
-  readonly timeoutMs: readonly number[]
-}
-
-export interface Scenario {
-  readonly members: 3 | 5
-  /** With membership changes: how many machines take no part in the bootstrap, and wait to be added. */
-  readonly spares?: number
-  readonly clients: number
-  readonly locks: number
-  readonly style: ClientBehavior
-  /** For how long faults occur, and the mean pause between them. */
-  readonly faultsMs: number
-  readonly faultPauseMs: number
-  readonly faults: readonly FaultKind[]
-  /** The mean duration of partitions and pauses. */
-  readonly faultMs: number
-  readonly network: NetworkFaults
-  /** Payload bytes of one append. If small, a follower gets the entries of a term one by one. */
-  readonly appendBytesMax: number
-  /** When checkpoints are made, and how much of the log before them is kept. */
-  readonly compaction: CompactionOptions
-  readonly writeMs: readonly [number, number]
-  /**
-   * `good`: clock rates are within 1/1000 of real time, as S5 requires. `wild`: drift is unbounded, and S5 is not
-   * checked.
-   */
-  readonly clocks: 'good' | 'wild'
-  readonly stallChance: number
-  readonly stallMsMax: number
-  /** The probabilities that a response, or the notice of a client's disconnect, is delayed by up to 10 s. */
-  readonly slowResponseChance: number
-  readonly slowHangUpChance: number
-  /** The number of processes that crash during their first steps of the bootstrap. */
-  readonly bootstrapCrashes: number
-  /** The number of disks that are replaced with empty ones during the bootstrap. */
-  readonly bootstrapWipes: number
-  /** Whether links are cut and reset during the bootstrap. */
-  readonly bootstrapNetworkFaults: boolean
-  /** How many clusters are restored from backups after this one is lost, each after the previous one was lost. */
-  readonly restores: number
-  /**
-   * The lock table's work budget per phase of an entry. Simulated tables are small, so only a tiny one causes backlogs.
-   */
-  readonly phaseWorkMax?: number
-}
+import { withDenseProfile } from './dense.ts'
+import { commonKinds, crashKinds, diskFaultKinds } from './fault-kinds.ts'
+import type { FaultKind } from './fault-kinds.ts'
+import { usualHabits } from './habits.ts'
+import type { ClientBehavior, Scenario } from './parameters.ts'
 
 /**
  * Restricts the scenarios that seeds draw. `disk`: only disks and processes fail. `calm`: three members and few
  * clients, as in most real clusters, with the usual faults; these run much faster, so `--plan` can make them last for
- * hours. `members`: any faults, plus membership changes.
+ * hours. `members`: any faults, plus membership changes. `dense`: short runs with more events for their CPU time (dense.ts).
  */
-export type Profile = 'disk' | 'calm' | 'members'
+export type Profile = 'disk' | 'calm' | 'members' | 'dense'
 
 export function profileNamed(name: string | undefined): Profile | null {
   return name === 'disk' || name === 'calm' || name === 'members' ? name : null
@@ -149,6 +24,7 @@ export function profileNamed(name: string | undefined): Profile | null {
 
 /** Draws the scenario of a seed, optionally restricted to one profile. */
 export function drawScenario(random: Random, only: Profile | null = null): Scenario {
+  if (only === 'dense') return withDenseProfile(drawScenario(random), random.fork('dense'))
   const drawn = drawAll(random)
   const ofMembers = random.fork('member changes')
   // Scenarios with few fault kinds get no membership changes, so that they stay simple.
@@ -267,13 +143,14 @@ function withReverts(random: Random, faults: readonly FaultKind[]): readonly Fau
   return faults.length > 0 && random.chance(0.3) ? [...faults, 'revert'] : faults
 }
 
-/** Adds leadership transfers, on request or through a shortage, to scenarios that have more than two fault kinds. */
+/** Adds leadership transfers and late messages to scenarios that have more than two fault kinds. */
 function withTransfers(random: Random, faults: readonly FaultKind[]): readonly FaultKind[] {
   if (faults.length <= 2) return faults
   return [
     ...faults,
     ...(random.fork('shortages').chance(0.15) ? (['shortage'] as const) : []),
     ...(random.fork('hand-overs').chance(0.3) ? (['handOver'] as const) : []),
+    ...(['holdAcrossTerms', 'restartInFlight', 'lag'] as const).filter((kind) => random.fork(kind).chance(0.3)),
   ]
 }
 
@@ -306,6 +183,9 @@ function drawClientBehavior(random: Random, isLong: boolean): ClientBehavior {
       [100, 1500, 9000],
       [300, 2000],
     ]),
+    delayMaxMs: 5000,
+    retryMaxMs: isLong ? 70_000 : 15_000,
+    habits: usualHabits,
   }
 }
 
@@ -344,7 +224,7 @@ export function describe(scenario: Scenario, events: Events | null): string {
     ...(scenario.phaseWorkMax === undefined ? [] : [`a budget of ${scenario.phaseWorkMax} per phase`]),
     ...(scenario.restores > 0 ? [`then restored ${scenario.restores} times`] : []),
     events === null
-      ? `faults every ${scenario.faultPauseMs} ms for ${scenario.faultMs} ms: ${scenario.faults.join(' ') || 'none'}`
+      ? `faults every ${scenario.faultPauseMs} ms for ${scenario.faultMs} ms: ${[...new Set(scenario.faults)].join(' ') || 'none'}`
       : `just ${Object.keys(events).join(', ')}`,
   ].join('; ')
 }

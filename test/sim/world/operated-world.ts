@@ -6,7 +6,7 @@ import type { RareEventCounter } from '../coverage/rare-events.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { Machine } from '../machines/machine.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import type { DataLosses } from './data-loss.ts'
 
 export interface OperatedWorld {

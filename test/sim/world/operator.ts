@@ -27,9 +27,10 @@ export class Operator {
   readonly #held = new Set<Machine>()
   readonly #readmitting = new Set<Machine>()
   /** Mean time until the operator restarts a machine. */
-  pauseMs = 2500
+  pauseMs: number
 
-  constructor(world: OperatedWorld) {
+  constructor(world: OperatedWorld, pauseMs = 2500) {
+    this.pauseMs = pauseMs
     this.#world = world
     this.#random = world.random.fork('operator')
     this.#exchanges = this.#random.fork('exchanges')

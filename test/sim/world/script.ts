@@ -13,10 +13,11 @@ import type { ApiResponse } from '../machines/api.ts'
 import { attemptTagOf } from '../machines/frontend.ts'
 import type { Exchange, Reply } from '../machines/frontend.ts'
 import type { Machine } from '../machines/machine.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import { World } from './world.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
 import { defaultLockOptions } from '../../../src/lockfsm/state/lock-options.ts'
+import { usualHabits } from '../scenario/habits.ts'
 
 const quiet: Scenario = {
   members: 3,
@@ -33,6 +34,9 @@ const quiet: Scenario = {
     duplicateChance: 0,
     abandonChance: 0,
     timeoutMs: [0],
+    delayMaxMs: 0,
+    retryMaxMs: 0,
+    habits: usualHabits,
   },
   faultsMs: 0,
   faultPauseMs: 0,

@@ -38,10 +38,11 @@ import { Operator } from './operator.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { initialMemberCount, isTcp } from '../scenario/scenario.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import type { Scenario } from '../scenario/parameters.ts'
 import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
 import { ReleasePicker } from '../machines/releases.ts'
+import { CausalityChecks } from '../checks/causality.ts'
 
 /** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
@@ -82,6 +83,9 @@ export class World {
   readonly lockChecks: LockChecks
   readonly #compactionChecks: CompactionChecks
   readonly #timeChecks: TimeChecks
+  readonly #causality: CausalityChecks
+  /** The operations of which a linearizable result was checked. */
+  readonly checkedOperations = new Set<string>()
   readonly #boundChecks = new BoundChecks()
   readonly clients: readonly Client[]
   /** Whether most clients have an identity. */
@@ -94,6 +98,7 @@ export class World {
     operations: 0,
     grants: 0,
     tokens: new Map(),
+    lastRequests: new Map(),
     lastSession: null,
     broken: new Set(),
     closing: false,
@@ -152,11 +157,13 @@ export class World {
       this.wiped,
       (machine) => this.raftChecks.hasVoterDisk(machine),
     )
-    this.operator = new Operator(this)
+    this.operator = new Operator(this, scenario.restartMs)
+    this.#causality = new CausalityChecks(this.machines.map(({ id }) => id))
     const frequency = drawCheckFrequency(this.random.fork('frequency'))
     this.lockChecks = new LockChecks({
       frequency,
       limits: limitsOf(this.scenario),
+      isModeled: scenario.isModeled === true,
       now: () => this.timeline.now,
       random: this.random.fork('checks'),
     })
@@ -172,9 +179,10 @@ export class World {
       timeline: this.timeline,
       random: this.#noise.fork('frontend'),
       clusterVersion: () => this.lockChecks.state.version,
+      beginCall: (machine, operation) => this.#beginCall(machine, operation),
     })
     this.frontend.onResponse = (from, { kind, index = 0 }) => this.trace.response(from, kind, index)
-    this.hasIdentities = this.random.fork('identities').chance(0.4)
+    this.hasIdentities = scenario.isModeled !== true && this.random.fork('identities').chance(0.4)
     for (const [name, permissions] of Object.entries(sharedIdentities))
       this.frontend.services.addIdentity(name, permissions)
     this.frontend.services.isFileFinal = (overrides.restored?.backup.identities ?? null) !== null
@@ -251,8 +259,34 @@ export class World {
     const until = clockRate === null ? 0 : sentAt + validForMs / clockRate
     const check = () => this.lockChecks.guarantees.checkValidUntil({ token, session, until })
     check()
+    if (token !== null) this.lockChecks.leases.relyOnGrant(token, until)
+    if (session !== null) this.lockChecks.leases.relyOnSession(session, until)
     if (until > this.timeline.now) this.timeline.at(until, check)
     return until
+  }
+
+  /** S6: a result reflects every entry that was applied anywhere when its call arrived, and has evidence for that. */
+  #beginCall(machine: Machine, operation: string): (index: number) => void {
+    const committed = this.lockChecks.index
+    const checkEvidence = this.#causality.begin(machine.id, operation)
+    const raft = machine.node?.replica?.core.raft
+    if (raft?.role.kind === 'leader' && raft.currentTerm < this.#latestLeaderTerm)
+      this.rareEvents.count('calls at a deposed leader')
+    for (const each of this.machines) this.#noteVoters(each)
+    return (index) => {
+      assert(
+        index >= committed,
+        () => `S6: ${operation} reflects entry ${index}, but ${committed} was committed before`,
+      )
+      this.#noteVoters(machine)
+      checkEvidence()
+      this.checkedOperations.add(operation)
+    }
+  }
+
+  #noteVoters({ node }: Machine): void {
+    const raft = node?.replica?.core.raft
+    if (raft?.role.kind === 'leader') this.#causality.leads(raft.voters)
   }
 
   #createMachines(restored: WorldOverrides['restored']): readonly Machine[] {
@@ -326,9 +360,18 @@ export class World {
     this.trace.frame(from, to, bytes)
     const frame = this.#decoded(bytes)
     const [sender, receiver] = [this.machine(from), this.machine(to)]
-    if (frame.kind === 'forward') this.lockChecks.commandOrder.sent(frame)
+    if (frame.kind === 'forward') {
+      this.lockChecks.commandOrder.sent(frame)
+      this.lockChecks.forwarding.sent(frame)
+    }
+    if (frame.kind === 'forwardRefused') this.lockChecks.forwarding.rejected(frame)
+    if (frame.kind === 'hello' || frame.kind === 'welcome')
+      this.raftChecks.promises.handshakeSent(sender, frame.from.epoch)
+    this.#noteVoters(sender)
+    const mergeClocks = this.#causality.sent(sender, to, frame)
     if (frame.kind !== 'raft') {
       return () => {
+        mergeClocks()
         receiver.heard(from)
         if (frame.kind === 'forward' && receiver.node?.space.shortage)
           this.lockChecks.commandOrder.readWhileLowOnSpace(frame)
@@ -337,8 +380,11 @@ export class World {
     this.raftChecks.sent(sender, to, frame)
     const { kind } = frame.message
     const senderMode = modeOf(sender, to)
+    this.rareEvents.sent(sender, frame.message)
     return () => {
+      mergeClocks()
       receiver.heard(from)
+      this.rareEvents.received(receiver, frame.message)
       this.messageCounts.received(receiver, { from, kind, senderMode })
     }
   }
@@ -360,6 +406,7 @@ export class World {
     this.#timeChecks.afterTurn(machine, replica.core.raft)
     this.#boundChecks.afterTurn(machine, replica.core.raft)
     this.#checkMember(machine)
+    this.#noteVoters(machine)
     this.memberChanges.afterTurn(replica.core.raft)
     const { role, currentTerm } = replica.core.raft
     if (role.kind === 'leader' && currentTerm > this.#latestLeaderTerm) {
