@@ -8,6 +8,7 @@ import { filesNamed } from './candidates.ts'
 import { mutants, parseMutants } from './catalog.ts'
 import { byFile, compiledPath, edited } from './mutant.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import type { Edit } from './mutant.ts'
 
 const readme = readFileSync(join(root, 'test/mutants/README.md'), 'utf8')
 
@@ -75,6 +76,17 @@ t.test('every mutant has a unique name, and the tests that it lists exist', asyn
   const listed = new Set(mutants.flatMap(({ tests = [] }) => tests))
   t.same(
     [...listed].filter((test) => filesNamed(`test/${test}`).length === 0),
+    [],
+  )
+})
+
+t.test('every mutant that breaks a safety guarantee in simulated code measures the searches', async (t) => {
+  const isSimulated = ({ file }: Edit) => /^src\/(raft|node|lockfsm|service\/core\/reads)/.test(file)
+  const unmeasured = mutants.filter(
+    ({ breaks, edits, measuresSearches }) => /\bS[1-7]\b/.test(breaks) && edits.every(isSimulated) && !measuresSearches,
+  )
+  t.same(
+    unmeasured.map(({ name }) => name),
     [],
   )
 })

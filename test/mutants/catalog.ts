@@ -7,7 +7,7 @@ import type { Edit, Mutant } from './mutant.ts'
 
 const directory = join(root, 'test/mutants/catalog')
 const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy
-const tagPattern = /^(?:past fix|safety|number \d+|tests .+)$/
+const tagPattern = /^(?:past fix|safety|search|no search: .+|number \d+|tests .+)$/
 
 export const mutants = readdirSync(directory).flatMap((name) =>
   parseMutants(readFileSync(join(directory, name), 'utf8')),
@@ -28,6 +28,7 @@ function parseMutant(paragraph: string): Mutant {
   for (const tag of tags) assert(tagPattern.test(tag), `the mutant "${name}" has the unknown tag "${tag}"`)
   const wordsOf = (tag: string) => tags.flatMap((each) => (each.startsWith(tag) ? each.split(' ').slice(1) : []))
   const [number] = wordsOf('number')
+  const whyNotSearched = tags.find((tag) => tag.startsWith('no search: '))?.replace('no search: ', '')
   return {
     name,
     breaks,
@@ -36,6 +37,8 @@ function parseMutant(paragraph: string): Mutant {
     ...(number !== undefined && { number: Number(number) }),
     ...(tags.includes('past fix') && { isPastFix: true }),
     ...(tags.includes('safety') && { isSafety: true }),
+    ...(tags.includes('search') && { measuresSearches: true }),
+    ...(whyNotSearched !== undefined && { measuresSearches: true, whyNotSearched }),
   }
 }
 

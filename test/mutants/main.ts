@@ -4,6 +4,9 @@
 //   --fixes        only the mutants that revert past fixes
 //   --unrecorded   only the mutants that have no line in catchers.tsv
 //   --update       write the tests that catch them to catchers.tsv
+//   --searches     run no tests, but only the searches, and report the CPU time that each safety mutant takes
+//   --seconds N    with --searches, the CPU time for each mutant; the default is 300
+//   --from S       with --searches, the first seed; the default is 1
 //   --jobs N       try N mutants at once; the default is one per core
 //
 // The exit code is 1 if a mutant survives, or if CI misses too many past fixes (test/mutants/README.md).
@@ -20,6 +23,7 @@ import type { Mutant } from './mutant.ts'
 import { head, problems, row, summary } from './table.ts'
 import type { TrialResult } from './table.ts'
 import { tryMutant } from './trial.ts'
+import { measureSearches } from './searches.ts'
 
 const { values } = readFlags(import.meta.url, {
   options: {
@@ -27,15 +31,23 @@ const { values } = readFlags(import.meta.url, {
     fixes: { type: 'boolean', default: false },
     unrecorded: { type: 'boolean', default: false },
     update: { type: 'boolean', default: false },
+    searches: { type: 'boolean', default: false },
+    seconds: { type: 'string', default: '300' },
+    from: { type: 'string', default: '1' },
     jobs: { type: 'string', default: `${availableParallelism()}` },
   },
 })
 const jobs = Number(values.jobs)
 checkFlag(Number.isInteger(jobs) && jobs >= 1, '--jobs needs a number of mutants to try at once')
+const seconds = Number(values.seconds)
+checkFlag(seconds > 0 && seconds <= 86_400, '--seconds needs a positive number of at most a day')
+const from = Number(values.from)
+checkFlag(Number.isSafeInteger(from) && from >= 0, '--from needs a whole number')
 const catchers = readCatchers()
 const chosen = mutants
   .filter(({ name, number, breaks }) => name.includes(values.only) || [`${number}`, breaks].includes(values.only))
   .filter(({ name, isPastFix = false }) => (isPastFix || !values.fixes) && !(values.unrecorded && catchers.has(name)))
+  .filter(({ measuresSearches = false }) => measuresSearches || !values.searches)
 checkFlag(chosen.length > 0, 'no mutant matches these flags')
 
 // Exiting also removes the copies and kills the children.
@@ -46,24 +58,29 @@ process.chdir(root)
 const baselines = new Baselines()
 const results: TrialResult[] = []
 let outdated = 0
-console.log(head)
-// Load can make a test of a real deadline fail, which would count as a catch.
-const alone = chosen.filter(({ name }) => {
-  const recorded = catchers.get(name)
-  return recorded !== undefined && groupOf(recorded.file).phase === 'deadlines'
-})
-const queue = chosen.filter((mutant) => !alone.includes(mutant))
-await Promise.all(Array.from({ length: Math.min(jobs, queue.length) }, () => work(queue)))
-if (alone.length > 0) await work(alone)
-
-console.log(`\n${summary(results)} This run took ${Math.round(process.uptime())} s.`)
-if (outdated > 0 && !values.update) console.log(`Outdated lines in catchers.tsv: ${outdated}. Run with --update.`)
-const failures = [
-  ...problems(results, mutants),
-  ...[...baselines.failingFiles].map((file) => `fails without a mutant: ${file}`),
-]
+const failures = values.searches ? await measureSearches(chosen, { from, seconds, jobs }) : await runTests()
 for (const failure of failures) console.log(failure)
 process.exitCode = Math.sign(failures.length)
+
+/** Looks for a test that catches each mutant. Returns the reasons for which the run fails. */
+async function runTests(): Promise<readonly string[]> {
+  console.log(head)
+  // Load can make a test of a real deadline fail, which would count as a catch.
+  const alone = chosen.filter(({ name }) => {
+    const recorded = catchers.get(name)
+    return recorded !== undefined && groupOf(recorded.file).phase === 'deadlines'
+  })
+  const queue = chosen.filter((mutant) => !alone.includes(mutant))
+  await Promise.all(Array.from({ length: Math.min(jobs, queue.length) }, () => work(queue)))
+  if (alone.length > 0) await work(alone)
+
+  console.log(`\n${summary(results)} This run took ${Math.round(process.uptime())} s.`)
+  if (outdated > 0 && !values.update) console.log(`Outdated lines in catchers.tsv: ${outdated}. Run with --update.`)
+  return [
+    ...problems(results, mutants),
+    ...[...baselines.failingFiles].map((file) => `fails without a mutant: ${file}`),
+  ]
+}
 
 /** Tries the waiting mutants one after the other in a private copy of the build. */
 async function work(waiting: Mutant[]): Promise<void> {

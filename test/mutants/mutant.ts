@@ -26,6 +26,10 @@ export interface Mutant {
   readonly isPastFix?: true
   /** The past fix concerns safety, so a test in CI must catch it. */
   readonly isSafety?: true | undefined
+  /** It breaks one of S1 to S7 in the code that the searches run, and so measures them (searches.ts). */
+  readonly measuresSearches?: true
+  /** Why no search can find such a mutant. */
+  readonly whyNotSearched?: string
 }
 
 /** The file that runs: the compiled one for TypeScript, and any other file itself. */
