@@ -2,8 +2,8 @@
 // if there was one. Ctrl-C ends it early, with the same summary.
 //
 // - `--minutes N` is the time that it takes. The default is 10.
-// - `--only NAME ...` selects searches: properties, sim, sim-calls, sim-disk, sim-members, sim-calm, sim-redis,
-//   sim-liveness, sim-overload, explore, chaos.
+// - `--only NAME ...` selects searches: properties, sim, sim-core, sim-table, sim-dense, sim-calls, sim-disk, sim-members,
+//   sim-calm, sim-redis, sim-liveness, sim-overload, explore, chaos.
 // - `--jobs J` runs J searches at once. The default is the number of cores.
 import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'

@@ -9,6 +9,9 @@ import { propertyFiles, propertySearch } from './properties.ts'
 
 const simulatorModes = {
   sim: [],
+  'sim-core': ['--core'],
+  'sim-table': ['--table'],
+  'sim-dense': ['--dense'],
   'sim-calls': ['--calls'],
   'sim-disk': ['--faults', 'disk'],
   'sim-members': ['--faults', 'members'],
@@ -17,6 +20,9 @@ const simulatorModes = {
   'sim-liveness': ['--liveness'],
   'sim-overload': ['--overload'],
 }
+
+/** These find the most bugs for their time (test/mutants/README.md). */
+const weights: Readonly<Record<string, number>> = { 'sim-core': 2, 'sim-dense': 4 }
 
 /** Chaos injects every fault in each of two rounds, so a shorter run would not end sooner. */
 const chaosMinutesMin = 2
@@ -35,6 +41,7 @@ export function simulatorSearch(name: string, flags: readonly string[]): Search 
   return {
     name,
     unit: 'seeds',
+    weight: weights[name] ?? 1,
     next: (from) => ({
       args: [compiled('test/sim/main.js'), ...flags, '--jobs', '1', '--from', `${from}`, '--seeds', '1000000'],
       passLine: /^seed \d+: /,
