@@ -365,7 +365,7 @@ t.test('invalid options are rejected before anything is sent', async (t) => {
   await t.rejects(operations.lock('.'), { code: 'invalid_option' })
   await t.rejects(operations.get('no slash'), { code: 'invalid_option' })
   t.equal(world.sent.length, 0)
-  for (const wrongEndpoints of [[], ['nowhere'], ['http://'], ['ftp://a'], ['http://a/path'], ['http://u:p@a']]) {
+  for (const wrongEndpoints of [[], ['nowhere'], ['http://'], ['ftp://a'], ['http://a/?b'], ['http://u:p@a']]) {
     t.throws(() => resolveOptions({ endpoints: wrongEndpoints }), { code: 'invalid_option' })
   }
   t.same(resolveOptions({ endpoints: ['http://A:80/', 'http://a', 'https://[::1]:7'] }).endpoints, [
