@@ -23,6 +23,9 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
   t.match(run('--seconds', '1'), { status: 0, stdout: /of the lock table, 0 failed\n\d+ seeds: .* 0 failed\n/ })
   t.match(run('--seconds', 'long'), { status: 2, stderr: /^--seconds must be a whole number/ })
   t.match(run('--seed', '1', '--plan', '{'), { status: 2, stderr: /SyntaxError/ })
+  t.match(run('--seed', '1', '--plan', '{"change":{"faults":["crsh"]}}'), { status: 2, stderr: /unknown fault crsh/ })
+  t.match(run('--table', '--twice'), { status: 2, stderr: /^--table does not take --twice/ })
+  t.match(run('--dense', '--faults', 'disk'), { status: 2, stderr: /cannot be combined/ })
 
   copy.apply(mutants.find(({ name }) => name === 'reads are served without a heartbeat round')?.edits ?? [])
   t.match(run('--seconds', '10'), { status: 1, stdout: /^seed \d+ at .*: 33: /m })

@@ -29,6 +29,7 @@ import { runSeed, runToFailure, runTwice, SeedFailed, summary } from './runner/r
 import type { RunOptions } from './runner/run.ts'
 import { shrink } from './runner/shrink.ts'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
+import { faultKinds } from './scenario/fault-kinds.ts'
 import { profileNamed } from './scenario/scenario.ts'
 import { printCoreSeed, searchCore } from './core/command.ts'
 import { shortenWarmUp } from './engine/compiler.ts'
@@ -41,7 +42,7 @@ const { values } = readFlags(import.meta.url, {
     from: { type: 'string', default: '1' },
     jobs: { type: 'string', default: String(availableParallelism()) },
     seed: { type: 'string' },
-    plan: { type: 'string', default: '{}' },
+    plan: { type: 'string' },
     shrink: { type: 'boolean', default: false },
     quiet: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
@@ -62,6 +63,11 @@ const modes = (['core', 'table', 'calls', 'redis', 'liveness', 'overload', 'dens
   (mode) => values[mode],
 )
 checkFlag(modes.length <= 1, `--${modes.join(' and --')} cannot be combined`)
+checkFlag(values.faults === undefined || !values.dense, '--faults and --dense cannot be combined')
+if (values.core || values.table) {
+  for (const flag of ['twice', 'faults', 'plan'] as const)
+    checkFlag(!values[flag], `--${modes[0]} does not take --${flag}`)
+}
 const isTimed = values.seconds !== undefined
 checkFlag(!isTimed || values.seed === undefined, '--seconds runs many seeds, so give the first one with --from')
 checkFlag(
@@ -73,6 +79,7 @@ checkFlag(
   '--history needs --core and --seed',
 )
 
+const jobs = integerFlag('jobs')
 const from = integerFlag('from')
 const count = values.seeds !== undefined ? integerFlag('seeds') : isTimed ? Infinity : 100
 const until = isTimed ? performance.now() + integerFlag('seconds') * 1000 : Infinity
@@ -100,7 +107,7 @@ else if (values.liveness) await runInThisThread((await import('./liveness/run.ts
 else if (values.overload) await runInThisThread((await import('./overload/run.ts')).runOverloadSeeds)
 else if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
-else if (!isTimed || runTable(until / 5)) await runMany(integerFlag('jobs'))
+else if (!isTimed || runTable(until / 5)) await runMany()
 
 /** Returns whether all seeds passed. */
 function runTable(endsAt: number): boolean {
@@ -131,7 +138,7 @@ async function runInThisThread(
 async function runCalls(): Promise<void> {
   const hasPassed =
     values.seed === undefined
-      ? await runCallsSeeds({ count, from, jobs: integerFlag('jobs'), manner }, values)
+      ? await runCallsSeeds({ count, from, jobs, manner }, values)
       : await runCallsVerbose(integerFlag('seed'), values.quiet ? () => {} : (line) => console.log(line))
   if (!hasPassed) process.exitCode = 1
 }
@@ -146,7 +153,9 @@ function integerFlag(name: 'seeds' | 'seconds' | 'from' | 'jobs' | 'seed'): numb
 }
 
 function runOne(seed: string): void {
-  const plan: Plan = { only: manner.only, ...JSON.parse(values.plan) }
+  const plan: Plan = { only: manner.only, ...JSON.parse(values.plan ?? '{}') }
+  for (const fault of plan.change?.faults ?? [])
+    checkFlag(faultKinds.includes(fault), `--plan has the unknown fault ${fault}`)
   const failed = runVerbose(seed, plan)
   if (failed === null) return
   process.exitCode = 1
@@ -183,7 +192,7 @@ function shrinkAndPrint(failed: SeedFailed, budgetMs: number): void {
   console.log(smallest.message)
 }
 
-async function runMany(jobs: number): Promise<void> {
+async function runMany(): Promise<void> {
   const began = performance.now()
   const totals = new Totals(manner.twice ? 2 : 1)
   await runSeeds({

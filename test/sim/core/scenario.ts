@@ -3,6 +3,7 @@
 // other, and no message would be late by several terms while the cluster otherwise works.
 import type { RaftOptions } from '../../../src/raft/options.ts'
 import type { Random } from '../../support/random.ts'
+import { messageKinds } from './steps.ts'
 import type { Rules } from './steps.ts'
 
 const occasional = [0, 0, 1, 3]
@@ -34,11 +35,7 @@ const actionWeights = {
 
 export type Action = keyof typeof actionWeights
 
-const delayKinds = [
-  ...['preVote', 'preVoteResponse', 'requestVote', 'requestVoteResponse', 'timeoutNow'],
-  ...['appendEntries', 'appendAccepted', 'appendRejected', 'readIndex', 'readIndexResponse'],
-  ...['snapshot', 'write', 'load'],
-] as const
+const delayKinds = [...messageKinds, 'snapshot', 'write', 'load'] as const
 
 export type DelayKind = (typeof delayKinds)[number]
 

@@ -24,6 +24,7 @@ t.test('the text of a history replays to the same state', async (t) => {
 
 t.test('a mistake in the text of a history is named', async (t) => {
   t.throws(() => parseHistory('tick n1; tock n1', 3), { message: '"tock n1" is not a step of a history' })
+  t.throws(() => parseHistory('drop n1 n2 prevote', 3), { message: /needs one of these messages: preVote, / })
   t.throws(() => parseHistory('cut n1 n4', 3), { message: '"cut n1 n4" names an unknown member' })
 })
 

@@ -26,6 +26,11 @@ export interface Step {
 
 export type StepKind = keyof typeof moves
 
+export const messageKinds = [
+  ...['preVote', 'preVoteResponse', 'requestVote', 'requestVoteResponse', 'timeoutNow'],
+  ...['appendEntries', 'appendAccepted', 'appendRejected', 'readIndex', 'readIndexResponse'],
+] as const
+
 export interface Rules {
   /** Whether frames arrive once and in order, and end with their connection, as with TCP. */
   readonly isOrdered: boolean
@@ -171,6 +176,11 @@ export function parseHistory(history: string, members: number): readonly Step[] 
     assert(
       [member, peer].every((id) => id >= 'n1' && id <= `n${members}`),
       `"${text.trim()}" names an unknown member`,
+    )
+    const takesMessage = ['deliver', 'repeat', 'drop'].includes(kind)
+    assert(
+      !takesMessage || messageKinds.some((known) => known === message),
+      `"${text.trim()}" needs one of these messages: ${messageKinds.join(', ')}`,
     )
     return { kind: kind as StepKind, member: asNodeId(member), peer: asNodeId(peer), message, amount: Number(amount) }
   })
