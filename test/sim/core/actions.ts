@@ -66,7 +66,7 @@ const actions: Readonly<Record<Action, (targets: Targets) => void>> = {
     if (random.chance(0.7)) scheduler.play('tick', member)
   },
   propose({ scheduler, random, leader, member }) {
-    scheduler.play('propose', leader, { amount: random.whole(1, 8) })
+    scheduler.play('propose', leader, { amount: random.whole(0, 99) })
     if (random.chance(0.2)) scheduler.play('awaitCommit', leader, { peer: member })
   },
   read: ({ scheduler, random, leader, member }) =>
