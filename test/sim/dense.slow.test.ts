@@ -3,6 +3,7 @@ import t from 'tap'
 import { lateEventKinds } from './coverage/rare-events.ts'
 import { isLinearizable, operations } from './machines/api.ts'
 import type { OperationName } from './machines/api.ts'
+import { keyOperations } from './machines/frontend.ts'
 import { runSeed } from './runner/run.ts'
 
 t.setTimeout(600_000)
@@ -10,7 +11,7 @@ t.setTimeout(600_000)
 t.test('S6 dense seeds check a result of every linearizable operation, and reach every late event', async (t) => {
   const names = (Object.keys(operations) as OperationName[]).filter((operation) => isLinearizable({ operation }))
   t.ok(['acquireLock', 'listLocks', 'listen', 'backup'].every((name) => names.some((each) => each === name)))
-  const missing = new Set<string>([...names, 'transaction', ...lateEventKinds])
+  const missing = new Set<string>([...names, ...keyOperations, ...lateEventKinds])
   for (let seed = 1; seed <= 100 && missing.size > 0; seed++) {
     const { checkedOperations, rareEvents } = runSeed(seed, { only: 'dense' })
     for (const operation of checkedOperations) missing.delete(operation)

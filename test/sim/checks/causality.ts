@@ -78,7 +78,10 @@ export class CausalityChecks {
   }
 }
 
-/** Names the request in a frame whose response is matched by an ID alone; null for other frames. */
+/**
+ * Names the request in a frame whose response is matched by an ID alone; null for other frames. A status request is exempt, because
+ * its response is sent at once on the same connection, which ends with the process that asked.
+ */
 function requestIn(frame: LinkFrame): string | null {
   if (frame.kind === 'forward') return `batch ${frame.batch}`
   if (frame.kind === 'snapshotOffer') return `transfer ${frame.transfer}`

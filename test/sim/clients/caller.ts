@@ -3,10 +3,10 @@
 // than that response, and a read must not be earlier.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, NodeId, SessionId, Token } from '../../../src/base/ids.ts'
-import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
+import type { Keys, TransactionOptions, TransactionResult, WatchedKey } from '../../../src/service/key-transaction.ts'
 import { isDecided, operations, tagOf } from '../machines/api.ts'
 import type { ApiRequest, ApiResponse, OperationName } from '../machines/api.ts'
-import type { Frontend, Received, TransactionReply } from '../machines/frontend.ts'
+import type { Exchange, Frontend, KeyRequest, Received, TransactionReply } from '../machines/frontend.ts'
 import type { Random } from '../../support/random.ts'
 import { start, wait } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
@@ -111,15 +111,25 @@ export class Caller {
     return random.chance(0.5) ? home.node : random.pick(nodes)
   }
 
-  /** Runs a key transaction. Without a response, its outcome is unknown. */
-  *transact<T>(call: { owner: string; body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
-    const { shared, frontend, timeline, identity, random } = this.#deps
+  transact<T>(call: TransactionOptions & { body: (keys: Keys) => T; timeoutMs: number }): Task<TransactionResult<T>> {
+    return this.#callKeys(call.timeoutMs, (request) =>
+      this.#deps.frontend.transact(this.pickNode(), { ...call, ...request }),
+    )
+  }
+
+  watchKey(name: LockName): Task<TransactionResult<readonly WatchedKey[]>> {
+    return this.#callKeys(10_000, (request) => this.#deps.frontend.watchKey(this.pickNode(), name, request))
+  }
+
+  /** Without a response, the outcome is unknown. */
+  *#callKeys<T>(timeoutMs: number, send: (request: KeyRequest<T>) => Exchange): Task<TransactionResult<T>> {
+    const { shared, timeline, identity, random } = this.#deps
     shared.operations++
     const after = shared.ackedIndex
-    const window = random.chance(0.7) ? windowUntil(timeline, timeline.now + call.timeoutMs) : undefined
+    const window = random.chance(0.7) ? windowUntil(timeline, timeline.now + timeoutMs) : undefined
     const { result, index } = yield* wait<TransactionReply<T>>((settle) => {
-      const exchange = frontend.transact(this.pickNode(), { ...call, identity, window, reply: settle })
-      timeline.after(call.timeoutMs, () => {
+      const exchange = send({ identity, window, reply: settle })
+      timeline.after(timeoutMs, () => {
         exchange.hangUp()
         settle({ result: { kind: 'unknown' }, index: 0 })
       })

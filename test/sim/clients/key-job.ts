@@ -4,10 +4,11 @@
 // the client has an identity, its keys have an owner and count toward its quotas.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName, Token } from '../../../src/base/ids.ts'
-import type { Keys } from '../../../src/service/key-transaction.ts'
+import type { Keys, TransactionResult, WatchedKey } from '../../../src/service/key-transaction.ts'
 import { exclusive } from '../../linearizability/lock-model.ts'
 import { sleep, start } from '../engine/task.ts'
 import type { Task } from '../engine/task.ts'
+import { ScriptError } from '../machines/frontend.ts'
 import { Caller } from './caller.ts'
 import type { JobDeps } from './job.ts'
 
@@ -79,15 +80,14 @@ export class KeyJob {
     return held
   }
 
-  /** Like some real scripts, this ignores the results of the extensions. */
+  /** Like some real scripts, this fails if a key is lost, and ignores the results of the extensions. */
   *#extend(held: readonly HeldKey[]): Task {
     const sentAt = this.#deps.timeline.now
     const result = yield* this.#transact((keys) => {
-      if (!held.every((key) => this.#isMine(keys, key))) return false
+      if (!held.every((key) => this.#isMine(keys, key))) throw new ScriptError('a key is lost')
       for (const { lock } of held) keys.expire(lock, this.#ttlMs)
-      return true
     })
-    if (result.kind === 'done' && result.value) for (const key of held) this.#rely(key, sentAt, this.#ttlMs)
+    if (result.kind === 'done') for (const key of held) this.#rely(key, sentAt, this.#ttlMs)
   }
 
   *#extendTwice(held: readonly HeldKey[]): Task {
@@ -124,7 +124,7 @@ export class KeyJob {
     const { lock, token } = key
     const [released, read] = [history.release(lock, token), history.beginRead(lock)]
     checks.exclusion.end({ client, lock, token })
-    const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.delete(lock))
+    const result = yield* this.#changeIfMine(key, (keys) => keys.delete(lock))
     if (result.kind !== 'done') return false
     // A break is recorded as the same release, so a release that did nothing counts only as a read.
     if (result.value) released.answered({ kind: 'release', token, result: 'released' })
@@ -136,7 +136,19 @@ export class KeyJob {
   *#shorten(key: HeldKey): Task {
     const ttlMs = this.#deps.random.whole(1, 500)
     key.until = Math.min(key.until, this.#deps.timeline.now)
-    yield* this.#transact((keys) => this.#isMine(keys, key) && keys.expire(key.lock, ttlMs))
+    yield* this.#changeIfMine(key, (keys) => keys.expire(key.lock, ttlMs))
+  }
+
+  /** Libraries compare the value in a script, or between `WATCH` and `EXEC`. */
+  *#changeIfMine(key: HeldKey, change: (keys: Keys) => boolean): Task<TransactionResult<boolean>> {
+    const { random, timeline, style } = this.#deps
+    if (random.chance(0.6)) return yield* this.#transact((keys) => this.#isMine(keys, key) && change(keys))
+    const watched = yield* this.#caller.watchKey(key.lock)
+    if (watched.kind !== 'done') return watched
+    const isMine = yield* this.#transact((keys) => this.#isMine(keys, key))
+    if (isMine.kind !== 'done' || !isMine.value) return isMine
+    yield* sleep(timeline, random.exponential(style.holdMs))
+    return yield* this.#transact(change, watched.value)
   }
 
   #isMine(keys: Keys, { lock, token }: HeldKey): boolean {
@@ -162,8 +174,13 @@ export class KeyJob {
     key.until = Math.max(key.until, this.#deps.trackGuarantee({ token: key.token, session: null, sentAt, validForMs }))
   }
 
-  #transact<T>(body: (keys: Keys) => T) {
+  #transact<T>(body: (keys: Keys) => T, watched?: readonly WatchedKey[]) {
     const { random, style, name: owner } = this.#deps
-    return this.#caller.transact({ owner, body, timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : 10_000 })
+    return this.#caller.transact({
+      owner,
+      body,
+      watched,
+      timeoutMs: random.chance(0.3) ? random.pick(style.timeoutMs) : 10_000,
+    })
   }
 }

@@ -9,7 +9,13 @@ import type { CommandResult } from '../../../src/node/commands/submission.ts'
 import type { EventSink } from '../../../src/node/events/feed.ts'
 import { ProblemError } from '../../../src/service/core/rejections.ts'
 import type { Responder } from '../../../src/service/core/responder.ts'
-import type { Keys, TransactionResult } from '../../../src/service/key-transaction.ts'
+import type {
+  CommandWindow,
+  Keys,
+  TransactionOptions,
+  TransactionResult,
+  WatchedKey,
+} from '../../../src/service/key-transaction.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import { classify, isDecided, isLinearizable, isReadError, operations, tagOf } from './api.ts'
@@ -19,7 +25,8 @@ import type { SimProcess } from './process.ts'
 import { Services } from './services.ts'
 import { Readable } from 'node:stream'
 import { RawBody } from '../../../src/service/core/responder.ts'
-import type { CommandWindow } from '../../../src/service/key-transaction.ts'
+import type { Caller } from '../../../src/service/auth/authorizer.ts'
+import type { Service } from '../../../src/service/service.ts'
 
 /**
  * What a client receives: a response, or `broken` if the connection was refused or reset and the outcome is unknown.
@@ -35,6 +42,19 @@ export interface TransactionReply<T> {
   readonly result: TransactionResult<T>
   readonly index: number
 }
+
+/** The linearizable calls that the Redis transport makes. */
+export const keyOperations = ['transaction', 'watch', 'watched transaction'] as const
+type KeyOperation = (typeof keyOperations)[number]
+
+export interface KeyRequest<T> {
+  readonly identity: string | null
+  readonly window?: CommandWindow | undefined
+  reply(reply: TransactionReply<T>): void
+}
+
+/** An error that the body of a transaction throws on purpose, as a script does. It is as linearizable as a result. */
+export class ScriptError extends Error {}
 
 /** The client's end of a connection that carries one request. */
 export interface Exchange {
@@ -67,7 +87,7 @@ interface FrontendDeps {
   /** The cluster version of the committed log. */
   readonly clusterVersion: () => ClusterVersion
   /** Called when a call arrives. The returned function checks a linearizable result, given the log index that it reflects. */
-  readonly beginCall: (machine: Machine, operation: OperationName | 'transaction') => (index: number) => void
+  readonly beginCall: (machine: Machine, operation: OperationName | KeyOperation) => (index: number) => void
 }
 
 export class Frontend {
@@ -136,26 +156,36 @@ export class Frontend {
   }
 
   /** Runs a key transaction in the node's service, as the Redis transport does. */
-  transact<T>(
+  transact<T>(node: NodeId, request: KeyRequest<T> & TransactionOptions & { body: (keys: Keys) => T }): Exchange {
+    const operation = request.watched === undefined ? 'transaction' : 'watched transaction'
+    return this.#callKeys(node, operation, request, (service, caller, done) =>
+      service.transact(caller, request, request.body, done),
+    )
+  }
+
+  watchKey(node: NodeId, name: string, request: KeyRequest<readonly WatchedKey[]>): Exchange {
+    return this.#callKeys(node, 'watch', request, (service, caller, done) =>
+      service.watchKeys(caller, [name], done, request.window),
+    )
+  }
+
+  #callKeys<T>(
     node: NodeId,
-    request: {
-      owner: string
-      identity: string | null
-      window?: CommandWindow | undefined
-      body: (keys: Keys) => T
-      reply(reply: TransactionReply<T>): void
-    },
+    operation: KeyOperation,
+    request: KeyRequest<T>,
+    begin: (service: Service, caller: Caller, done: (result: TransactionResult<T>) => void) => () => void,
   ): Exchange {
     return this.exchange<TransactionReply<T> & { kind: 'transaction' }>(
       node,
       (reply) => request.reply(reply.kind === 'broken' ? { result: { kind: 'unknown' }, index: 0 } : reply),
       (end) => {
-        const checkResult = this.#deps.beginCall(end.machine, 'transaction')
+        const checkResult = this.#deps.beginCall(end.machine, operation)
         this.services.logIn(end.machine, request.identity, (service, caller) => {
-          end.onClose = service.transact(caller, request, request.body, (result) => {
-            if (result.kind === 'failed' && !(result.error instanceof ProblemError)) throw result.error
+          end.onClose = begin(service, caller, (result) => {
+            const isRejected = result.kind === 'failed' && !(result.error instanceof ScriptError)
+            if (isRejected && !(result.error instanceof ProblemError)) throw result.error
             const index = appliedIndexOf(end.machine)
-            if (result.kind === 'done') checkResult(index)
+            if (!isRejected && result.kind !== 'unknown') checkResult(index)
             end.respond({ kind: 'transaction', result, index })
           })
         })
