@@ -137,7 +137,7 @@ t.test('invalid arguments are rejected in one line, before any request is sent',
     ['ls', '--limit', '0'],
     ['ls', 'too', 'many'],
     ['ls', '--endpoints', 'ftp://x'],
-    ['ls', '--endpoints', 'http://x/path'],
+    ['ls', '--endpoints', 'http://x/?query'],
     ['ls', '--endpoints', ','],
     ['completion', 'fish'],
     // The argument lists that result from unset shell variables.

@@ -46,7 +46,7 @@ const pool = server.pool()
 const fence = { resource: 'orders', token: 34 }
 const ended = {
   code: 'transaction_ended',
-  message: /was not sent: await .* do not keep its connection/,
+  message: /was not sent: await .* instead of keeping the wrapper or its connection/,
   details: fence,
 }
 const failure = new Error('another branch failed')
