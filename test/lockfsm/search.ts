@@ -2,6 +2,7 @@
 // less than one with whole nodes, so a timed search of the simulator begins with these.
 import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
+import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
 import {
   anyCrowding,
   anyLimits,
@@ -24,6 +25,10 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
     fc.check(fc.property(histories, anyLimits, checkGuarantees), { numRuns: 6, ...options }),
     fc.check(fc.property(histories, anyLimits, checkReloads), { numRuns: 4, ...options }),
     fc.check(fc.property(focusedWorld, anyLimits, checkCheckpoints), { numRuns: 6, ...options }),
+    fc.check(
+      fc.property(histories, anyWorkBudget, (entries, budget) => checkBacklogs(entries, budget)),
+      { numRuns: 6, ...options },
+    ),
   ].find(({ failed }) => failed)
   if (failure === undefined) return null
   const { message } = asError(failure.errorInstance)
