@@ -9,7 +9,7 @@ import type { AppliedEntry } from './lifetimes.ts'
 import { isSkipped } from './responses.ts'
 
 export class ExecutionChecks {
-  /** For each node and token, how many calls may still be executed. */
+  /** For each node and token, the number of calls that may still be executed. */
   readonly #open = new Map<string, number>()
 
   /** Returns a function to call if the call is reported as not done. */
