@@ -154,12 +154,14 @@ t.test('durations and reasons out of range are rejected before anything is sent'
 t.test('a maximum hold time and a lock delay apply to elections, and as defaults of a client or session', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const options = { maxHoldMs: 20_000, lockDelayMs: 15_000 }
+  const session = await cluster.client().session(options)
+  const sessionOfClient = await cluster.client(options).session()
   const locks = await Promise.all([
     cluster.client().elect('election', options).elected(),
     cluster.client(options).acquire('client'),
     cluster.client(options).acquire('long wait', { waitMs: Infinity }),
-    (await cluster.client().session(options)).acquire('session'),
-    (await cluster.client(options).session()).acquire('session of the client'),
+    session.acquire('session'),
+    sessionOfClient.acquire('session of the client'),
   ])
   const unlimited = await cluster.client(options).acquire('unlimited', { maxHoldMs: 0 })
   await cluster.advance(25_000)

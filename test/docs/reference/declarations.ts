@@ -1,12 +1,12 @@
 // Reads the public API from the compiled declaration files. TypeDoc needs the compiler API of TypeScript 6 or earlier,
-// so this file asks the type checker of TypeScript 7 itself. That API is marked unstable, and only this file uses it.
+// so this file asks the type checker of TypeScript 7 itself. Only this file uses that API.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { SyntaxKind } from 'typescript/unstable/ast'
-import type { Node } from 'typescript/unstable/ast'
-import { API, SymbolFlags } from 'typescript/unstable/sync'
-import type { Checker, Project, Symbol as TypeScriptSymbol } from 'typescript/unstable/sync'
+import { SyntaxKind } from 'typescript/ast'
+import type { Node } from 'typescript/ast'
+import { API, SymbolFlags } from 'typescript/sync'
+import type { Checker, Project, Symbol as TypeScriptSymbol } from 'typescript/sync'
 import { compiled, root } from '../../support/compiled.ts'
 
 /** One declaration of a symbol, such as one overload. */
@@ -56,7 +56,7 @@ export class Declarations implements Disposable {
     const compilerOptions = { typeRoots: [join(root, 'node_modules/@types')], noEmit: true }
     const files = libraries.map(indexOf)
     writeFileSync(config, JSON.stringify({ extends: join(root, 'tsconfig.json'), compilerOptions, files, include: [] }))
-    const project = this.#api.updateSnapshot({ openProjects: [config] }).getProject(config)
+    const project = this.#api.createSnapshot({ openProjects: [config] }).getConfiguredProject(config)
     if (project === undefined) throw new Error('the compiler did not load the declarations')
     this.#project = project
     this.#checker = project.checker
