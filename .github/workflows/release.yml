@@ -13,20 +13,20 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       # The Debian package bundles this Node.js, so it must have the latest security fixes.
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 24
           check-latest: true
-      - uses: actions/setup-python@v6
+      - uses: actions/setup-python@v7
         with:
           python-version: '3.13'
       - uses: actions/setup-java@v5
         with:
           distribution: temurin
           java-version: 17
-      - uses: azure/setup-helm@v4
+      - uses: azure/setup-helm@v5
       - run: python3 -m pip install 'flit-core>=3.11,<5'
       - run: npm ci
       - name: Check that every package has the version of the tag
@@ -42,7 +42,7 @@ jobs:
           cd build/release
           docker save --output "holdfast-image-$version.tar" "holdfast:$version"
           sha256sum "holdfast-image-$version.tar" >>SHA256SUMS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: holdfast-${{ github.ref_name }}
           path: build/release

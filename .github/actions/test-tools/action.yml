@@ -7,11 +7,11 @@ runs:
     # The workspace belongs to the runner's user, and git does not let root use it by default.
     - run: git config --system --add safe.directory '*'
       shell: bash
-    - uses: mamba-org/setup-micromamba@v2
+    - uses: mamba-org/setup-micromamba@v3
       with:
         init-shell: none
     # It also keeps Go's build cache, without which the go suite first compiles the standard library.
-    - uses: actions/setup-go@v6
+    - uses: actions/setup-go@v7
       with:
         go-version: '1.26'
         cache-dependency-path: '**/go.mod'
