@@ -22,6 +22,15 @@ updates:
       # The types must be those of the oldest supported Node.js.
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']
+      # Later versions need Node.js 22. CONTRIBUTING.md has the details.
+      - dependency-name: commander
+        versions: ['>=15']
+      - dependency-name: fast-check
+        versions: ['>=5']
+      - dependency-name: kysely
+        versions: ['>=0.29']
+      - dependency-name: light-my-request
+      - dependency-name: '@fastify/static'
 
   - package-ecosystem: pip
     directory: /clients/python/tests
@@ -35,6 +44,9 @@ updates:
     ignore:
       # Later versions do not run on Java 17.
       - dependency-name: 'com.google.errorprone:*'
+      # Later versions need Maven 3.9, and Debian 12 has 3.8.
+      - dependency-name: 'org.apache.maven.plugins:maven-source-plugin'
+      - dependency-name: 'org.apache.maven.plugins:maven-surefire-plugin'
 
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
