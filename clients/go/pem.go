@@ -47,11 +47,20 @@ func (s trustSettings) allowsServers() bool {
 	return s.Trusted == nil || slices.ContainsFunc(s.Trusted, coversServers)
 }
 
-// parseCAs only warns of an unreadable certificate, because one in a large bundle must not stop a client.
+// parseCAs only warns of an unreadable certificate, because the client may not need it.
+// The pool is never nil, which would stand for the system's CAs.
 func parseCAs(file source, isReload bool, log *slog.Logger) (*x509.CertPool, error) {
 	blocks, err := certificatesIn(file)
 	if err != nil {
 		return nil, err
+	}
+	if !slices.ContainsFunc(blocks, func(block certificateBlock) bool { return block.certificate != nil }) {
+		problem := file.invalid("it has no readable certificate")
+		if isReload {
+			return nil, problem
+		}
+		log.Warn("holdfast: no https:// endpoint is trusted until the CA file is replaced", "file", file.path, "error", problem)
+		return x509.NewCertPool(), nil
 	}
 	if isReload && blocks[len(blocks)-1].isCutOff {
 		return nil, file.invalid("it ends in the middle of a certificate")
@@ -92,7 +101,7 @@ func parseClientCertificate(files []source, _ bool) (*tls.Certificate, error) {
 	return &pair, nil
 }
 
-// certificatesIn fails unless at least one block is readable.
+// certificatesIn fails if the text has no marker of a certificate.
 func certificatesIn(file source) (blocks []certificateBlock, err error) {
 	for _, match := range certificatePattern.FindAllStringSubmatch(file.text, -1) {
 		begin, body, end := match[1], match[2], match[3]
@@ -102,7 +111,7 @@ func certificatesIn(file source) (blocks []certificateBlock, err error) {
 			blocks = append(blocks, readCertificate(body))
 		}
 	}
-	if !slices.ContainsFunc(blocks, func(block certificateBlock) bool { return block.certificate != nil }) {
+	if len(blocks) == 0 {
 		return nil, file.invalid("it must contain PEM certificates")
 	}
 	return blocks, nil

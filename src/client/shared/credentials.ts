@@ -70,7 +70,7 @@ export function hasKeyFile({ key }: Pick<CredentialSources, 'key'>): boolean {
 export class Credentials {
   readonly #endpoints: readonly string[]
   readonly #key: Reloading<string> | null
-  readonly #authorities: Reloading<string> | null
+  readonly #authorities: Reloading<string[]> | null
   readonly #clientCertificate: Reloading<ClientCertificate> | null
   readonly #fixedHeaders: ExtraHeaders
   readonly #headers: Reloading<ExtraHeaders> | null

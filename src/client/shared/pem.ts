@@ -26,13 +26,23 @@ const certificateBlock = new RegExp(
 const keyBlock = /-----BEGIN ((?:RSA |EC )?PRIVATE KEY)-----([^-]*)-----END \1-----/
 const encryptedKey = /BEGIN ENCRYPTED PRIVATE KEY|Proc-Type: *4,ENCRYPTED/
 
-/** One unreadable certificate in a large bundle must not stop a client, so it causes only a warning. */
-export function parseAuthorities([source]: Sources, { isReload, warn }: ParseContext): string {
+/**
+ * Returns the readable certificates. The others cause only a warning, because the client may not need them. The result is
+ * an array, because TLS trusts no CA with an empty array, but the default CAs with an empty string.
+ */
+export function parseAuthorities([source]: Sources, { isReload, warn }: ParseContext): string[] {
   const blocks = certificatesIn(source)
+  const readable = blocks.flatMap(({ pem }) => pem ?? [])
+  if (readable.length === 0) {
+    const problem = invalidSource(source, 'has no readable certificate')
+    if (isReload) throw problem
+    warn(`${problem.message}, so no https:// endpoint is trusted until the file is replaced`)
+    return []
+  }
   if (isReload && blocks.at(-1)?.isCutOff === true) throw invalidSource(source, 'ends in the middle of a certificate')
   for (const [index, { pem }] of blocks.entries())
     if (pem === null) warn(`${unreadable(source, index).message}, which is skipped`)
-  return blocks.map(({ pem }) => pem ?? '').join('')
+  return [readable.join('')]
 }
 
 export function parseClientCertificate([source, keySource = source]: Sources): ClientCertificate {
@@ -50,13 +60,13 @@ export function parseClientCertificate([source, keySource = source]: Sources): C
   return { cert, key }
 }
 
-/** Throws unless at least one is readable. */
+/** Throws if the text has no marker of a certificate. */
 function certificatesIn(source: Source): readonly CertificateBlock[] {
   const blocks = Array.from(source.text.matchAll(certificateBlock), ([, label, body = '', end]) => {
     if (label === undefined || end === undefined) return { pem: null, isCutOff: label !== undefined }
     return { pem: normalize({ label, body }, (pem) => new X509Certificate(pem)), isCutOff: false }
   })
-  if (blocks.every(({ pem }) => pem === null)) throw invalidSource(source, 'must contain certificates in PEM')
+  if (blocks.length === 0) throw invalidSource(source, 'must contain certificates in PEM')
   return blocks
 }
 

@@ -85,6 +85,9 @@ def _create_context(authorities: str | None, certificate: _ClientCertificate | N
 
 
 def _trusting(certificates: str) -> ssl.SSLContext:
+    if not certificates:
+        # With an empty `cadata`, `create_default_context` would load the system's CAs.
+        return ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     if "BEGIN TRUSTED" not in certificates:
         return ssl.create_default_context(cadata=certificates)
     # `cadata` skips certificates with trust settings.
@@ -93,9 +96,15 @@ def _trusting(certificates: str) -> ssl.SSLContext:
 
 
 def _parse_authorities(sources: list[Source], is_reload: bool) -> str:
-    """One unreadable certificate in a large bundle must not stop a client, so it causes only a warning."""
+    """Returns the readable certificates. The others cause only a warning, because the client may not need them."""
     [source] = sources
     certificates = _certificates_in(source)
+    if not any(certificates):
+        problem = f"{source} has no readable certificate"
+        if is_reload:
+            raise ValueError(problem)
+        logger.warning("%s, so no https:// endpoint is trusted until the file is replaced", problem)
+        return ""
     *_, last = _CERTIFICATE.finditer(source.text)
     if is_reload and last["label"] and not last["end"]:
         raise ValueError(f"{source} ends in the middle of a certificate")
@@ -126,9 +135,9 @@ def _parse_client_certificate(sources: list[Source], _is_reload: bool) -> _Clien
 
 @functools.lru_cache(maxsize=8)
 def _certificates_in(source: Source) -> tuple[str | None, ...]:
-    """Returns None in place of each unreadable certificate. Raises ValueError unless at least one is readable."""
+    """Returns None in place of each unreadable certificate. Raises ValueError if the text has no marker of one."""
     certificates = tuple(_read_certificate(block) for block in _CERTIFICATE.finditer(source.text))
-    if not any(certificates):
+    if not certificates:
         raise ValueError(f"{source} must contain PEM certificates")
     return certificates
 

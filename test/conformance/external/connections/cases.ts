@@ -1,6 +1,7 @@
 // The table of connection cases, which every client must pass. docs/guides/writing-a-client.md states their rules.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
+import { until } from '../../../support/processes/process-cluster.ts'
 import type { Certificates } from './certificates.ts'
 import { secret } from './scene.ts'
 import type { FileName, Scene } from './scene.ts'
@@ -68,6 +69,12 @@ function defaultTrust(stores: Readonly<Record<string, TrustStore>>): Cases {
       Object.assign(scene.variables, store(scene.save(ca)))
       scene.write('CA', otherCa)
       await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
+    }),
+    ...each('does not fall back from an unreadable CA to', stores, (store) => async (scene, { ca }) => {
+      Object.assign(scene.variables, store(scene.save(ca)))
+      scene.write('CA', withoutOneLine(ca))
+      await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
+      assert(scene.gateway.connections > 0, 'the client did not start')
     }),
   }
 }
@@ -144,6 +151,11 @@ const files: Cases = {
     await scene.keepsLock()
     for (const number of [1, 2, 4]) await scene.warnsOnce(variableOf('CA'), new RegExp(`certificate ${number}`))
   },
+  async 'starts with only an unreadable CA, and warns'(scene, { ca }) {
+    scene.write('CA', withoutOneLine(ca))
+    await scene.locksWithoutTls()
+    await scene.warnsOnce(variableOf('CA'), /no readable certificate/)
+  },
   async 'rejects a CA file in DER'(scene, { ca }) {
     scene.write('CA', new X509Certificate(ca).raw)
     await scene.fails(variableOf('CA'), /PEM/)
@@ -200,6 +212,24 @@ const rotation: Cases = {
     await scene.renew()
     await scene.release()
   }),
+  async 'keeps the last good values while its files have only an unreadable CA and comments'(scene, certificates) {
+    useAllFiles(scene, certificates, 1)
+    await scene.acquire()
+    await scene.renew()
+    scene.write('CA', withoutOneLine(certificates.ca))
+    scene.write('HEADERS', '# The gateway\n')
+    await scene.renew()
+    for (const name of ['CA', 'HEADERS'] as const) await scene.warnsOnce(variableOf(name), /stays in use/)
+    await scene.release()
+  },
+  async 'connects once an unreadable CA has been replaced'(scene, { ca }) {
+    scene.write('CA', withoutOneLine(ca))
+    const replace = async (): Promise<void> => {
+      await until('the client has read the file', async () => variableOf('CA').test(scene.log))
+      scene.write('CA', ca)
+    }
+    await Promise.all([scene.keepsLock(), replace()])
+  },
   async 'keeps its certificate until the new one has its key'(scene, { clients }) {
     scene.useClientCertificate(clients.first)
     await scene.acquire()

@@ -12,7 +12,8 @@ import type { Stage } from './scene.ts'
 const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
-export const shortSelection = /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA/
+export const shortSelection =
+  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|only an unreadable CA, and warns/
 
 export interface ConnectionSubject {
   readonly name: string

@@ -75,8 +75,8 @@ export class Scene implements Disposable {
   }
 
   /** Writes a new file, and returns its path. */
-  save(content: string | Buffer): string {
-    const path = join(this.#directory, `saved-${this.#savedFiles++}`)
+  save(content: string | Buffer, name = `saved-${this.#savedFiles++}`): string {
+    const path = join(this.#directory, name)
     writeFileSync(path, content)
     return path
   }
@@ -98,6 +98,14 @@ export class Scene implements Disposable {
     this.write('CLIENT_CERT', certificate)
     this.write('CLIENT_KEY', key)
     this.gateway.clientCertificate = certificate
+  }
+
+  /** Acquires and releases the lock at the node itself, whose endpoint starts with `http`. */
+  async locksWithoutTls(): Promise<void> {
+    const { url, keys } = this.#stage.testbed
+    Object.assign(this.variables, { HOLDFAST_ENDPOINTS: url, HOLDFAST_KEY: keys.allowed })
+    await this.acquire()
+    await this.release()
   }
 
   /** Acquires the lock, keeps it through a renewal on a new connection, and releases it. */

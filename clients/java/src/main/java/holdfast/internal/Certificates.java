@@ -34,7 +34,7 @@ final class Certificates {
 
   private Certificates() {}
 
-  /** Follows a CA file. It skips an unreadable certificate beside readable ones, with a warning. */
+  /** Follows a CA file. It skips an unreadable certificate with a warning. */
   static Supplier<List<X509Certificate>> trustedIn(SettingFile file, Log log) {
     return new Reloader<>(
         List.of(file),
@@ -42,7 +42,14 @@ final class Certificates {
         (texts, isReload) -> {
           Bundle bundle = parse(texts.get(0));
           if (bundle.entries().isEmpty()) {
-            throw file.invalid("it has no readable PEM certificate");
+            if (isReload || bundle.unreadable().isEmpty()) {
+              throw file.invalid("it has no readable PEM certificate");
+            }
+            log.warn(
+                file.setting
+                    + " has no readable certificate, so no https:// endpoint is trusted until the"
+                    + " file is replaced");
+            return List.of();
           }
           if (isReload && bundle.isCutOff()) {
             throw file.invalid("its last certificate is cut off");
