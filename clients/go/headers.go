@@ -53,7 +53,9 @@ func loadHeaders(config Config) (headerSource, error) {
 	case path != "" && lines != "":
 		return headerSource{}, errors.New("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
 	case path != "":
-		parse := func(files []source, _ bool) (string, error) { return parseHeadersFile(files[0], config.hasKey()) }
+		parse := func(files []source, isReload bool) (string, error) {
+			return parseHeadersFile(files[0], isReload, config)
+		}
 		current, err := followFiles(parse, config.Logger, source{option: "HOLDFAST_HEADERS_FILE", path: path, isPathSecret: true})
 		return headerSource{lines: current, hasSecret: true}, err
 	}
@@ -72,15 +74,18 @@ func fixedHeaders(headers Headers, hasKey bool) (headerSource, error) {
 	return headerSource{lines: func() string { return lines }, hasSecret: len(headers) > 0}, nil
 }
 
-func parseHeadersFile(file source, hasKey bool) (string, error) {
+func parseHeadersFile(file source, isReload bool, config Config) (string, error) {
 	headers, err := parseHeaders(file.option, file.text)
 	if err != nil {
 		return "", err
 	}
 	if len(headers) == 0 {
-		return "", file.invalid("the file contains no header")
+		if isReload || strings.TrimSpace(file.text) == "" {
+			return "", file.invalid("the file contains no header")
+		}
+		config.Logger.Warn("holdfast: the file in HOLDFAST_HEADERS_FILE has only comments, so none of its lines is sent")
 	}
-	lines, err := headers.encode(hasKey)
+	lines, err := headers.encode(config.hasKey())
 	if err != nil {
 		return "", file.invalid(err.Error())
 	}

@@ -88,7 +88,7 @@ export class Credentials {
     this.#clientCertificate = clientCertificate && new Reloading(clientCertificate, parseClientCertificate, listener)
     this.#checkAuthorization('headers', headers)
     this.#fixedHeaders = headers
-    this.#headers = headersFile && new Reloading(headersFile, (current) => this.#parseHeadersFile(current), listener)
+    this.#headers = headersFile && new Reloading(headersFile, this.#parseHeadersFile.bind(this), listener)
     this.#hasSecret = key !== null || headersFile !== null || Object.keys(headers).length > 0
     this.hasIdentityFile = hasKeyFile(sources) || headersFile !== null
     this.hasTlsFiles = authorities !== null || clientCertificate !== null
@@ -145,9 +145,12 @@ export class Credentials {
     }
   }
 
-  #parseHeadersFile([source]: Sources): ExtraHeaders {
+  #parseHeadersFile([source]: Sources, context: ParseContext): ExtraHeaders {
     const headers = parseHeaderText(source.setting, source.text)
-    if (Object.keys(headers).length === 0) throw invalidSource(source, 'contains no header')
+    if (Object.keys(headers).length === 0) {
+      if (context.isReload || source.text.trim() === '') throw invalidSource(source, 'contains no header')
+      context.warn(invalidSource(source, 'has only comments, so none of its lines is sent').message)
+    }
     this.#checkAuthorization(source.setting, headers)
     return { ...headers, ...this.#fixedHeaders }
   }

@@ -10,6 +10,7 @@ import ssl
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
+from ._errors import logger
 from ._files import FilePath, Reloading, Source
 from ._tls import TlsFiles
 
@@ -165,11 +166,13 @@ def _follow_headers(given: Mapping[str, str] | None, *, has_key: bool) -> Callab
     return Reloading([source], functools.partial(_parse_headers_file, has_key=has_key)).read
 
 
-def _parse_headers_file(sources: list[Source], _is_reload: bool, *, has_key: bool) -> dict[str, str]:
+def _parse_headers_file(sources: list[Source], is_reload: bool, *, has_key: bool) -> dict[str, str]:
     [source] = sources
     headers = _parse_headers(source.text, str(source), has_key=has_key)
     if not headers:
-        raise ValueError(f"{source} contains no header")
+        if is_reload or not source.text.strip():
+            raise ValueError(f"{source} contains no header")
+        logger.warning("%s has only comments, so none of its lines is sent", str(source))
     return headers
 
 

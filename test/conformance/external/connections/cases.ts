@@ -165,8 +165,14 @@ const files: Cases = {
     Object.assign(scene.gateway.requiredHeaders, { 'x-token': `${secret} #2`, '#x-token': undefined })
     await scene.keepsLock()
   },
-  async 'rejects a headers file with only comments'(scene) {
+  async 'starts with only comments in the headers file, and warns'(scene) {
     scene.write('HEADERS', `#X-Token: ${secret}\n`)
+    Object.assign(scene.gateway.requiredHeaders, { 'x-token': undefined, '#x-token': undefined })
+    await scene.keepsLock()
+    await scene.warnsOnce(variableOf('HEADERS'), /only comments/)
+  },
+  async 'rejects an empty headers file'(scene) {
+    scene.write('HEADERS', '\n')
     await scene.fails(variableOf('HEADERS'), /no header/)
   },
   ...each(

@@ -35,7 +35,10 @@ final class ExtraHeaders {
         (texts, isReload) -> {
           Map<String, String> headers = parse(file.setting, texts.get(0), hasKey);
           if (headers.isEmpty()) {
-            throw file.invalid("it contains no header");
+            if (isReload || texts.get(0).isBlank()) {
+              throw file.invalid("it contains no header");
+            }
+            log.warn(file.setting + " has only comments, so none of its lines is sent");
           }
           return headers;
         });
