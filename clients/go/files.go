@@ -27,7 +27,10 @@ type source struct {
 
 func (s *source) open() error {
 	if secretPattern.MatchString(s.path) {
-		return s.invalid("it must be the name of a file, not its content")
+		// A file may have a name that resembles a secret, as long as no error quotes it.
+		if _, err := os.Stat(s.path); err != nil || !s.isPathSecret {
+			return s.invalid("it must be the name of a file, not its content")
+		}
 	}
 	if absolute, err := filepath.Abs(s.path); err == nil {
 		s.path = absolute

@@ -1,10 +1,12 @@
 // Reads the files of a client's credentials, and reloads them by one rule: while a file is missing or invalid, the last
 // good value stays in use, with one warning.
-import { readFileSync, statSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { monotonicMs } from '../../base/real-timers.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
+
+const secretForm = /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/
 
 /** A text and its origin, as plain data that can be passed to another thread. */
 export interface Source {
@@ -40,7 +42,8 @@ export function inlineSource(setting: string, text: string): Source {
 
 /** Throws `invalid_option` if the file cannot be read. */
 export function fileSource(setting: string, path: unknown, { isPathSecret = false } = {}): Source {
-  if (typeof path !== 'string' || /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/.test(path))
+  // A file may have a name that resembles a secret, as long as no message quotes it.
+  if (typeof path !== 'string' || (secretForm.test(path) && !(isPathSecret && existsSync(path))))
     throw invalid(setting, 'must be the name of a file, not its content')
   // Resolve the path now, because the process may change its working directory.
   const file = resolve(path)

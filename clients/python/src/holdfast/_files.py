@@ -16,6 +16,8 @@ from ._errors import logger
 FilePath = str | os.PathLike[str]
 T = TypeVar("T")
 
+_SECRET = re.compile(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN")
+
 
 @dataclass(frozen=True)
 class Source:
@@ -28,7 +30,8 @@ class Source:
 
     @staticmethod
     def open(option: str, given: FilePath, *, hides_path: bool = False) -> "Source":
-        if re.search(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN", os.fspath(given)):
+        # A file may have a name that resembles a secret, as long as no message quotes it.
+        if _SECRET.search(os.fspath(given)) and not (hides_path and os.path.exists(given)):
             raise ValueError(f"{option} must be the name of a file, not its content")
         path = Path(given).absolute()
         source = Source(f"{'the file' if hides_path else path} in {option}", path, b"").reread()

@@ -175,6 +175,12 @@ const files: Cases = {
     scene.write('HEADERS', '\n')
     await scene.fails(variableOf('HEADERS'), /no header/)
   },
+  async 'reads a headers file whose name resembles a key'(scene) {
+    const name = 'hf_headers_for_the_gateway_of_the_production_cluster'
+    scene.variables['HOLDFAST_HEADERS_FILE'] = scene.save(`X-Token: ${secret}\n`, name)
+    scene.gateway.requiredHeaders['x-token'] = secret
+    await scene.keepsLock()
+  },
   ...each(
     'does not start without the file in',
     Object.fromEntries(fileNames.map((name) => [variableOf(name).source, name])),

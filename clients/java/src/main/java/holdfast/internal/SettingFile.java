@@ -30,7 +30,7 @@ final class SettingFile {
   SettingFile(String setting, Path path) {
     this.setting = setting;
     this.path = path.toAbsolutePath();
-    if (SECRET.matcher(path.toString()).find()) {
+    if (SECRET.matcher(path.toString()).find() && !Files.exists(path)) {
       throw invalid("it must be the name of a file, not its content");
     }
     fixedText = Files.isRegularFile(path) ? null : load();
