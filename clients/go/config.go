@@ -69,7 +69,7 @@ type Config struct {
 
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
-// withDefaults leaves the headers to loadHeaders.
+// withDefaults leaves the headers to loadHeaders, and the client certificate to loadTLS.
 func (c Config) withDefaults() Config {
 	if len(c.Endpoints) == 0 {
 		c.Endpoints = []string{env("HOLDFAST_ENDPOINTS")}
@@ -79,9 +79,6 @@ func (c Config) withDefaults() Config {
 	}
 	if c.TLS == nil || c.TLS.RootCAs == nil {
 		c.CAFile = cmp.Or(c.CAFile, env("HOLDFAST_CA_FILE"))
-	}
-	if c.ClientCertFile == "" && c.ClientKeyFile == "" && !hasCertificate(c.TLS) {
-		c.ClientCertFile, c.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
 	}
 	host, _ := os.Hostname() // The process ID alone is still a label.
 	c.Owner = cmp.Or(c.Owner, fmt.Sprintf("%s:%d", host, os.Getpid()))

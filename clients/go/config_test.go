@@ -55,6 +55,8 @@ func TestInvalidConfig(t *testing.T) {
 		"would not use the TLS":     {Endpoints: []string{"http://a"}, TLS: &tls.Config{}},
 		"either CAFile or":          {Endpoints: endpoints, CAFile: "file", TLS: &tls.Config{RootCAs: x509.NewCertPool()}},
 		"either ClientCertFile or":  {Endpoints: endpoints, ClientCertFile: "file", TLS: &tls.Config{Certificates: make([]tls.Certificate, 1)}},
+		"no endpoint starts with":   {Endpoints: endpoints, ClientCertFile: "file"},
+		"CERT_FILE) is not set":     {Endpoints: []string{"https://a"}, ClientKeyFile: "file"},
 		"KeyFunc cannot":            {Endpoints: endpoints, Key: secret, KeyFunc: func(context.Context) (string, error) { return secret, nil }},
 		"an HTTP token":             {Endpoints: endpoints, Headers: Headers{"X-Token: " + secret: ""}},
 		"control character":         {Endpoints: endpoints, Headers: Headers{"X-Token": secret + "\r\nHost: b"}},

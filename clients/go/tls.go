@@ -51,21 +51,42 @@ func followCAs(config Config) (func() *x509.CertPool, error) {
 
 // followClientCertificate returns nil if there is no file.
 func followClientCertificate(config Config, endpoints []string) (func() *tls.Certificate, error) {
-	switch {
-	case config.ClientCertFile == "" && config.ClientKeyFile == "":
+	hasOption := config.ClientCertFile != "" || config.ClientKeyFile != ""
+	if hasCertificate(config.TLS) {
+		if hasOption {
+			return nil, errors.New("set either ClientCertFile or a certificate in TLS, not both")
+		}
 		return nil, nil
-	case config.ClientCertFile == "":
-		return nil, fmt.Errorf("%s needs its certificate in %s", clientKeyOption, clientCertOption)
-	case hasCertificate(config.TLS):
-		return nil, errors.New("set either ClientCertFile or a certificate in TLS, not both")
-	case !slices.ContainsFunc(endpoints, func(endpoint string) bool { return !isCleartext(endpoint) }):
-		return nil, fmt.Errorf("%s has no effect, because no endpoint starts with https://", clientCertOption)
+	}
+	if !hasOption {
+		config.ClientCertFile, config.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
+	}
+	if config.ClientCertFile == "" && config.ClientKeyFile == "" {
+		return nil, nil
+	}
+	if err := checkCertificateHasEffect(config, endpoints); err != nil {
+		if hasOption {
+			return nil, err
+		}
+		// An application that is older than these variables may use them for its own purposes.
+		config.Logger.Warn("holdfast: an environment variable is ignored", "error", err)
+		return nil, nil
 	}
 	sources := []source{{option: clientCertOption, path: config.ClientCertFile}}
 	if config.ClientKeyFile != "" {
 		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
 	}
 	return followFiles(parseClientCertificate, config.Logger, sources...)
+}
+
+func checkCertificateHasEffect(config Config, endpoints []string) error {
+	if config.ClientCertFile == "" {
+		return fmt.Errorf("%s has no effect, because %s is not set", clientKeyOption, clientCertOption)
+	}
+	if !slices.ContainsFunc(endpoints, func(endpoint string) bool { return !isCleartext(endpoint) }) {
+		return fmt.Errorf("%s has no effect, because no endpoint starts with https://", clientCertOption)
+	}
+	return nil
 }
 
 func hasCertificate(config *tls.Config) bool {

@@ -38,6 +38,8 @@ def generator(_lock):
         ({"endpoints": "http://ann:secret@127.0.0.1:1"}, "^an endpoint cannot have a user name(?!.*secret)"),
         ({"key": "Bearer secret"}, "^key .* must be one access key(?!.*secret)"),
         ({"ca_file": "missing.pem"}, "^cannot read .*missing.pem in ca_file"),
+        ({"client_cert_file": "client.pem"}, "^client_cert_file .* no endpoint starts with https://"),
+        ({"client_key_file": "client.key"}, "^client_key_file .* client_cert_file .* is not set"),
     ],
 )
 def test_invalid_settings_are_rejected(url, monkeypatch, options, message):

@@ -29,6 +29,8 @@ export interface CredentialSources {
   readonly headersFile: Sources | null
   /** The headers that never change. They override those of the file. */
   readonly headers: ExtraHeaders
+  /** Describes the variables that are ignored. */
+  readonly warning?: string
 }
 
 export const noCredentials: CredentialSources = {
@@ -51,14 +53,11 @@ interface Setting {
 export function resolveCredentials(options: CredentialOptions, variables: Variables = process.env): CredentialSources {
   const caFile = given('caFile', options.caFile) ?? variable(variables, 'HOLDFAST_CA_FILE')
   const endpoints = options.endpoints.map(parseEndpoint)
-  const clientCertificate = clientCertificateSources(options, variables)
-  if (clientCertificate !== null && !endpoints.some((endpoint) => endpoint.startsWith('https:')))
-    throw invalid(clientCertificate[0].setting, 'has no effect, because no endpoint starts with https://')
   return {
     endpoints,
     key: keySources(options, variables),
     authorities: caFile && [fileSource(caFile.name, caFile.value)],
-    clientCertificate,
+    ...clientCertificateSources({ ...options, endpoints }, variables),
     ...headerSources(options, variables),
   }
 }
@@ -81,7 +80,8 @@ export class Credentials {
 
   /** Throws `invalid_option` if a text is invalid. */
   constructor(sources = noCredentials, listener: ReloadListener = { warn }) {
-    const { endpoints, key, authorities, clientCertificate, headersFile, headers } = sources
+    const { endpoints, key, authorities, clientCertificate, headersFile, headers, warning } = sources
+    if (warning !== undefined) listener.warn(warning)
     this.#endpoints = endpoints
     this.#key = key && new Reloading(key, parseKey, listener)
     this.#authorities = authorities && new Reloading(authorities, parseAuthorities, listener)
@@ -193,18 +193,30 @@ function parseKey([source]: Sources, { isReload }: ParseContext): string {
   return key
 }
 
-function clientCertificateSources(options: CredentialOptions, variables: Variables): Sources | null {
-  const [certificate, key] =
-    options.clientCertFile === undefined && options.clientKeyFile === undefined
-      ? [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
-      : [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
-  if (certificate === null) {
-    if (key !== null) throw invalid(key.name, 'needs its certificate in clientCertFile (HOLDFAST_CLIENT_CERT_FILE)')
-    return null
+function clientCertificateSources(
+  options: CredentialOptions,
+  variables: Variables,
+): Pick<CredentialSources, 'clientCertificate' | 'warning'> {
+  const hasOption = options.clientCertFile !== undefined || options.clientKeyFile !== undefined
+  const [certificate, key] = hasOption
+    ? [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
+    : [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
+  const withoutEffect = ({ name }: Setting, reason: string): { clientCertificate: null; warning: string } => {
+    const problem = invalid(name, `has no effect, because ${reason}`)
+    if (hasOption) throw problem
+    // An application that is older than these variables may use them for its own purposes.
+    return { clientCertificate: null, warning: problem.message }
   }
+  if (certificate === null) {
+    if (key === null) return { clientCertificate: null }
+    return withoutEffect(key, 'clientCertFile (HOLDFAST_CLIENT_CERT_FILE) is not set')
+  }
+  if (!options.endpoints.some((endpoint) => endpoint.startsWith('https:')))
+    return withoutEffect(certificate, 'no endpoint starts with https://')
   const source = fileSource(certificate.name, certificate.value)
+  if (key === null) return { clientCertificate: [source] }
   // The path may be a misplaced key in base64.
-  return key === null ? [source] : [source, fileSource(key.name, key.value, { isPathSecret: true })]
+  return { clientCertificate: [source, fileSource(key.name, key.value, { isPathSecret: true })] }
 }
 
 function headerSources(

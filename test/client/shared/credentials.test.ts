@@ -48,6 +48,17 @@ t.test('the key comes from an option or a variable, and errors never contain the
   for (const [variables, message] of mistakes) t.throws(() => keyFrom(variables), { code: 'invalid_option', message })
 })
 
+t.test('a client certificate that cannot be presented is an error if it comes from an option', async (t) => {
+  t.throws(() => resolveCredentials({ endpoints: ['http://a:1'], clientCertFile: 'a' }, {}), {
+    code: 'invalid_option',
+    message: /^clientCertFile: has no effect, because no endpoint starts with https/,
+  })
+  t.throws(() => resolveCredentials({ endpoints: ['https://a:1'], clientKeyFile: 'a' }, {}), {
+    code: 'invalid_option',
+    message: /^clientKeyFile: .*clientCertFile/,
+  })
+})
+
 t.test('another thread starts with the last good value, and each new failure of a file has one warning', async (t) => {
   const keyFile = join(t.testdir({ key: createKey().key }), 'key')
   const warnings: string[] = []

@@ -134,15 +134,24 @@ def _open_client_certificate(
 ) -> list[Source]:
     certificate_option = "client_cert_file (HOLDFAST_CLIENT_CERT_FILE)"
     key_option = "client_key_file (HOLDFAST_CLIENT_KEY_FILE)"
-    if certificate is None and key is None:
+    has_option = certificate is not None or key is not None
+    if not has_option:
         certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
         key = _variable("HOLDFAST_CLIENT_KEY_FILE")
+
+    def report(problem: str) -> None:
+        if has_option:
+            raise ValueError(problem)
+        # An application that is older than these variables may use them for its own purposes.
+        logger.warning("%s", problem)
+
     if not certificate:
         if key:
-            raise ValueError(f"{key_option} needs its certificate in {certificate_option}")
+            report(f"{key_option} has no effect, because {certificate_option} is not set")
         return []
     if all(endpoint.scheme == "http" for endpoint in endpoints):
-        raise ValueError(f"{certificate_option} has no effect, because no endpoint starts with https://")
+        report(f"{certificate_option} has no effect, because no endpoint starts with https://")
+        return []
     sources = [Source.open(certificate_option, certificate)]
     if key:
         # The path may be a misplaced key in base64.

@@ -296,20 +296,26 @@ const clientCertificates: Cases = {
     scene.write('CLIENT_CERT', clients.first.certificate)
     await scene.fails(/private key/)
   },
-  async 'rejects a key without a certificate'(scene, { clients }) {
+  async 'rejects a certificate file without a certificate'(scene, { clients }) {
+    scene.useClientCertificate({ ...clients.first, certificate: '' })
+    await scene.fails(variableOf('CLIENT_CERT'), /PEM/)
+  },
+  // An application for 0.8.0 or earlier may have variables of these names, for example for a TLS proxy beside it.
+  async 'starts with only a key and no certificate, and warns'(scene, { clients }) {
     scene.write('CLIENT_KEY', clients.first.key)
-    await scene.fails(variableOf('CLIENT_CERT'))
+    await scene.keepsLock()
+    await scene.warnsOnce(variableOf('CLIENT_KEY'), variableOf('CLIENT_CERT'))
+  },
+  async 'starts with only http endpoints for its certificate, and warns'(scene, { clients }) {
+    scene.useClientCertificate(clients.first)
+    scene.remove('CLIENT_KEY')
+    await scene.locksWithoutTls()
+    await scene.warnsOnce(variableOf('CLIENT_CERT'), /https/)
   },
   async 'rejects a key in place of its file name'(scene, { clients }) {
     scene.useClientCertificate(clients.first)
     scene.variables['HOLDFAST_CLIENT_KEY_FILE'] = clients.first.key
     await scene.fails(variableOf('CLIENT_KEY'), /not its content/)
-  },
-  async 'rejects a certificate that no endpoint would get'(scene, { clients }) {
-    scene.useClientCertificate(clients.first)
-    scene.variables['HOLDFAST_ENDPOINTS'] = scene.gateway.origin.replace('https', 'http')
-    await scene.fails(/https/)
-    assert.equal(scene.gateway.connections, 0)
   },
   async 'explains a response that rejects its certificate'(scene, { clients }) {
     scene.useClientCertificate(clients.first)

@@ -179,25 +179,34 @@ public final class Settings implements HoldfastClient.Builder {
       require(hasHttps, "sslContext needs an endpoint with https://");
       return Tls.of(sslContext);
     }
-    // Either option overrides both variables.
-    SettingFile certificate =
-        hasPair && clientCertFile == null
-            ? null
-            : file("clientCertFile", clientCertFile, "HOLDFAST_CLIENT_CERT_FILE");
-    SettingFile privateKey =
-        hasPair && clientKeyFile == null
-            ? null
-            : file("clientKeyFile", clientKeyFile, "HOLDFAST_CLIENT_KEY_FILE");
-    require(
-        certificate != null || privateKey == null,
-        "a private key needs clientCertFile (HOLDFAST_CLIENT_CERT_FILE)");
-    require(
-        certificate == null || hasHttps,
-        "clientCertFile (HOLDFAST_CLIENT_CERT_FILE) needs an endpoint with https://");
     SettingFile cas = file("caFile", caFile, "HOLDFAST_CA_FILE");
     return Tls.of(
-        cas == null ? null : Certificates.trustedIn(cas, log),
-        certificate == null ? null : ClientCertificate.in(certificate, privateKey, log));
+        cas == null ? null : Certificates.trustedIn(cas, log), clientCertificate(hasHttps, log));
+  }
+
+  private @Nullable Supplier<ClientCertificate> clientCertificate(boolean hasHttps, Log log) {
+    // Either option overrides both variables.
+    boolean hasOption = clientCertFile != null || clientKeyFile != null;
+    boolean hasCertificate =
+        hasOption ? clientCertFile != null : !variable("HOLDFAST_CLIENT_CERT_FILE").isEmpty();
+    boolean hasKey =
+        hasOption ? clientKeyFile != null : !variable("HOLDFAST_CLIENT_KEY_FILE").isEmpty();
+    if (hasCertificate && hasHttps) {
+      return ClientCertificate.in(
+          requireNonNull(file("clientCertFile", clientCertFile, "HOLDFAST_CLIENT_CERT_FILE")),
+          hasKey ? file("clientKeyFile", clientKeyFile, "HOLDFAST_CLIENT_KEY_FILE") : null,
+          log);
+    }
+    if (hasCertificate || hasKey) {
+      String problem =
+          hasCertificate
+              ? "clientCertFile (HOLDFAST_CLIENT_CERT_FILE) has no effect, because no endpoint starts with https://"
+              : "clientKeyFile (HOLDFAST_CLIENT_KEY_FILE) has no effect, because clientCertFile (HOLDFAST_CLIENT_CERT_FILE) is not set";
+      require(!hasOption, problem);
+      // The variables may be meant for another program in the same environment.
+      log.warn(problem);
+    }
+    return null;
   }
 
   static void require(boolean condition, String message) {

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.HoldfastClient;
+import java.nio.file.Path;
 import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
 import java.util.Map;
@@ -46,6 +47,8 @@ class ValidationTest {
     assertRejected("access key", settings().key("secret")::build);
     assertRejected("only one", settings().key("hf_secret").keySupplier(() -> "hf_secret")::build);
     assertRejected("X-Token", settings().header("X-Token", "secret\r\nHost: b")::build);
+    assertRejected("https://", settings().clientCertFile(Path.of("client.pem"))::build);
+    assertRejected("is not set", settings().clientKeyFile(Path.of("client.key"))::build);
   }
 
   @Test
