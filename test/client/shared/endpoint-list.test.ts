@@ -18,6 +18,12 @@ t.test('a list may be written as people type it', async (t) => {
   t.same(parseEndpointList('proxy'), ['http://proxy'])
 })
 
+t.test('slashes and dots that a URL ignores are no path prefix, as in 0.8.0', async (t) => {
+  for (const list of ['//a:1,b:2', '/a:1/,/b:2']) t.same(parseEndpointList(list), ['http://a:1', 'http://b:2'], list)
+  for (const list of ['//a', 'a/.', 'a/?']) t.same(parseEndpointList(list), ['http://a'], list)
+  t.same(parseEndpointList('a:1/locks,b:2/locks'), ['http://a:1/locks', 'http://b:2/locks'])
+})
+
 t.test('a malformed list is rejected with its cause', async (t) => {
   const causes = {
     ' , ': 'has no address',
