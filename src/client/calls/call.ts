@@ -191,7 +191,6 @@ export class RetryingCall {
       this.cancelOpenPoll()
       endpoints.recordResponse(endpoint, response)
       isServed = response.status < 500
-      if (isServed) this.#deps.health?.recordSuccess()
       if (this.#denials !== null && isServed && !reportsDenial(response.body)) this.#overrule(this.#denials)
       this.#route.avoid = null
       if (response.status >= 300) return this.#onProblem(endpoint, response)
@@ -231,6 +230,11 @@ export class RetryingCall {
   cancelOpenPoll(): void {
     this.#cancelOpenPoll?.()
     this.#cancelOpenPoll = null
+  }
+
+  /** Records that a response came from a node. Its status does not show that, because gateways send JSON too. */
+  acceptResponse(): void {
+    this.#deps.health?.recordSuccess()
   }
 
   /** Records that a response had a success status but an invalid body. */
@@ -306,6 +310,7 @@ export class RetryingCall {
   #onProblem(endpoint: string, response: ExchangeResponse): AttemptOutcome {
     const rejection = parseRejection(response, this.#settings.about ?? {})
     if (rejection === null) return this.#onBadResponse(endpoint, `status ${response.status} with an unexpected body`)
+    if (response.status < 500) this.acceptResponse()
     if (reportsDenial(response.body) && this.#settings.endpoint === undefined)
       return this.#onDenial(endpoint, rejection.error)
     return this.#onRejection(endpoint, rejection, response)
@@ -415,7 +420,10 @@ export async function makeCall<Result>(
             cluster,
             response: { body },
           } = outcome
-          if (request.check(body)) return { result: body, sentAt, cluster, mayBeDuplicate: call.mayBeDone }
+          if (request.check(body)) {
+            call.acceptResponse()
+            return { result: body, sentAt, cluster, mayBeDuplicate: call.mayBeDone }
+          }
           call.rejectResponse(outcome)
           break
         }
