@@ -33,8 +33,23 @@ final class Holding {
 
   /** Calls the work, and then releases the locks. */
   <T extends @Nullable Object> WorkResult<T> run(Callable<T> work) {
-    WorkResult<T> result = Execution.run(signal, this, work);
-    return result.afterRelease(release(RunOutcome.NONE));
+    try {
+      WorkResult<T> result = Execution.run(signal, this, work);
+      return result.afterRelease(release(RunOutcome.NONE));
+    } finally {
+      abandon();
+    }
+  }
+
+  /**
+   * Lets any lock expire that was not released. Work that has filled the heap can make the release
+   * fail before it begins, and the lock would then be renewed forever.
+   */
+  void abandon() {
+    // An iterator would need memory.
+    for (int i = 0; i < keepers.size(); i++) {
+      keepers.get(i).abandon();
+    }
   }
 
   /** Releases locks whose work the client did not call. */
@@ -49,6 +64,14 @@ final class Holding {
    * failure.
    */
   @Nullable HoldfastException release(RunOutcome outcome) {
+    try {
+      return releaseAndWait(outcome);
+    } finally {
+      abandon();
+    }
+  }
+
+  private @Nullable HoldfastException releaseAndWait(RunOutcome outcome) {
     long waitMs = releaseWaitMs(outcome);
     var releases = keepers.stream().map(keeper -> keeper.release(outcome)).toList();
     var all = CompletableFuture.allOf(releases.toArray(CompletableFuture<?>[]::new));

@@ -20,6 +20,7 @@ final class LockKeeper {
   /** The timer or the call of the next renewal. */
   private volatile Registration renewal = Registration.NONE;
 
+  private volatile boolean isAbandoned;
   private int failures;
 
   LockKeeper(Engine engine, GrantedLock lock, Cancellation working) {
@@ -37,6 +38,11 @@ final class LockKeeper {
         });
   }
 
+  /** Ends the renewals, unless a release has done so. It needs no memory. */
+  void abandon() {
+    isAbandoned = true;
+  }
+
   private void scheduleRenewal(long dueAt) {
     renewal.close();
     long delayMs = Math.min(dueAt - engine.clock.now(), Router.REFRESH_INTERVAL_MS);
@@ -44,6 +50,9 @@ final class LockKeeper {
   }
 
   private void renewIfDue(long dueAt) {
+    if (isAbandoned) {
+      lease.lose("", "an error in this JVM, such as a full heap, prevented its release");
+    }
     if (!lease.isHeld()) {
       return;
     }

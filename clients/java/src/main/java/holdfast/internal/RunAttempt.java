@@ -28,10 +28,14 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
   }
 
   Report execute(Work<? super ScheduledRun, ?> work) {
-    WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
-    RunOutcome outcome = outcomeOf(result);
-    HoldfastException releaseFailure = holding.release(outcome);
-    return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
+    try {
+      WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
+      RunOutcome outcome = outcomeOf(result);
+      HoldfastException releaseFailure = holding.release(outcome);
+      return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
+    } finally {
+      holding.abandon();
+    }
   }
 
   private RunOutcome outcomeOf(WorkResult<?> result) {

@@ -1,0 +1,67 @@
+package holdfast.internal;
+
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import holdfast.Grant;
+import holdfast.HeldLock;
+import holdfast.Work;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Queue;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Work that fills the heap leaves it full for the client's next steps. These tests simulate that in
+ * the clock, which nearly every step reads.
+ */
+class FullHeapTest extends NodeFixture {
+  /** For each of the thread's next readings of the clock, whether it fails. */
+  private static final ThreadLocal<Queue<Boolean>> FAULTS =
+      ThreadLocal.withInitial(ArrayDeque::new);
+
+  /** The client notices an abandoned lock at its next renewal. */
+  private static final Duration TTL = Duration.ofSeconds(9);
+
+  @Override
+  Settings settings() {
+    Settings settings = super.settings();
+    settings.wallClock =
+        () -> {
+          if (Boolean.TRUE.equals(FAULTS.get().poll())) {
+            throw new OutOfMemoryError("simulated");
+          }
+          return System.currentTimeMillis();
+        };
+    return settings;
+  }
+
+  private static void failReadings(int after, int count) {
+    FAULTS.get().addAll(Collections.nCopies(after, false));
+    FAULTS.get().addAll(Collections.nCopies(count, true));
+  }
+
+  @Test
+  void lockWhoseReleaseFailsIsNoLongerRenewed() throws Exception {
+    List<Grant> grants = new ArrayList<>();
+    Work<Grant, RuntimeException> work =
+        grant -> {
+          grants.add(grant);
+          failReadings(0, 1);
+        };
+    HeldLock bystander = client.mutex(name + "/bystander").withTtl(TTL).acquire();
+    assertThrows(OutOfMemoryError.class, () -> client.mutex(name).withTtl(TTL).runLocked(work));
+    assertThrows(
+        OutOfMemoryError.class, () -> client.job(name + "/job").withTtl(TTL).runOnce("a", work));
+    HeldLock held = client.mutex(name + "/held").withTtl(TTL).acquire();
+    work.run(held);
+    assertThrows(OutOfMemoryError.class, held::close);
+
+    TestNode.until(() -> grants.stream().noneMatch(Grant::isActive));
+    assertTrue(bystander.isActive());
+    bystander.close();
+  }
+}
