@@ -13,13 +13,16 @@ final class Activities {
   private final Registration untilShutdown = enter();
 
   Registration enter() {
-    count.incrementAndGet();
     var hasLeft = new AtomicBoolean();
-    return () -> {
-      if (!hasLeft.getAndSet(true) && count.decrementAndGet() == 0) {
-        idle.complete(null);
-      }
-    };
+    Registration activity =
+        () -> {
+          if (!hasLeft.getAndSet(true) && count.decrementAndGet() == 0) {
+            idle.complete(null);
+          }
+        };
+    // This comes last, so that a full heap leaves no count that nothing can end.
+    count.incrementAndGet();
+    return activity;
   }
 
   /** Returns a future that completes as soon as nothing is in progress. */

@@ -9,6 +9,7 @@ import holdfast.Work;
 import holdfast.WorkFailedException;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
@@ -52,7 +53,9 @@ final class Candidate {
 
   void run() throws InterruptedException {
     while (!supervisor.stopping.isCanceled()) {
-      supervisor.stopping.await(supervisor.spawn(this::campaign), Waits.FOREVER_MS);
+      var ended = new CompletableFuture<Void>();
+      supervisor.spawn(this::campaign, () -> ended.complete(null));
+      supervisor.stopping.await(ended, Waits.FOREVER_MS);
     }
   }
 

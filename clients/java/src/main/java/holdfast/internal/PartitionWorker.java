@@ -140,11 +140,11 @@ final class PartitionWorker {
   /** Restarts the work under the same lock, so that an occasional failure moves nothing. */
   private void runWork(Claim claim) {
     if (claim.lease.isHeld() && !claim.lease.stop.isCanceled()) {
-      var unused = supervisor.spawn(() -> attempt(claim)).thenRun(() -> runWork(claim));
+      supervisor.spawn(() -> attempt(claim), () -> runWork(claim));
       return;
     }
     claim.lease.finish();
-    claims.remove(claim.partition);
+    claims.remove(claim.partition, claim);
     claim.returned.complete(null);
     supervisor.wake();
   }

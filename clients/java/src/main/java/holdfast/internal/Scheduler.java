@@ -126,7 +126,7 @@ final class Scheduler {
     }
     if (!run.isEmpty()) {
       latest = new RunRequest(run, next.timeOf("waitMs"));
-      var unused = supervisor.spawn(latest::run).thenRun(latest::end);
+      supervisor.spawn(latest::run, latest::end);
     }
     return askInMs;
   }

@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -56,7 +57,8 @@ final class Supervisor implements Worker {
       stopping.follow(drainMs > 0 ? engine.draining : engine.closing);
       stopping.throwIfCanceled();
       stopping.onCancel(reason -> wake());
-      Thread thread = engine.threads.newThread(description, () -> supervise(main, activity));
+      Runnable end = () -> end(activity);
+      Thread thread = engine.threads.newThread(description, () -> runThen(main, end));
       thread.setDaemon(false);
       thread.start();
       return this;
@@ -66,8 +68,7 @@ final class Supervisor implements Worker {
     }
   }
 
-  private void supervise(Task main, Registration activity) {
-    runOwn(main);
+  private void end(Registration activity) {
     stop();
     // Closing the client does not wait for work that has lost its lock.
     activity.close();
@@ -78,31 +79,40 @@ final class Supervisor implements Worker {
     termination.complete(null);
   }
 
-  /** Runs a task in a new thread, so that no work inherits an interrupt or a thread-local value. */
-  CompletableFuture<Void> spawn(Task task) {
-    var done = new CompletableFuture<Void>();
+  /**
+   * Runs a task in a new thread, so that no work inherits an interrupt or a thread-local value.
+   * {@code next} follows even if the task fails or gets no thread, and must be idempotent.
+   */
+  void spawn(Task task, Runnable next) {
     Registration activity = tasks.enter();
-    var unused = done.thenRun(activity::close);
     try {
-      engine
-          .threads
-          .newThread(
-              description + " work",
-              () -> {
-                runOwn(task);
-                done.complete(null);
-              })
-          .start();
+      Runnable body =
+          () -> {
+            try (activity) {
+              runThen(task, next);
+            }
+          };
+      engine.threads.newThread(description + " work", body).start();
     } catch (OutOfMemoryError noThread) {
-      fail(noThread);
-      done.complete(null);
+      try (activity) {
+        fail(noThread);
+        Waits.repeatWhileHeapIsFull(next);
+      }
     }
-    return done;
+  }
+
+  /** A skipped continuation would leave a partition or a run claimed, without any work. */
+  private void runThen(Task task, Runnable next) {
+    try {
+      runOwn(task);
+    } finally {
+      Waits.repeatWhileHeapIsFull(next);
+    }
   }
 
   private void runOwn(Task task) {
-    ownThreads.add(Thread.currentThread());
     try {
+      ownThreads.add(Thread.currentThread());
       task.run();
     } catch (Throwable e) {
       fail(e);
@@ -111,7 +121,20 @@ final class Supervisor implements Worker {
     }
   }
 
+  /** Waits out a full heap, in a loop of its own because even a lambda needs memory. */
   private void fail(Throwable cause) {
+    while (true) {
+      try {
+        reportFatal(cause);
+        break;
+      } catch (OutOfMemoryError e) {
+        LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
+      }
+    }
+    stop();
+  }
+
+  private void reportFatal(Throwable cause) {
     HoldfastException error =
         cause instanceof HoldfastException own
             ? own
@@ -124,7 +147,6 @@ final class Supervisor implements Worker {
         report(error);
       }
     }
-    stop();
   }
 
   void report(HoldfastException error) {
@@ -142,17 +164,25 @@ final class Supervisor implements Worker {
       return;
     }
     Registration activity = tasks.enter();
-    errors.post(
-        () ->
-            runOwn(
-                () -> {
-                  try (activity) {
-                    handler.accept(error);
-                  } catch (Throwable e) {
-                    engine.log.error(
-                        "the error handler of " + description + " failed on " + error, e);
-                  }
-                }));
+    try {
+      errors.post(
+          () -> {
+            try (activity) {
+              runOwn(() -> callHandler(handler, error));
+            }
+          });
+    } catch (OutOfMemoryError e) {
+      activity.close();
+      throw e;
+    }
+  }
+
+  private void callHandler(Consumer<? super HoldfastException> handler, HoldfastException error) {
+    try {
+      handler.accept(error);
+    } catch (Throwable e) {
+      engine.log.error("the error handler of " + description + " failed on " + error, e);
+    }
   }
 
   void warn(String message) {

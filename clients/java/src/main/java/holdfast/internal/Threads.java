@@ -63,7 +63,7 @@ final class Threads {
           } catch (RejectedExecutionException closed) {
             newThread("callback", task).start();
           } catch (OutOfMemoryError noThread) {
-            withoutThread.run();
+            Waits.repeatWhileHeapIsFull(withoutThread);
           }
         });
   }
@@ -73,10 +73,14 @@ final class Threads {
    * create it.
    */
   Thread newThread(String name, Runnable task) {
-    Runnable registered =
+    Runnable register =
         () -> {
           all.removeIf(other -> !other.isAlive());
           all.add(Thread.currentThread());
+        };
+    Runnable registered =
+        () -> {
+          Waits.repeatWhileHeapIsFull(register);
           task.run();
         };
     var thread = new Thread(null, registered, "holdfast-" + name, 0, false);

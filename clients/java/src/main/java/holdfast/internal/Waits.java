@@ -6,6 +6,7 @@ import static java.util.concurrent.TimeUnit.NANOSECONDS;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.locks.LockSupport;
 
 /**
  * Blocking waits for futures. The methods of a future would not do: in a {@code ForkJoinPool} they
@@ -33,6 +34,21 @@ final class Waits {
     uninterruptibly(
         () -> await(future, timeoutMs - NANOSECONDS.toMillis(System.nanoTime() - began)));
     return future.isDone();
+  }
+
+  /**
+   * Repeats an idempotent step until the heap has room for it. Call it only in the client's own
+   * threads, because a thread of the application may itself hold the memory.
+   */
+  static void repeatWhileHeapIsFull(Runnable step) {
+    while (true) {
+      try {
+        step.run();
+        return;
+      } catch (OutOfMemoryError e) {
+        LockSupport.parkNanos(EventLoop.PAUSE_AFTER_FAILURE_NANOS);
+      }
+    }
   }
 
   /** Repeats a wait after each interrupt, and then restores the thread's interrupt status. */

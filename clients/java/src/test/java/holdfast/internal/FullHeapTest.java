@@ -1,17 +1,21 @@
 package holdfast.internal;
 
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Grant;
 import holdfast.HeldLock;
+import holdfast.HoldfastException;
 import holdfast.Work;
+import holdfast.Worker;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -63,5 +67,39 @@ class FullHeapTest extends NodeFixture {
     TestNode.until(() -> grants.stream().noneMatch(Grant::isActive));
     assertTrue(bystander.isActive());
     bystander.close();
+  }
+
+  @Test
+  void partitionRestartsOrIsGivenUpWhereverTheHeapIsFull() throws Exception {
+    record Trial(String group, AtomicInteger calls, Worker worker) {}
+    List<Trial> trials = new ArrayList<>();
+    for (int step = 0; step < 12; step++) {
+      int after = step;
+      String group = name + "/" + step;
+      var calls = new AtomicInteger();
+      Worker worker =
+          client
+              .partitionGroup(group, 1)
+              .withRetryDelay(Duration.ofMillis(100))
+              .start(
+                  partition -> {
+                    if (calls.incrementAndGet() == 1) {
+                      failReadings(after, 3);
+                    } else {
+                      partition.awaitStop();
+                    }
+                  });
+      trials.add(new Trial(group, calls, worker));
+    }
+    for (Trial trial : trials) {
+      TestNode.until(() -> trial.calls().get() > 1 || !trial.worker().isRunning());
+      if (trial.calls().get() == 1) {
+        var error = assertThrows(HoldfastException.class, trial.worker()::await);
+        assertInstanceOf(OutOfMemoryError.class, error.getCause());
+        TestNode.until(() -> node.holders(trial.group() + "/partitions/0").isEmpty());
+      }
+    }
+    assertTrue(trials.stream().anyMatch(trial -> trial.calls().get() == 1));
+    assertTrue(trials.stream().anyMatch(trial -> trial.calls().get() > 1));
   }
 }
