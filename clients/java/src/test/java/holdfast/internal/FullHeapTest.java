@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
@@ -101,5 +102,20 @@ class FullHeapTest extends NodeFixture {
     }
     assertTrue(trials.stream().anyMatch(trial -> trial.calls().get() == 1));
     assertTrue(trials.stream().anyMatch(trial -> trial.calls().get() > 1));
+  }
+
+  @Test
+  void logsAndErrorHandlersResumeAfterAFailedMessage() throws Exception {
+    var threads = new Threads(Clock.system(settings().wallClock));
+    try {
+      var mailbox = new Mailbox(threads);
+      var delivered = new CountDownLatch(2);
+      failReadings(0, 1);
+      assertThrows(OutOfMemoryError.class, () -> mailbox.post(delivered::countDown));
+      mailbox.post(delivered::countDown);
+      delivered.await();
+    } finally {
+      threads.close();
+    }
   }
 }
