@@ -122,12 +122,14 @@ export class Declarations implements Disposable {
   /** The properties of an object type that are declared in a named type of this package, for a union in only one. */
   #propertiesOf(symbol: TypeScriptSymbol): Declaration['inherited'] {
     const type = this.#checker.getDeclaredTypeOfSymbol(symbol)
-    return this.#checker.getPropertiesOfType(type).flatMap((property) => {
+    const properties = this.#checker.getPropertiesOfType(type).flatMap((property) => {
       const [node, ...others] = this.#nodesOf(property)
       if (type.isUnionType() && others.some((other) => other !== node)) return []
       const from = node === undefined ? undefined : nameOf(node.parent)
-      return node === undefined || from === undefined ? [] : { name: nameOf(node) ?? property.name, from }
+      return node === undefined || from === undefined ? [] : { name: nameOf(node) ?? property.name, from, node }
     })
+    // The compiler's own order differs between its releases.
+    return properties.toSorted((a, b) => compareLocations(a.node, b.node)).map(({ name, from }) => ({ name, from }))
   }
 
   /** The values of an alias for string literals. Its own text may be derived from a table that is not public. */
@@ -161,6 +163,10 @@ export class Declarations implements Disposable {
       .filter(({ path }) => path.toLowerCase().startsWith(own))
       .flatMap((handle) => handle.resolve(this.#project) ?? [])
   }
+}
+
+function compareLocations(a: Node, b: Node): number {
+  return a.getSourceFile().fileName.localeCompare(b.getSourceFile().fileName, 'en') || a.pos - b.pos
 }
 
 function kindOf({ flags }: TypeScriptSymbol): Declaration['kind'] {
