@@ -61,3 +61,13 @@ t.test('a reinstated disk counts as lost until it has stored the entry that rein
   const history = `${commit}; wipe n2; replace n1 n2; ${commit}; remount n2; replace n1 n2; ${commit}`
   t.same(disksAfter(history), ['n1.1', 'n2.1', 'n3.1'])
 })
+
+t.test('H28 a response may leave after the write that also stores the replacement of its disk', async (t) => {
+  const replace = 'wipe n2; replace n1 n2; remount n2; tick n1; reconnect n1 n2; timeout n1; timeout n1'
+  const append = 'deliver n1 n2 appendEntries; '.repeat(4)
+  const history = parseHistory(`${election}; ${commit}; ${replace}; ${append}write n2 9`, 3)
+  const { world, violation } = replay({ ...threeMembers, keepsQuorum: false, isOrdered: false }, history)
+  t.equal(violation, null)
+  t.match(world.members[1]?.disk.log.entries.at(-1)?.note, { kind: 'memberReplaced', diskId: 'n2.2' })
+  t.match(world.network.flights.find(({ from }) => from === 'n2')?.voter, { disk: 'n2.1' })
+})

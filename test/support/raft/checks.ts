@@ -6,7 +6,7 @@ import { asIndex } from '../../../src/base/ids.ts'
 import type { ClusterTime, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Apply, Persist, ReadReady } from '../../../src/raft/effect.ts'
 import type { Configuration, Entry } from '../../../src/raft/entry.ts'
-import type { Message } from '../../../src/raft/message.ts'
+import type { Message, VoterProof } from '../../../src/raft/message.ts'
 import { lastTerm } from '../../../src/raft/log.ts'
 import { currentDisk } from '../../../src/raft/voter-disks.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
@@ -14,7 +14,7 @@ import type { Disk } from './disk.ts'
 import * as invariants from './invariants.ts'
 import { hasEntryIn, isConfirmedVoter, LogMatching, Votes } from './invariants.ts'
 import type { SentMessage } from './invariants.ts'
-import { emptyPrefix, imageTermAt, isSameEntry, namingIn, prefixAt, votersAfter } from './log-image.ts'
+import { emptyPrefix, imageTermAt, isSameEntry, membersAfter, namingIn, prefixAt, votersAfter } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
 
 export interface History {
@@ -247,11 +247,23 @@ export function promisedPrefix(log: LogImage, message: Message): number | null {
   return prefix
 }
 
+/** H28: called when a message is created. Its voter proof must cover the newest entry that names the member's disk. */
+export function checkVoterProof(history: History, { id, log, disk }: ObservedMember, voter: VoterProof | null): void {
+  if (voter === null) return
+  const named = membersAfter(log.entries, history.initialMembers).find((member) => member.id === id)
+  assert(
+    (named?.diskId ?? disk.diskId) === disk.diskId && voter.since >= namingIn(log, id),
+    () => `H28: ${id} speaks as a voter since entry ${voter.since}, although a later entry has named a disk for it`,
+  )
+}
+
 /** Called when a message is sent. The entries on disk must be the very ones that the message was created for. */
 export function checkSent(history: History, disk: Disk, sent: SentMessage & { promised: number | null }): void {
-  const { from, message, promised } = sent
+  const { from, voter, message, promised } = sent
   const { diskId, hardState, log } = disk
-  const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(log, from))
+  // The disk must support the proof. An entry that was stored while the message waited only makes the message a late one.
+  const proven = { entries: history.committedLog.entries.slice(0, voter?.since ?? 0) }
+  const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(proven, from))
   const lastTerm = log.entries.at(-1)?.term ?? 0
   invariants.checkMessage(sent, { diskId, isVoter, hardState, lastIndex: log.entries.length, lastTerm }, history.votes)
   assert(

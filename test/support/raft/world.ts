@@ -23,6 +23,7 @@ import {
   checkRead,
   checkSent,
   checkStillDurable,
+  checkVoterProof,
   createHistory,
   promisedPrefix,
   advanceTimeBound,
@@ -210,6 +211,7 @@ function carryOut(world: World, member: Member, effect: Effect): void {
       member.disk.queue.push(effect)
       return
     case 'send': {
+      checkVoterProof(history, member, effect.voter)
       const promised = promisedPrefix(member.log, effect.message)
       if (effect.after === null) return send(world, member, effect, promised)
       member.outbox.push({ send: effect, after: effect.after, promised })
