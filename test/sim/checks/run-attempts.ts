@@ -33,13 +33,15 @@ export class RunAttemptChecks {
       if (type === 'granted' && once.mustConfirm) this.#isConfirmed.set(token, false)
       if (confirmed.has(token) && this.#isConfirmed.has(token)) this.#isConfirmed.set(token, true)
       if (type === 'granted' && !mayReset) this.#checkGrant(run, once, time)
+      if (type === 'granted') this.#next.set(run, { attempt: once.attempt, notBefore: 0 })
       if (endedBy === null) continue
       const failure = endedBy === 'released' ? failures.get(token) : undefined
       const isConfirmed = endedBy === 'released' ? undefined : this.#isConfirmed.get(token)
       this.#isConfirmed.delete(token)
+      // An unconfirmed grant leaves the run as it was, or as a reset during the grant has left it.
+      if (isConfirmed === false) continue
       this.#next.delete(run)
-      if (isConfirmed === false) this.#next.set(run, { attempt: once.attempt, notBefore: 0 })
-      else if (failure?.isInterrupted === true) this.#interrupted(run, once)
+      if (failure?.isInterrupted === true) this.#interrupted(run, once)
       else if (failure !== undefined || isConfirmed === true)
         this.#next.set(run, { attempt: once.attempt + 1, notBefore: time + once.retryMs * 2 ** (once.attempt - 1) })
     }
