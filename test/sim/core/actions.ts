@@ -24,7 +24,7 @@ const requests: ReadonlySet<Action> = new Set(['propose', 'read', 'transfer', 'c
 export function act(scheduler: Scheduler, scenario: CoreScenario): void {
   const { random, world } = scheduler
   const leader = pickLeader(scheduler)
-  const isCampaigning = world.members.some(({ state }) => state.role.kind === 'candidate')
+  const isCampaigning = world.members.some(({ isUp, state }) => isUp && state.role.kind === 'candidate')
   const needsElection = !isLeading(leader) && random.chance(isCampaigning ? 0.05 : 0.25)
   if (!needsElection && !random.chance(scenario.actionChance)) return
   const member = random.chance(0.2) ? leader : random.pick(world.members)
@@ -84,6 +84,14 @@ const actions: Readonly<Record<Action, (targets: Targets) => void>> = {
   },
   suspect: ({ scheduler, leader, member }) => scheduler.play('gone', member, { peer: leader }),
   restart: ({ scheduler, member }) => restart(scheduler, 'restart', member),
+  crash({ scheduler, random, member, others }) {
+    scheduler.play('crash', member, { amount: random.whole(0, member.disk.queue.length) })
+    // The peers notice the end of a process, but not the loss of its host.
+    if (random.chance(0.5)) for (const other of others) scheduler.play('gone', other, { peer: member })
+    scheduler.at(scheduler.drawLateSlot(), () => {
+      if (!member.isUp) restart(scheduler, 'restart', member)
+    })
+  },
   stall({ scheduler, member }) {
     scheduler.play('stall', member)
     scheduler.at(scheduler.drawLateSlot(), () => scheduler.play('resume', member))
@@ -160,6 +168,6 @@ function isServing({ state }: Member, { members }: World): boolean {
   return state.role.kind === 'leader' && isNewest && state.commitIndex === state.log.lastIndex
 }
 
-function isLeading({ state }: Member): boolean {
-  return state.role.kind === 'leader'
+function isLeading({ isUp, state }: Member): boolean {
+  return isUp && state.role.kind === 'leader'
 }

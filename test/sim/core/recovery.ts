@@ -6,7 +6,7 @@ import { startWriting } from '../../support/raft/disk.ts'
 import { changeIfAllowed, isHealthyVoter, replaceWiped } from '../../support/raft/operator.ts'
 import { run } from '../../support/raft/run.ts'
 import { makeCheckpoint, trim } from '../../support/raft/snapshots.ts'
-import { beginTransfer, give, newestLeader, resume } from '../../support/raft/world.ts'
+import { beginTransfer, give, newestLeader, restart, resume } from '../../support/raft/world.ts'
 import type { Member, World } from '../../support/raft/world.ts'
 
 /** How long a healed world may take to elect a leader and to apply a proposal on every member. */
@@ -16,6 +16,7 @@ export function checkRecovery(world: World): void {
   world.network.cut.clear()
   for (const member of world.members) {
     member.disk.latencyMs = 2
+    if (!member.isUp) restart(world, member, { dropOldFrames: true })
     if (member.isStalled) resume(world, member)
     startWriting(member.disk, world.now)
   }

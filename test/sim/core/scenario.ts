@@ -22,6 +22,7 @@ const actionWeights = {
   change: [0, 0, 0, 2, 6],
   suspect: occasional,
   restart: occasional,
+  crash: [0, 0, 0, 1],
   stall: [0, 0, 0, 1],
   hangDisk: occasional,
   reconnect: occasional,

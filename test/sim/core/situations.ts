@@ -30,6 +30,7 @@ export const rareSituations = [
   'reads confirmed by a removed leader',
   'rejected reads',
   'elections during a membership change',
+  'elections while a member is down',
   'truncations',
   'truncations over a pending write',
   'truncations of a membership change',
@@ -64,7 +65,7 @@ export class Situations {
   }
 
   observe(world: World, event: WorldEvent): void {
-    if (event.kind === 'effect') return this.#observeEffect(event.member, event.effect)
+    if (event.kind === 'effect') return this.#observeEffect(world, event.member, event.effect)
     if (event.kind !== 'given') return
     const { member, happening } = event
     const { role, currentTerm } = member.state
@@ -89,7 +90,7 @@ export class Situations {
   }
 
   /** The member's state is the one after the step, but its log and its disk do not reflect the effect yet. */
-  #observeEffect({ id, state, log, disk }: Member, effect: Effect): void {
+  #observeEffect({ members }: World, { id, state, log, disk }: Member, effect: Effect): void {
     switch (effect.kind) {
       case 'persist': {
         this.#count('trims during a membership change', effect.trimTo !== null && isChanging(state))
@@ -101,7 +102,12 @@ export class Situations {
         return this.#count('truncations of a membership change', dropsChange)
       }
       case 'roleChanged':
-        return this.#count('elections during a membership change', effect.role === 'leader' && isChanging(state))
+        if (effect.role !== 'leader') return
+        this.#count(
+          'elections while a member is down',
+          members.some(({ isUp }) => !isUp),
+        )
+        return this.#count('elections during a membership change', isChanging(state))
       case 'readReady':
         return this.#count(
           'reads confirmed by a removed leader',

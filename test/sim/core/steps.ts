@@ -110,8 +110,10 @@ const moves = {
   },
 
   // ---- processes
-  stall: ({ member }) => void (member.isStalled = true),
+  stall: ({ member }) => void (member.isStalled = member.isUp),
   resume: ({ world, member }) => worlds.resume(world, member),
+  /** The member stays down until a restart. */
+  crash: ({ world, member, amount }) => worlds.crash(world, member, amount),
   restart: (move) => restart(move, () => {}),
   /** Restarts without the checkpoint. */
   damage: (move) => loseData(move, () => (move.member.disk.checkpoint = null)),
