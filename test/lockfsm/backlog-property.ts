@@ -115,6 +115,7 @@ export function checkBacklogs(entries: readonly WorldEntry[], phaseWorkMax: numb
     mirror.follow(lived)
     world.learn(outcomes)
     promises.check(time, entry.commands, outcomes)
+    promises.checkValid(lived)
     // Four phases, each of which may overrun by a three-lock request, and two events for a grant with a cooldown.
     if (actions.length === 0) ok(lived.events.length <= 4 * 2 * (phaseWorkMax + 3), 'an entry does bounded work')
     if (!hasBacklog(lived)) continue

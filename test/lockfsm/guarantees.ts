@@ -1,15 +1,18 @@
 // Checks the safety guarantees from the clients' side, using only commands, results and times. S1 and S5: a lock is not
 // granted while a conflicting holder may still rely on an earlier result. S2: tokens increase, and each belongs to one
 // request. L2: each lock is granted in queue order.
+import type { LockName, Token } from '../../src/base/ids.ts'
 import type { NumberedCommand } from '../../src/lockfsm/state/command.ts'
 import type { DowngradeResult, GrantResult, Outcome } from '../../src/lockfsm/state/outcome.ts'
+import type { LockState } from '../../src/lockfsm/state/state.ts'
+import { checkToken } from '../../src/lockfsm/views/queries.ts'
 import { nameOf } from './model-records.ts'
 
 /** Until when a result guaranteed a lock or session, keyed by the attempt that received it. */
 type GuaranteedUntil = Map<string, number>
 
 interface GuaranteedGrant {
-  readonly token: number
+  readonly token: Token
   readonly sequence: number
   /** True for a multi-lock request. */
   readonly mayBePassed: boolean
@@ -25,7 +28,7 @@ export class GuaranteeChecker {
   private readonly grants = new Map<number, GuaranteedGrant>()
   /** Tokens of downgraded grants. A downgrade may be in the same entry as the grant. */
   private readonly shared = new Set<number>()
-  private readonly onLock = new Map<string, GuaranteedGrant[]>()
+  private readonly onLock = new Map<LockName, GuaranteedGrant[]>()
   private readonly sessions = new Map<string, GuaranteedUntil>()
   private readonly carriedAt = new Map<string, number>()
   private readonly withdrawn = new Set<string>()
@@ -59,6 +62,21 @@ export class GuaranteeChecker {
         }
       }
     }
+  }
+
+  /** S5: the table must report a grant as valid for as long as its holder may rely on it. */
+  checkValid(state: LockState): void {
+    for (const [lock, grants] of this.onLock)
+      for (const grant of grants) {
+        const until = this.reliedOnUntil(grant)
+        if (state.time < until && !checkToken(state, { lock, token: grant.token }).valid)
+          throw new Error(`token ${grant.token} has ended at ${state.time}, but its holder counts on it until ${until}`)
+      }
+  }
+
+  private reliedOnUntil({ token, request, session, promised }: GuaranteedGrant): number {
+    const isEnded = [token, request, session ?? ''].some((name) => this.endedBySomebody.has(name))
+    return isEnded ? 0 : this.lastOf(promised)
   }
 
   private noteEnds(commands: readonly NumberedCommand[], outcomes: readonly Outcome[]): void {
@@ -127,8 +145,7 @@ export class GuaranteeChecker {
   private checkRoom(time: number, { token, told }: GuaranteedGrant, others: readonly GuaranteedGrant[]): void {
     let permits = told.permits ?? 0
     for (const other of others) {
-      const isEnded = [other.token, other.request, other.session ?? ''].some((name) => this.endedBySomebody.has(name))
-      const until = isEnded ? 0 : this.lastOf(other.promised)
+      const until = this.reliedOnUntil(other)
       if (time >= until) continue
       permits += other.told.permits ?? 0
       if (told.mode === 'exclusive' || told.mode !== other.told.mode || permits > (told.limit ?? Infinity))

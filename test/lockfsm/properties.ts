@@ -79,6 +79,7 @@ export function checkGuarantees(entries: readonly WorldEntry[], limits: Limits):
     checkState(state)
     world.learn(outcomes)
     promises.check(time, commands, outcomes)
+    promises.checkValid(state)
   }
 }
 

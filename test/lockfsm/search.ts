@@ -3,6 +3,9 @@
 import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
 import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
+import { Disk } from './disk.ts'
+import { checkExtendedHistory } from './extended-property.ts'
+import { extendedWorld } from './extended-world.ts'
 import {
   anyCrowding,
   anyLimits,
@@ -13,6 +16,7 @@ import {
   checkReloads,
 } from './properties.ts'
 import { anyWorld, focusedWorld } from './world.ts'
+import { rethrowHarnessError } from '../support/harness-error.ts'
 
 const histories = fc.oneof({ weight: 4, arbitrary: focusedWorld }, anyWorld)
 
@@ -26,11 +30,20 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
     fc.check(fc.property(histories, anyLimits, checkReloads), { numRuns: 4, ...options }),
     fc.check(fc.property(focusedWorld, anyLimits, checkCheckpoints), { numRuns: 6, ...options }),
     fc.check(
+      fc.property(extendedWorld, anyLimits, (history, limits) => checkExtendedHistory(history, limits)),
+      { numRuns: 40, ...options },
+    ),
+    fc.check(
+      fc.property(extendedWorld, anyLimits, (history, limits) => checkExtendedHistory(history, limits, new Disk())),
+      { numRuns: 3, ...options },
+    ),
+    fc.check(
       fc.property(histories, anyWorkBudget, (entries, budget) => checkBacklogs(entries, budget)),
       { numRuns: 6, ...options },
     ),
   ].find(({ failed }) => failed)
   if (failure === undefined) return null
+  rethrowHarnessError(failure.errorInstance, `seed ${seed} of the lock table`)
   const { message } = asError(failure.errorInstance)
   return shrinks ? `${message}\n${JSON.stringify(failure.counterexample)}` : message
 }

@@ -1,0 +1,22 @@
+// Tells a bug in a search from a violation that it has found. The checks and the product report a violation by throwing, so a
+// search catches everything, but it must not blame the product for its own mistakes.
+import { pathToFileURL } from 'node:url'
+import { root } from './compiled.ts'
+
+/** A check never throws one of these on purpose. */
+const languageErrors = [TypeError, RangeError, ReferenceError, SyntaxError]
+
+/** Rethrows an error of the language that arose in test code, also as the cause of another. One from `src` is a violation. */
+export function rethrowHarnessError(caught: unknown, context: string): void {
+  for (let error = caught; error instanceof Error; error = error.cause) {
+    const isAccident = languageErrors.some((kind) => error instanceof kind)
+    if (isAccident && originOf(error) === 'test')
+      throw new Error(`the search itself failed in ${context}`, { cause: error })
+  }
+}
+
+/** Returns the top-level directory of the innermost stack frame that belongs to this repository. */
+function originOf({ stack = '' }: Error): string | undefined {
+  const relative = stack.replaceAll(pathToFileURL(root).href, '\0').replaceAll(root, '\0')
+  return /^ +at .*\0(?:build\/)?(src|test)\//m.exec(relative)?.[1]
+}
