@@ -3,8 +3,9 @@ import t from 'tap'
 import { encodeCommand } from '../../../src/codec/command.ts'
 import { asNodeId, asProcessEpoch } from '../../../src/base/ids.ts'
 import type { NumberedCommand } from '../../../src/lockfsm/state/command.ts'
-import { CommandOrderChecks } from './command-order.ts'
-import { openSession } from '../../lockfsm/table.ts'
+import { diskReplaced } from '../../../src/lockfsm/rules/admission.ts'
+import { checkEpochs, CommandOrderChecks } from './command-order.ts'
+import { openSession, Table } from '../../lockfsm/table.ts'
 
 function numbered(number: number): NumberedCommand {
   return { commandId: { node: asNodeId('n1'), epoch: asProcessEpoch(1), number }, command: { kind: 'nodeStarted' } }
@@ -53,4 +54,13 @@ t.test('H21 at a leader that is low on space, only a command that consumes space
   checks.readWhileLowOnSpace(frame)
   apply(checks, 3, 1)
   t.throws(() => apply(checks, 2), /sent command 2/)
+})
+
+t.test('H24 a node that sends a command of an epoch that its own table has ended is detected', async (t) => {
+  const table = new Table()
+  const frame = { kind: 'forward', batch: 1, commands: [encodeCommand(numbered(2))] } as const
+  table.entry(null, [numbered(1)])
+  t.doesNotThrow(() => checkEpochs(frame, table.state))
+  table.entry(null, [diskReplaced(table.state, asNodeId('n1'))])
+  t.throws(() => checkEpochs(frame, table.state), /^H24: n1 sends a command of epoch 1,/)
 })

@@ -7,6 +7,7 @@ import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Forward } from '../../../src/codec/frame.ts'
 import type { NumberedCommand, CommandId } from '../../../src/lockfsm/state/command.ts'
 import { consumesSpace } from '../../../src/lockfsm/rules/commands.ts'
+import type { LockState } from '../../../src/lockfsm/state/state.ts'
 
 interface EpochCommands {
   /** The command numbers that are in the log. */
@@ -16,6 +17,14 @@ interface EpochCommands {
   readonly batches: Map<number, Set<number>>
   /** The batch and number of each command copy that may have been rejected while the rest of its batch was accepted. */
   readonly rejectable: Set<string>
+}
+
+/** H24: the lock table ignores a command of an ended epoch, so a node whose own table shows that end must send none. */
+export function checkEpochs({ commands }: Forward, senderTable: LockState | undefined): void {
+  for (const { node, epoch } of commands.map((bytes) => decodeCommand(bytes).commandId)) {
+    const current = senderTable?.epochs.get(node)?.epoch ?? 0
+    assert(epoch >= current, () => `H24: ${node} sends a command of epoch ${epoch}, which ${current} has ended`)
+  }
 }
 
 export class CommandOrderChecks {

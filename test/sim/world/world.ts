@@ -17,6 +17,7 @@ import type { LogBatch } from '../../../src/storage/log-store.ts'
 import { EventSchedule } from '../scenario/events.ts'
 import type { Events } from '../scenario/events.ts'
 import { BoundChecks } from '../checks/bounds.ts'
+import { checkEpochs } from '../checks/command-order.ts'
 import { CompactionChecks } from '../checks/compaction-checks.ts'
 import { intruder } from '../checks/intruders.ts'
 import { LockChecks } from '../checks/lock-checks.ts'
@@ -361,6 +362,7 @@ export class World {
     const frame = this.#decoded(bytes)
     const [sender, receiver] = [this.machine(from), this.machine(to)]
     if (frame.kind === 'forward') {
+      checkEpochs(frame, sender.node?.replica?.table)
       this.lockChecks.commandOrder.sent(frame)
       this.lockChecks.forwarding.sent(frame)
     }
