@@ -37,3 +37,25 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
   copy.apply([])
   t.equal(run('--core', '--seed', seed, '--history', history).status, 0, 'the history passes without the bug')
 })
+
+t.test('a crash of the product is a violation, but a crash of the search is not', async (t) => {
+  using copy = new BuildCopy()
+  const runWithCrashIn = (file: string, find: string, ...args: string[]) => {
+    copy.apply([{ file, find, put: `${find} null.field;` }])
+    return spawnSync(process.execPath, ['build/test/sim/main.js', ...args], { cwd: copy.root, encoding: 'utf8' })
+  }
+  const searches = [
+    [['--core'], 'src/raft/step.ts', 'function step(state, input) {'],
+    [['--table'], 'src/lockfsm/apply.ts', 'function apply(state, entry) {'],
+    [['--dense', '--seed', '1'], 'src/lockfsm/apply.ts', 'function apply(state, entry) {'],
+  ] as const
+  for (const [args, file, find] of searches)
+    t.match(runWithCrashIn(file, find, ...args), { status: 1, stdout: /Cannot read properties of null/ })
+  const checks = [
+    [['--core'], 'test/support/raft/evidence.ts', 'beforeStep(member, input) {'],
+    [['--table'], 'test/lockfsm/mirror.ts', 'follow(state) {'],
+    [['--dense'], 'test/sim/checks/lock-checks.ts', 'committed(logged) {'],
+  ] as const
+  for (const [args, file, find] of checks)
+    t.match(runWithCrashIn(file, find, ...args), { status: 2, stderr: /the search itself failed in .*seed 1/ })
+})

@@ -2,7 +2,8 @@
 //
 // - `--seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`.
 // - `--seconds N [--from S]` searches for that long, or up to the first violation, and prints only the result. It uses dense
-//   scenarios unless `--faults` or `--calm` chooses others, after a fifth of the time for the lock table alone.
+//   scenarios unless `--faults` or `--calm` chooses others, after a fifth of the time for the lock table alone. Shrinking a
+//   failure takes up to a minute more.
 // - `--table` searches only the lock table, in one thread. It takes the same flags as `--core`, except `--history`.
 // - `--core` searches the Raft core alone, in one thread. It can be combined with `--seconds`, `--seeds`, `--seed` and `--quiet`.
 //   A failure shrinks to a short history, which `--history` replays.
@@ -215,6 +216,6 @@ async function runMany(): Promise<void> {
   if (totals.failed.length > 0) console.log(`failed: ${totals.failed.join(' ')}`)
   for (const seed of totals.failed.slice(0, isTimed ? 1 : autoShrinksMax)) {
     const failed = runToFailure(seed, { only: manner.only })
-    if (failed !== null) shrinkAndPrint(failed, Math.min(autoShrinkMs, until - performance.now()))
+    if (failed !== null) shrinkAndPrint(failed, autoShrinkMs)
   }
 }

@@ -24,6 +24,7 @@ import type { SharedServers } from './servers.ts'
 import { ClientNetwork } from './network.ts'
 import type { Host } from './network.ts'
 import { Workload } from './workload.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface CallsRun {
   readonly seed: number
@@ -90,6 +91,7 @@ async function runOnce(seed: number, servers: SharedServers, log: (line: string)
     const simulatedMs = time.now()
     return { seed, simulatedMs, calls, grants: beliefs.grants, events: events.counts, trace: trace.hash }
   } catch (cause) {
+    rethrowHarnessError(cause, `seed ${seed}`)
     const reason = cause instanceof Error ? cause.message : String(cause)
     const text =
       `seed ${seed} at ${(time.now() / 1000).toFixed(3)} s: ${reason}\n  ${JSON.stringify(scenario)}\n` +

@@ -13,6 +13,7 @@ import { Scheduler } from './scheduler.ts'
 import type { Situations } from './situations.ts'
 import { formatHistory, playStep } from './steps.ts'
 import type { Step } from './steps.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface CoreRun {
   readonly world: World
@@ -37,6 +38,7 @@ export function runCoreSeed(seed: number, situations?: Situations): CoreRun {
     if (scenario.keepsQuorum) scheduler.play('recover', memberOf(world, asNodeId('n1')))
     return { world, steps: scheduler.steps, violation: null }
   } catch (error) {
+    rethrowHarnessError(error, `seed ${seed} of the Raft core`)
     return { world, steps: scheduler.steps, violation: asError(error).message }
   }
 }
@@ -49,6 +51,7 @@ export function replay(scenario: CoreScenario, steps: readonly Step[], log?: (li
     try {
       playStep(world, scenario, step)
     } catch (error) {
+      rethrowHarnessError(error, `step ${position + 1} of a history`)
       return { world, steps: steps.slice(0, position + 1), violation: asError(error).message }
     }
   }

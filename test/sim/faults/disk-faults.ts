@@ -26,7 +26,7 @@ export type DiskFault = Extract<
 >
 
 /** Within this time the leader must detect that a member restarted with fewer entries than it had acknowledged. */
-const detectionMs = 5000
+export const detectionMs = 5000
 
 export class DiskFaults {
   readonly #world: World
@@ -39,9 +39,12 @@ export class DiskFaults {
     this.#durationMs = durationMs
   }
 
-  inject(kind: DiskFault, victim: Machine): void {
+  inject(kind: DiskFault, drawn: Machine): void {
     const { dataLosses, operator, timeline, machines } = this.#world
     const random = this.#random
+    // An old disk can return only to a machine that loses a disk twice.
+    const repeats = kind === 'loseDisk' && random.chance(0.6)
+    const victim = (repeats ? machines.find((machine) => operator.hasFormerDisk(machine)) : undefined) ?? drawn
     const mayLoseData = dataLosses.mayLoseData(victim) && this.#world.memberChanges.isMember(victim)
     switch (kind) {
       case 'slowDisk':

@@ -17,6 +17,7 @@ import { drawSetting, isRemote } from './setting.ts'
 import type { Setting } from './setting.ts'
 import { drawWorkloads } from './workloads.ts'
 import type { Bounds } from './workloads.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 const recoveryMs = 15_000
 /** The time between an earlier fault and the next, and between two faults of successive leaders that look like load (H93). */
@@ -43,6 +44,7 @@ export async function runLivenessSeeds(
       const { majority, transfers } = await runLivenessSeed(seed, servers, log)
       if (!quiet) console.log(`seed ${seed}: the majority is ${majority}, transfers to preferred leaders: ${transfers}`)
     } catch (error) {
+      rethrowHarnessError(error, `seed ${seed}`)
       failed.push(seed)
       console.log(error instanceof Error ? error.message : error)
     }

@@ -12,6 +12,7 @@ import { holdLeases, pollRedisKey, ttlMs } from './bystander.ts'
 import type { Leases } from './bystander.ts'
 import { chargeCpuTime } from './cpu-time.ts'
 import { FrontEnds } from './front-ends.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface Scenario {
   readonly nodes: number
@@ -51,6 +52,7 @@ export async function runOverloadSeeds(
       const counts = await runOverloadSeed(seed, log)
       if (!quiet || log !== undefined) console.log(`seed ${seed}: ${JSON.stringify(counts)}`)
     } catch (error) {
+      rethrowHarnessError(error, `seed ${seed}`)
       failed.push(seed)
       console.log(error instanceof Error ? error.message : error)
     }

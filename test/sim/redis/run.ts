@@ -6,6 +6,7 @@ import type { Random } from '../../support/random.ts'
 import { LockLibrary, patientMs } from './client.ts'
 import { RedisCluster } from './cluster.ts'
 import { OneShotClient } from './one-shot-client.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export type RedisCounts = LockLibrary['counts'] & { failedCalls: number; stuckKeys: number }
 
@@ -149,6 +150,7 @@ export async function runRedisSeeds(
         totals[name] += counts[name]
       if (!quiet) console.log(`seed ${seed}: ${counts.grants} grants, ${counts.timeouts} timeouts`)
     } catch (error) {
+      rethrowHarnessError(error, `seed ${seed}`)
       totals.failed++
       console.log(error instanceof Error ? error.message : error)
     }

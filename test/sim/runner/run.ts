@@ -5,6 +5,7 @@ import type { Events } from '../scenario/events.ts'
 import { Administrator, administrator } from '../clients/administrator.ts'
 import { Observer } from '../clients/observer.ts'
 import { start } from '../engine/task.ts'
+import { detectionMs } from '../faults/disk-faults.ts'
 import { FaultScheduler } from '../faults/scheduler.ts'
 import { bootstrap } from '../faults/bootstrap.ts'
 import { describeRareEvents } from '../coverage/rare-events.ts'
@@ -19,6 +20,7 @@ import { restoreRepeatedly } from './restores.ts'
 import { describe, drawScenario } from '../scenario/scenario.ts'
 import { World } from '../world/world.ts'
 import type { CheckResult } from '../../linearizability/recorder.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 /** The state limit of the linearizability search. A lock that needs more states is counted as undecided. */
 const historyStatesMax = 20_000
@@ -124,6 +126,7 @@ function runOnce(seed: number | string, options: RunOptions): CompletedRun {
   try {
     histories = simulate(world, stopsAfterFaults)
   } catch (cause) {
+    rethrowHarnessError(cause, commandOf(seed, plan))
     // Planned events that did not happen before the failure had no part in it.
     const happened = events === null ? plan : { ...plan, events: world.schedule.happened }
     throw new SeedFailed({ seed, plan: happened, world, at: world.timeline.now, cause })
@@ -178,15 +181,16 @@ function simulate(world: World, stopsAfterFaults: boolean): HistoryCounts {
   faults.stop()
   checkStability(world)
   if (stopsAfterFaults) return none
-  if (world.scenario.skipsRecovery === true) deliverLateFrames(world)
+  if (world.scenario.skipsRecovery === true) windDown(world)
   else recover(world)
   compareReplicas(world)
   restoreRepeatedly(world)
   return checkHistory(world)
 }
 
-/** Lets the frames arrive that the last faults have held back. */
-function deliverLateFrames(world: World): void {
+/** Lets the members deal with the last data loss, and lets the frames arrive that the last faults have held back. */
+function windDown(world: World): void {
+  world.run(world.timeline.now + detectionMs, () => world.dataLosses.unrecovered.length === 0)
   world.clientState.closing = true
   world.run(world.timeline.now + 500)
 }
