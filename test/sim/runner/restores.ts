@@ -53,10 +53,11 @@ function recover(lost: World, random: Random): void {
   settle(lost, site, random)
 }
 
-/** Heals a restored cluster, lets its quarantine pass, and checks that it works. */
+/** Heals a restored cluster. Unless the scenario skips the recovery, it lets its quarantine pass, and checks that it works. */
 function settle(lost: World, site: World, random: Random): void {
   // Heal the bootstrap faults, and start the machines that are down.
   new FaultScheduler(site).stop()
+  if (site.scenario.skipsRecovery === true) return void site.run(site.timeline.now + 500)
   if (site.scenario.faults.includes('changeMembers')) site.memberChanges.addAllMachines()
   passQuarantine(site, random)
   checkRecovery(site, site.machines)
@@ -103,7 +104,9 @@ function restore(lost: World, globals: GlobalState, random: Random, name: string
     first !== undefined &&
     first.firstToken >= globals.issued.token &&
     first.firstSequence >= globals.issued.sequence
-  if (!isAbove && isWarned) {
+  // A member fixes its counters when it first reaches a peer. Before the partition ends, only a flapping link allows that.
+  const mayHaveEarlyCounters = site.scenario.bootstrapNetworkFaults || site.machines.length === 1
+  if (!isAbove && isWarned && mayHaveEarlyCounters) {
     globals.now = beganAt + site.timeline.now
     return
   }

@@ -18,6 +18,9 @@ const singleMemberKinds = [
 /** These faults change the path of the commands in flight, and leave the cluster available. */
 const briefKinds = ['holdAcrossTerms', 'restartInFlight', 'lag', 'transfer', 'reset', 'shortage'] as const
 
+/** These faults need a healthy cluster, so they seldom happen among many others. */
+const dataLossKinds = ['loseDisk', 'loseDisk', 'rotLog', 'rotState', 'loseTail', 'revert'] as const
+
 export function withDenseProfile(drawn: Scenario, random: Random): Scenario {
   const isSingle = random.chance(0.3)
   // Tombstones, unattended grants and lost nodes have time limits of up to 70 s.
@@ -56,7 +59,7 @@ export function withDenseProfile(drawn: Scenario, random: Random): Scenario {
     skipsRecovery: !random.chance(drawn.faults.includes('loseDisk') ? 0.2 : 0.02),
     ...(random.chance(0.8) && { bootstrapCrashes: 0, bootstrapWipes: 0, bootstrapNetworkFaults: false }),
   }
-  if (isSingle && !isLong && random.chance(0.12)) return withRestores(withSingleMember(dense, random))
+  if (!isLong && random.chance(0.08)) return withRestores(isSingle ? withSingleMember(dense, random) : dense, random)
   const leased = dense.skipsRecovery && !isLong && random.chance(0.12) ? withLongLeases(dense) : dense
   const sized = isSingle ? withSingleMember(leased, random) : leased
   return sized.style.habits.redisKey < 0.5 && random.chance(0.45) ? withinModel(sized) : sized
@@ -68,14 +71,19 @@ function withLongLeases(dense: Scenario): Scenario {
   return { ...dense, locks: 8, style: { ...dense.style, ttlMs: [60_000, 80_000_000], habits } }
 }
 
-/** Brief faults get twice the weight, and some scenarios have no others. */
+/** Brief faults get twice the weight. Some scenarios have no others, or only one kind of data loss. */
 function drawFaults(drawn: readonly FaultKind[], random: Random): readonly FaultKind[] {
   const brief = [random.pick(briefKinds), ...briefKinds.filter(() => random.chance(0.4))]
+  const loss = random.pick(dataLossKinds)
+  if (random.chance(0.2)) return [loss, loss, loss, random.pick(briefKinds)]
   return random.chance(0.3) ? brief : [...drawn, ...brief, ...brief]
 }
 
-function withRestores(single: Scenario): Scenario {
-  return { ...single, clients: 2, locks: 2, faultsMs: 2000, skipsRecovery: false, restores: 3 }
+/** Only a single member is cheap enough to check the recovery of each restored cluster. A quarantine follows from long leases. */
+function withRestores(dense: Scenario, random: Random): Scenario {
+  const short: Scenario = { ...dense, clients: 2, locks: 2, faultsMs: 1000, restores: 4 }
+  if (dense.members === 1 && random.chance(0.5)) return { ...short, skipsRecovery: false }
+  return withLongLeases({ ...short, members: dense.members === 1 ? 1 : 3, faults: [], skipsRecovery: true })
 }
 
 function withSingleMember(dense: Scenario, random: Random): Scenario {

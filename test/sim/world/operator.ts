@@ -99,6 +99,10 @@ export class Operator {
     this.#startLater(machine)
   }
 
+  hasFormerDisk(machine: Machine): boolean {
+    return this.#takenOut.has(machine)
+  }
+
   /** Whether members are being asked to accept the machine's current disk, which must stay in place until then. */
   isReadmitting(machine: Machine): boolean {
     return this.#readmitting.has(machine)
