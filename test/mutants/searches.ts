@@ -13,6 +13,9 @@ export interface SearchLimits {
   readonly seconds: number
 }
 
+/** The histories that need the Redis port, which only `--redis` runs. */
+const abandonedRedisCommands = /\bH8[2-5]\b/
+
 /** Prints a Markdown table with a row for each mutant. Returns the reasons for which the run fails. */
 export async function measureSearches(
   mutants: readonly Mutant[],
@@ -53,7 +56,7 @@ export async function measureSearches(
 
 /** The properties of the lock table find most of its bugs far sooner than whole nodes do, so they get the first seconds. */
 async function searchFor(
-  { edits }: Mutant,
+  { edits, breaks }: Mutant,
   directory: string,
   { from, seconds }: SearchLimits,
 ): Promise<SearchResult & { readonly search: SearchName }> {
@@ -64,8 +67,9 @@ async function searchFor(
     : null
   if (table !== null && table.violation !== null) return { search: 'table', ...table }
   const usedSeconds = table?.cpuSeconds ?? 0
-  const nodes = await runSearch(directory, 'nodes', { from, seconds: Math.max(0, seconds - usedSeconds) })
-  return { ...nodes, search: 'nodes', cpuSeconds: usedSeconds + nodes.cpuSeconds }
+  const search = abandonedRedisCommands.test(breaks) ? 'redis' : 'nodes'
+  const result = await runSearch(directory, search, { from, seconds: Math.max(0, seconds - usedSeconds) })
+  return { ...result, search, cpuSeconds: usedSeconds + result.cpuSeconds }
 }
 
 /** A seed that never ends counts as a miss, because no check has seen the bug. */
