@@ -52,11 +52,13 @@ export class LockLibrary {
       if (isHeld) this.holdsUntil = sentAt + ttlMs
       return isHeld
     }
+    let mayOwnKey = false
     for (let attempt = 0; ; attempt++) {
       this.hasReleased = false
       if (!isProtected) this.value = `${this.#deps.value}.${attempt}`
       const { value } = this
-      let isHeld = await lease(['NX'], random.chance(0.5))
+      // After a release without a reply, the client takes its key again in place if it is still there.
+      let isHeld = (mayOwnKey && (await lease(['IFEQ', value], true))) || (await lease(['NX'], random.chance(0.5)))
       if (isHeld) this.counts.grants++
       while (isHeld) {
         await this.#sleep(random.pick([20, 200, 1500]))
@@ -64,7 +66,9 @@ export class LockLibrary {
       }
       // Even an acquire that was rejected is cleaned up, because its first copy may have taken the lock.
       this.holdsUntil = 0
-      this.hasReleased = (await this.#call(['DELEX', key, 'IFEQ', value], true)).startsWith(':') && isProtected
+      const reply = await this.#call(['DELEX', key, 'IFEQ', value], random.chance(0.7))
+      this.hasReleased = reply.startsWith(':') && isProtected
+      mayOwnKey = !reply.startsWith(':')
       await this.#sleep(random.pick([5, 200, 1500]))
     }
   }

@@ -139,3 +139,12 @@ export class RedisCluster {
     this.time.end()
   }
 }
+
+/** The node still responds to heartbeats, but stores no entry. Returns a function that lets it continue. */
+export function stallDisk({ member }: RedisNode, isStalled = () => true): () => void {
+  const disk = member.node?.replica?.core.disk
+  assert(disk !== undefined, 'the node runs')
+  const startWrite = disk.start.bind(disk)
+  disk.start = () => (isStalled() ? undefined : startWrite())
+  return () => void Reflect.deleteProperty(disk, 'start')
+}

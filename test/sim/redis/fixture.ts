@@ -41,12 +41,3 @@ export async function start(t: Test, version = newestClusterVersion) {
   t.equal(leader.member.node?.replica?.table.version, version)
   return { cluster, time, leader, follower, other, call, open, callAt, settledValue }
 }
-
-/** The node still answers heartbeats, but stores no entry. Returns a function that lets it continue. */
-export function stallDisk({ member }: RedisNode, isStalled = () => true): () => void {
-  const disk = member.node?.replica?.core.disk
-  assert(disk !== undefined, 'the node runs')
-  const startWrite = disk.start.bind(disk)
-  disk.start = () => (isStalled() ? undefined : startWrite())
-  return () => void Reflect.deleteProperty(disk, 'start')
-}

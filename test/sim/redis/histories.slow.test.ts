@@ -4,7 +4,8 @@ import type { Test } from 'tap'
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import { newestClusterVersion } from '../../../src/lockfsm/state/version.ts'
-import { acquire, release, stallDisk, start } from './fixture.ts'
+import { stallDisk } from './cluster.ts'
+import { acquire, release, start } from './fixture.ts'
 
 /** From this timeout on, a client is protected even if its close is lost. */
 const shortestTimeoutMs = 1500

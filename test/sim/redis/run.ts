@@ -1,12 +1,14 @@
 // Runs seeds of the Redis simulation: lock libraries contend while one fault follows another. The checks take the
 // clients' side, because the log of a cluster that executes an abandoned command is perfectly consistent.
 import { assert } from '../../../src/base/assert.ts'
+import { asClusterVersion } from '../../../src/base/ids.ts'
+import { since } from '../../../src/lockfsm/state/version.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { LockLibrary, patientMs } from './client.ts'
-import { RedisCluster } from './cluster.ts'
+import { RedisCluster, stallDisk } from './cluster.ts'
 import { OneShotClient } from './one-shot-client.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export type RedisCounts = LockLibrary['counts'] & { failedCalls: number; stuckKeys: number }
 
@@ -22,6 +24,11 @@ const faults: Record<
   crash: (_, node) => (node.crash(), () => node.start()),
   'held output': (cluster, node) => cluster.hold(node, null),
   'held input': (cluster, node) => cluster.hold(null, node),
+  'slow disks': ({ nodes }, _, random) => {
+    const stalled = nodes.filter(({ member }) => (member.node?.replica ?? null) !== null && random.chance(0.8))
+    const ends = stalled.map((node) => stallDisk(node))
+    return () => ends.forEach((end) => end())
+  },
   transfer: (_, { member }) => (member.node?.replica?.operators.transfer({ to: null, done: () => {} }), () => {}),
   partition: (cluster, node, random) => {
     const [since, heal] = [cluster.time.now(), cluster.isolate(node)]
@@ -33,52 +40,63 @@ const faults: Record<
 interface Profile {
   readonly faults: readonly string[]
   readonly mayFailCalls: boolean
-  /** Crashes and network faults can lose a release, as they can on Redis. */
+  /** Crashes, network faults and slow disks can lose a release, as they can on Redis. */
+  readonly mayLoseReleases: boolean
+  /** Such faults can also hold back a client's close. */
   readonly hasNetworkFaults: boolean
+  readonly overlappingMax: number
   durationMs(random: Random): number
 }
 
 const shortStalls: Profile = {
   faults: ['pause', 'transfer'],
   mayFailCalls: false,
+  mayLoseReleases: false,
   hasNetworkFaults: false,
+  overlappingMax: 1,
   durationMs: (random) => random.between(50, 850),
 }
 const longStalls: Profile = {
   faults: ['pause'],
   mayFailCalls: true,
+  mayLoseReleases: false,
   hasNetworkFaults: false,
+  overlappingMax: 1,
   durationMs: (random) => random.between(850, random.pick([1600, 2500, 6500])),
+}
+const slowDisks: Profile = {
+  faults: ['slow disks'],
+  mayFailCalls: true,
+  mayLoseReleases: true,
+  hasNetworkFaults: false,
+  overlappingMax: 1,
+  durationMs: (random) => random.between(100, 900),
 }
 const allFaults: Profile = {
   faults: Object.keys(faults),
   mayFailCalls: true,
+  mayLoseReleases: true,
   hasNetworkFaults: true,
+  overlappingMax: 3,
   durationMs: (random) => (random.chance(0.7) ? random.between(2200, 3500) : random.between(50, 1200)),
 }
+/** An old cluster does not limit a delayed command across a reelection, which overlapping faults can cause. */
+const oldVersion: Profile = { ...allFaults, overlappingMax: 1 }
 
 /** Rejects if a guarantee is violated. */
 export async function runRedisSeed(seed: number, print: (line: string) => void = () => {}): Promise<RedisCounts> {
   const random = createRandom(`redis ${seed}`)
-  const cluster = await RedisCluster.start(seed)
+  const profile = random.pick([shortStalls, longStalls, slowDisks, allFaults, allFaults, oldVersion])
+  const cluster = await (profile === oldVersion ? startOldCluster(seed) : RedisCluster.start(seed))
   const log = (line: string): void => print(`${(cluster.time.now() / 1000).toFixed(3)} ${line}`)
-  const profile = random.pick([shortStalls, longStalls, allFaults, allFaults])
   const { hasNetworkFaults } = profile
-  const oneShots = ['once-0', 'once-1', 'once-2'].map(
-    (value) => new OneShotClient({ cluster, log, value, random: random.fork(value) }),
-  )
+  const depsOf = (value: string) => ({ cluster, log, value, hasNetworkFaults, random: random.fork(value) })
+  const oneShots = Array.from({ length: 5 }, (_, number) => new OneShotClient(depsOf(`once-${number}`)))
   const keys = random.whole(2, 4)
-  const clients = Array.from({ length: random.whole(4, 7) }, (_, number) => {
-    const value = `client-${number}`
-    return new LockLibrary({
-      cluster,
-      log,
-      value,
-      hasNetworkFaults,
-      random: random.fork(value),
-      key: `key-${number % keys}`,
-    })
-  })
+  const clients = Array.from(
+    { length: random.whole(4, 7) },
+    (_, number) => new LockLibrary({ ...depsOf(`client-${number}`), key: `key-${number % keys}` }),
+  )
   let seenIndex = 0
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += checkEveryMs) {
@@ -95,20 +113,17 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
     for (const client of [...clients, ...oneShots]) void client.run()
     await pass(300)
     for (let count = 0; count < faultsPerSeed; count++) {
-      const [name, inject] = random.pick(Object.entries(faults).filter(([each]) => profile.faults.includes(each)))
-      const node = (random.chance(0.5) ? cluster.leader : null) ?? random.pick(cluster.nodes)
-      log(`fault: ${name}, ${node.member.id}`)
-      const end = inject(cluster, node, random)
-      await pass(profile.durationMs(random))
-      log('the fault ends')
-      end()
+      await injectFaults({ cluster, profile, random, log, pass })
       await pass(random.between(1000, 2000))
     }
     const released = oneShots.flatMap(({ releasedKeys }) => releasedKeys)
+    const cleared = oneShots.flatMap(({ clearedKeys }) => clearedKeys)
     await pass(300)
     const stuck = released.filter((key) => cluster.read(key).value !== null)
+    const returned = stuck.find((key) => cleared.includes(key))
     const failed = oneShots.flatMap(({ failedCalls }) => failedCalls)
-    assert(hasNetworkFaults || stuck.length === 0, () => `H86: a stall left ${stuck.join(', ')} stuck`)
+    assert(returned === undefined, () => `S4: ${returned} came back after its release`)
+    assert(profile.mayLoseReleases || stuck.length === 0, () => `H86: a stall left ${stuck.join(', ')} stuck`)
     assert(profile.mayFailCalls || failed.length === 0, () => `H87: a short stall failed the call of ${failed[0]}`)
     const total = (name: keyof LockLibrary['counts']): number =>
       clients.reduce((sum, { counts }) => sum + counts[name], 0)
@@ -125,6 +140,44 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
   } finally {
     await cluster.remove()
   }
+}
+
+/** The last version that limits a command by backdating it, which works only once cluster time has passed 20 seconds. */
+async function startOldCluster(seed: number): Promise<RedisCluster> {
+  const cluster = await RedisCluster.start(seed, asClusterVersion(since.keyValidity - 1))
+  assert(cluster.leader !== null, 'the cluster has a leader')
+  void cluster.connect(cluster.leader).call(['SET', 'clock', 'running', 'EX', 600])
+  await cluster.time.advance(21_000)
+  return cluster
+}
+
+interface FaultDeps {
+  readonly cluster: RedisCluster
+  readonly profile: Profile
+  readonly random: Random
+  readonly log: (line: string) => void
+  readonly pass: (ms: number) => Promise<void>
+}
+
+/** Injects a few faults, each during the previous one and often at the same node, and then ends them together. */
+async function injectFaults({ cluster, profile, random, log, pass }: FaultDeps): Promise<void> {
+  const pickNode = () => (random.chance(0.5) ? cluster.leader : null) ?? random.pick(cluster.nodes)
+  const count = random.whole(1, profile.overlappingMax)
+  // The limit on a delayed command excludes the leader's stalls (DESIGN, "Lost releases"), so a pause overlaps with nothing.
+  const kinds = Object.entries(faults).filter(
+    ([name]) => profile.faults.includes(name) && (count === 1 || name !== 'pause'),
+  )
+  const ends: (() => void)[] = []
+  for (let node = pickNode(); ends.length < count; node = random.chance(0.6) ? node : pickNode()) {
+    if (ends.length > 0) await pass(random.between(0, random.pick([50, 1500])))
+    const [[name, inject] = []] = kinds.splice(random.whole(0, kinds.length - 1), 1)
+    assert(inject !== undefined, 'the profile has enough kinds of faults')
+    log(`fault: ${name}, ${node.member.id}`)
+    ends.push(inject(cluster, node, random))
+  }
+  await pass(profile.durationMs(random))
+  log('the faults end')
+  for (const end of ends) end()
 }
 
 function check(now: number, client: LockLibrary, clients: readonly LockLibrary[], stored: string | null): void {

@@ -2,7 +2,8 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import type { Word } from '../../redis/resp.ts'
-import { acquire, release, stallDisk, start } from './fixture.ts'
+import { stallDisk } from './cluster.ts'
+import { acquire, release, start } from './fixture.ts'
 
 const extend = ['PEXPIRE', 'x', 60_000]
 const acquireOther = ['SET', 'y', 'alice', 'NX']
