@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import t from 'tap'
 import { queryNodes } from '../../src/cli/common/nodes.ts'
 import { leaderOf, nodeRows } from '../../src/cli/output/node-status.ts'
+import { ExchangeError } from '../../src/client/internal.ts'
 import type { ClusterStatus, Environment } from '../../src/client/internal.ts'
 
 const gateway = 'https://gateway.example/locks'
@@ -22,13 +23,14 @@ function view(self: string, connected = ids): ClusterStatus {
   return { clusterId: 'c', self, leader, term: 1, members, commitIndex: 1, appliedIndex: 1, log: { bytes: 0 } }
 }
 
-/** The gateway returns these bodies in turn. */
-async function survey(...bodies: readonly (ClusterStatus | { readonly status: number })[]) {
+/** The gateway returns these bodies in turn, or fails in these ways. */
+async function survey(...bodies: readonly (ClusterStatus | { readonly status: number } | 'silent' | 'refused')[]) {
   let requests = 0
   const exchange: Environment['exchange'] = async ({ endpoint }) => {
     assert.equal(endpoint, gateway)
     const body = bodies[requests++ % bodies.length]
     assert.ok(body)
+    if (typeof body === 'string') throw new ExchangeError(body, 'the request failed', { mayBeDone: false })
     return { status: 'status' in body ? body.status : 200, body, cluster: 'c', leader: null, retryAfterMs: null }
   }
   const clock = { now: () => ({ monotonicMs: 0, sinceBootMs: null }) }
@@ -73,4 +75,16 @@ t.test('a node that serves no clients is reported, even if it does not respond f
   const closed = { type: 'urn:holdfast:error:no_leader', status: 503, code: 'no_leader', detail: 'no access file' }
   const rows = ['n1 leader', 'n2 follower', '- no access file', 'n3 behind gateway']
   t.match(await survey(view('n1'), view('n2'), closed), { rows })
+})
+
+t.test('a node that hangs does not hide the others, wherever it is in the rotation', async (t) => {
+  const up = ['n1', 'n2']
+  const rows = ['n2 follower', 'n1 leader', 'n3 down']
+  t.same(await survey('silent', view('n2', up), view('n1', up)), { leader: 'n1', rows, requests: 3 })
+  t.same(await survey(view('n2', up), 'silent', view('n1', up)), { leader: 'n1', rows, requests: 3 })
+})
+
+t.test('a gateway that never responds is asked three times, and one that is down only once', async (t) => {
+  t.same(await survey('silent'), { leader: null, rows: ['- no answer'], requests: 3 })
+  t.same(await survey('refused'), { leader: null, rows: ['- down'], requests: 1 })
 })

@@ -26,6 +26,8 @@ const probeTimeoutMs = 1000
 const pollMs = 200
 /** Two rounds over five nodes, because the requests of other clients also advance a gateway's rotation. */
 const gatewayQueriesMax = 10
+/** A gateway may choose a node that hangs, and a cluster of five works with two such nodes. */
+const hungNodesMax = 2
 
 /**
  * Queries the endpoints, then the other members that they report. Returns the results in that order, failures included.
@@ -35,8 +37,8 @@ export async function queryNodes(
   options: { readonly endpoints: readonly string[]; readonly timeoutMs: number },
 ): Promise<readonly NodeStatus[]> {
   const query = (url: string): Promise<NodeStatus> => queryNode(environment, url, options.timeoutMs)
+  if (isBehindGateway(options.endpoints)) return queryThroughGateway(options.endpoints, query)
   const first = await Promise.all(options.endpoints.map(query))
-  if (isBehindGateway(options.endpoints)) return queryThroughGateway(first, query)
   const answered = new Set(first.flatMap((node) => (node.kind === 'answered' ? [node.view.self] : [])))
   const urls = new Set<string>(options.endpoints)
   const others = first.flatMap((node) => {
@@ -90,9 +92,17 @@ function asUnreachable(node: NodeStatus, views: readonly ClusterStatus[]): NodeS
  * responded, all views may be those of nodes that are isolated or have not joined yet.
  */
 async function queryThroughGateway(
-  first: readonly NodeStatus[],
-  query: (url: string) => Promise<NodeStatus>,
+  endpoints: readonly string[],
+  queryOnce: (url: string) => Promise<NodeStatus>,
 ): Promise<readonly NodeStatus[]> {
+  let retriesLeft = hungNodesMax
+  const query = async (url: string): Promise<NodeStatus> => {
+    const node = await queryOnce(url)
+    if (node.kind === 'answered' || node.why !== reasons.silent || retriesLeft === 0) return node
+    retriesLeft--
+    return query(url)
+  }
+  const first = await Promise.all(endpoints.map(query))
   const gateway = first.find((node) => node.kind === 'answered')
   if (gateway === undefined) return first
   const nodes = [...first]
