@@ -2,6 +2,7 @@
 // less than one with whole nodes, so a timed search of the simulator begins with these.
 import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
+import { rethrowHarnessError } from '../support/harness-error.ts'
 import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
 import { Disk } from './disk.ts'
 import { checkExtendedHistory } from './extended-property.ts'
@@ -16,7 +17,6 @@ import {
   checkReloads,
 } from './properties.ts'
 import { anyWorld, focusedWorld } from './world.ts'
-import { rethrowHarnessError } from '../support/harness-error.ts'
 
 const histories = fc.oneof({ weight: 4, arbitrary: focusedWorld }, anyWorld)
 

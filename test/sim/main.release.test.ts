@@ -24,6 +24,8 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
   t.match(run('--seconds', 'long'), { status: 2, stderr: /^--seconds must be a whole number/ })
   t.match(run('--seed', '1', '--plan', '{'), { status: 2, stderr: /SyntaxError/ })
   t.match(run('--seed', '1', '--plan', '{"change":{"faults":["crsh"]}}'), { status: 2, stderr: /unknown fault crsh/ })
+  const unmodeled = JSON.stringify({ change: { isModeled: true, restores: 3, members: 1, faultsMs: 1000 } })
+  t.match(run('--dense', '--seed', '7', '--plan', unmodeled), { status: 2, stderr: /the model knows no/ })
   t.match(run('--table', '--twice'), { status: 2, stderr: /^--table does not take --twice/ })
   t.match(run('--dense', '--faults', 'disk'), { status: 2, stderr: /cannot be combined/ })
 

@@ -3,13 +3,16 @@
 import { pathToFileURL } from 'node:url'
 import { root } from './compiled.ts'
 
-/** A check never throws one of these on purpose. */
-const languageErrors = [TypeError, RangeError, ReferenceError, SyntaxError]
+/** A search was asked for something that it cannot do. */
+export class HarnessError extends Error {}
 
-/** Rethrows an error of the language that arose in test code, also as the cause of another. One from `src` is a violation. */
+/** A check never reports a violation with one of these. */
+const accidents = [HarnessError, TypeError, RangeError, ReferenceError, SyntaxError]
+
+/** Rethrows such an error if it arose in test code, also as the cause of another. One from `src` is a violation. */
 export function rethrowHarnessError(caught: unknown, context: string): void {
   for (let error = caught; error instanceof Error; error = error.cause) {
-    const isAccident = languageErrors.some((kind) => error instanceof kind)
+    const isAccident = accidents.some((kind) => error instanceof kind)
     if (isAccident && originOf(error) === 'test')
       throw new Error(`the search itself failed in ${context}`, { cause: error })
   }

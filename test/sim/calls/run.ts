@@ -7,6 +7,7 @@ import { asLockName } from '../../../src/base/ids.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import { VirtualTime } from '../../../src/testing/virtual-time.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { Trace } from '../engine/trace.ts'
@@ -24,7 +25,6 @@ import type { SharedServers } from './servers.ts'
 import { ClientNetwork } from './network.ts'
 import type { Host } from './network.ts'
 import { Workload } from './workload.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface CallsRun {
   readonly seed: number

@@ -2,6 +2,7 @@
 // of Raft cores (support/raft), and run after every step.
 import { asError } from '../../../src/base/assert.ts'
 import { asNodeId, asTerm } from '../../../src/base/ids.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { printEffect, printMessage } from '../../support/raft/print.ts'
 import { createWorld, memberOf } from '../../support/raft/world.ts'
 import type { World, WorldEvent } from '../../support/raft/world.ts'
@@ -13,7 +14,6 @@ import { Scheduler } from './scheduler.ts'
 import type { Situations } from './situations.ts'
 import { formatHistory, playStep } from './steps.ts'
 import type { Step } from './steps.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface CoreRun {
   readonly world: World

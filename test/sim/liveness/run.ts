@@ -6,6 +6,7 @@ import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asToken } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { SharedServers } from '../calls/servers.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { SlowCluster } from './cluster.ts'
@@ -17,7 +18,6 @@ import { drawSetting, isRemote } from './setting.ts'
 import type { Setting } from './setting.ts'
 import { drawWorkloads } from './workloads.ts'
 import type { Bounds } from './workloads.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 const recoveryMs = 15_000
 /** The time between an earlier fault and the next, and between two faults of successive leaders that look like load (H93). */

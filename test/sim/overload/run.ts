@@ -3,6 +3,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import { Keyring } from '../../../src/testing/keyring.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import { SlowCluster } from '../liveness/cluster.ts'
 import { leaderOf } from '../liveness/run.ts'
@@ -12,7 +13,6 @@ import { holdLeases, pollRedisKey, ttlMs } from './bystander.ts'
 import type { Leases } from './bystander.ts'
 import { chargeCpuTime } from './cpu-time.ts'
 import { FrontEnds } from './front-ends.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 export interface Scenario {
   readonly nodes: number

@@ -3,7 +3,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import { asClusterVersion } from '../../../src/base/ids.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
+import { HarnessError, rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import { LockLibrary, patientMs } from './client.ts'
@@ -145,7 +145,7 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
 /** The last version that limits a command by backdating it, which works only once cluster time has passed 20 seconds. */
 async function startOldCluster(seed: number): Promise<RedisCluster> {
   const cluster = await RedisCluster.start(seed, asClusterVersion(since.keyValidity - 1))
-  assert(cluster.leader !== null, 'the cluster has a leader')
+  assert(cluster.leader !== null, 'L3: a new cluster has no leader')
   void cluster.connect(cluster.leader).call(['SET', 'clock', 'running', 'EX', 600])
   await cluster.time.advance(21_000)
   return cluster
@@ -171,7 +171,7 @@ async function injectFaults({ cluster, profile, random, log, pass }: FaultDeps):
   for (let node = pickNode(); ends.length < count; node = random.chance(0.6) ? node : pickNode()) {
     if (ends.length > 0) await pass(random.between(0, random.pick([50, 1500])))
     const [[name, inject] = []] = kinds.splice(random.whole(0, kinds.length - 1), 1)
-    assert(inject !== undefined, 'the profile has enough kinds of faults')
+    if (inject === undefined) throw new HarnessError('the profile has too few kinds of faults')
     log(`fault: ${name}, ${node.member.id}`)
     ends.push(inject(cluster, node, random))
   }

@@ -13,6 +13,7 @@ import type { RareEventCounts } from '../coverage/rare-events.ts'
 import type { Machine } from '../machines/machine.ts'
 import { commandOf } from '../scenario/plan.ts'
 import type { Plan } from '../scenario/plan.ts'
+import { rethrowHarnessError } from '../../support/harness-error.ts'
 import { createRandom } from '../../support/random.ts'
 import type { MessageCounts } from '../coverage/message-cases.ts'
 import { checkRecovery } from './recovery.ts'
@@ -20,7 +21,6 @@ import { restoreRepeatedly } from './restores.ts'
 import { describe, drawScenario } from '../scenario/scenario.ts'
 import { World } from '../world/world.ts'
 import type { CheckResult } from '../../linearizability/recorder.ts'
-import { rethrowHarnessError } from '../../support/harness-error.ts'
 
 /** The state limit of the linearizability search. A lock that needs more states is counted as undecided. */
 const historyStatesMax = 20_000
