@@ -40,9 +40,7 @@ const faults: Record<
 interface Profile {
   readonly faults: readonly string[]
   readonly mayFailCalls: boolean
-  /** Crashes, network faults and slow disks can lose a release, as they can on Redis. */
-  readonly mayLoseReleases: boolean
-  /** Such faults can also hold back a client's close. */
+  /** Crashes and network faults can lose a release or hold back a client's close, as they can on Redis. */
   readonly hasNetworkFaults: boolean
   readonly overlappingMax: number
   durationMs(random: Random): number
@@ -51,7 +49,6 @@ interface Profile {
 const shortStalls: Profile = {
   faults: ['pause', 'transfer'],
   mayFailCalls: false,
-  mayLoseReleases: false,
   hasNetworkFaults: false,
   overlappingMax: 1,
   durationMs: (random) => random.between(50, 850),
@@ -59,7 +56,6 @@ const shortStalls: Profile = {
 const longStalls: Profile = {
   faults: ['pause'],
   mayFailCalls: true,
-  mayLoseReleases: false,
   hasNetworkFaults: false,
   overlappingMax: 1,
   durationMs: (random) => random.between(850, random.pick([1600, 2500, 6500])),
@@ -67,7 +63,6 @@ const longStalls: Profile = {
 const slowDisks: Profile = {
   faults: ['slow disks'],
   mayFailCalls: true,
-  mayLoseReleases: true,
   hasNetworkFaults: false,
   overlappingMax: 1,
   durationMs: (random) => random.between(100, 900),
@@ -75,7 +70,6 @@ const slowDisks: Profile = {
 const allFaults: Profile = {
   faults: Object.keys(faults),
   mayFailCalls: true,
-  mayLoseReleases: true,
   hasNetworkFaults: true,
   overlappingMax: 3,
   durationMs: (random) => (random.chance(0.7) ? random.between(2200, 3500) : random.between(50, 1200)),
@@ -123,7 +117,7 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
     const returned = stuck.find((key) => cleared.includes(key))
     const failed = oneShots.flatMap(({ failedCalls }) => failedCalls)
     assert(returned === undefined, () => `S4: ${returned} came back after its release`)
-    assert(profile.mayLoseReleases || stuck.length === 0, () => `H86: a stall left ${stuck.join(', ')} stuck`)
+    assert(hasNetworkFaults || stuck.length === 0, () => `H86: a stall left ${stuck.join(', ')} stuck`)
     assert(profile.mayFailCalls || failed.length === 0, () => `H87: a short stall failed the call of ${failed[0]}`)
     const total = (name: keyof LockLibrary['counts']): number =>
       clients.reduce((sum, { counts }) => sum + counts[name], 0)
