@@ -26,6 +26,7 @@ t.test('H53 a run that is forgotten during an unconfirmed attempt begins again w
 
 t.test('H53 a run that loses its attempts without being forgotten is detected', async (t) => {
   const table = tableInSecondAttempt()
+  table.send({ kind: 'forgetRuns', lock: lockNamed('another'), run: null })
   table.state.jobs.byName.get(lockNamed('x'))?.runsByName.clear()
   table.at(2000)
   t.throws(() => table.hold(run), /^H53: run migration of x got attempt 1 instead of 2/)

@@ -24,7 +24,9 @@ export class RunAttemptChecks {
     for (const { command } of commands) if (command.kind === 'releaseFailed') failures.set(command.token, command)
     // A deleted record resets its run, at a point within the entry that the events do not show.
     const evictions = state.jobs.evicted.routine + state.jobs.evicted.premature
-    const mayReset = evictions !== this.#evictions || commands.some(({ command }) => command.kind === 'forgetRuns')
+    const hasEvicted = evictions !== this.#evictions
+    const forgotten = commands.flatMap(({ command }) => (command.kind === 'forgetRuns' ? [command.lock] : []))
+    const mayReset = hasEvicted || forgotten.length > 0
     this.#evictions = evictions
     for (const { type, lock, token, options, endedBy } of state.events) {
       const { once } = options
@@ -46,7 +48,8 @@ export class RunAttemptChecks {
         this.#next.set(run, { attempt: once.attempt + 1, notBefore: time + once.retryMs * 2 ** (once.attempt - 1) })
     }
     for (const token of confirmed) if (this.#isConfirmed.has(token)) this.#isConfirmed.set(token, true)
-    if (mayReset) this.#next.clear()
+    for (const run of mayReset ? this.#next.keys() : [])
+      if (hasEvicted || forgotten.some((lock) => run.endsWith(` of ${lock}`))) this.#next.delete(run)
   }
 
   #interrupted(run: string, { attempt, maxAttempts }: RunOptions): void {
