@@ -20,11 +20,17 @@ import { nameOf } from './model-records.ts'
 const commandAgeMaxMs = 20_000
 const entriesPerLoad = 8
 
-/** With a disk, it also writes a checkpoint after every entry and checks the whole state, which takes most of the time. */
-export function checkExtendedHistory(history: ExtendedHistory, limits: Limits, disk?: Disk): void {
+interface Options {
+  /** With a disk, every entry gets a checkpoint and a check of the whole state, which takes most of the time. */
+  readonly disk?: Disk
+  /** Collects the rare situations that the history reaches. */
+  readonly seen?: Set<string>
+}
+
+export function checkExtendedHistory(history: ExtendedHistory, limits: Limits, { disk, seen }: Options = {}): void {
   const world = new ExtendedWorld(history)
   const state = Object.assign(createState(limits), { version: world.firstVersion })
-  const retries = new RetryChecks()
+  const retries = new RetryChecks(seen)
   let position = 0
   for (const entry of world.entries(state)) {
     const [first] = entry.commands
@@ -32,6 +38,7 @@ export function checkExtendedHistory(history: ExtendedHistory, limits: Limits, d
     const outcomes = apply(state, entry)
     const isCommitted = outcomes.some(({ to, result }) => to === first?.commandId && result.kind === 'done')
     assert(obstacle === null || !isCommitted, () => `S1: a key transaction commits, although ${obstacle}`)
+    if (first?.command.kind === 'changeLocks') seen?.add(isCommitted ? 'a transaction commits' : `${obstacle}`)
     retries.check(entry, outcomes, state)
     world.learn(outcomes)
     if (disk === undefined) continue
@@ -48,10 +55,15 @@ function obstacleTo(command: ChangeLocks, { time, term }: TableEntry, before: Lo
   if (time - submittedAt > commandAgeMaxMs) return 'it is too old'
   if (validity !== undefined && (validity.term !== term || validity.until < time)) return 'its validity has ended'
   for (const { lock, expected } of keys) {
-    if (typeof expected === 'string') continue
-    const key = before.locks.get(lock)?.holder
-    if (key?.token !== expected.token || key.options.revision !== expected.revision) return `${lock} has changed`
-    if (key.deadline !== null && key.deadline <= time) return `${lock} has expired`
+    const holder = before.locks.get(lock)?.holder
+    const key = holder?.options.key === undefined ? null : holder
+    const isLive = key !== null && (key.deadline ?? Infinity) > time
+    if (typeof expected === 'string') {
+      if (isLive) return 'its key was created meanwhile'
+      continue
+    }
+    if (key?.token !== expected.token || key.options.revision !== expected.revision) return 'its key has changed'
+    if (!isLive) return 'its key has expired'
   }
   return null
 }
@@ -60,9 +72,14 @@ function obstacleTo(command: ChangeLocks, { time, term }: TableEntry, before: Lo
 const neutralRejections = new Set(['too_old', 'deferred'])
 
 /** S4: while a grant without a session lasts, every retry of its request gets that grant. */
-class RetryChecks {
+export class RetryChecks {
   readonly #commands = new Map<string, Command>()
   readonly #grants = new Map<string, { readonly lock: LockName; readonly token: Token }>()
+  readonly #seen: Set<string> | undefined
+
+  constructor(seen?: Set<string>) {
+    this.#seen = seen
+  }
 
   check({ commands }: TableEntry, outcomes: readonly Outcome[], state: LockState): void {
     const attempts = new Set(commands.map(({ commandId }) => nameOf(commandId)))
@@ -75,6 +92,7 @@ class RetryChecks {
       const request = requestOf(command)
       const grant = this.#grants.get(request)
       if (grant !== undefined && attempts.has(nameOf(to)) && checkToken(state, grant).valid) {
+        this.#seen?.add(command.by === undefined ? 'an anonymous holder retries' : 'an identity retries')
         const isSame = result.kind === 'granted' && result.token === grant.token
         assert(
           isSame || (result.kind === 'rejected' && neutralRejections.has(result.code)),

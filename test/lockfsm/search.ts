@@ -34,7 +34,9 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
       { numRuns: 40, ...options },
     ),
     fc.check(
-      fc.property(extendedWorld, anyLimits, (history, limits) => checkExtendedHistory(history, limits, new Disk())),
+      fc.property(extendedWorld, anyLimits, (history, limits) =>
+        checkExtendedHistory(history, limits, { disk: new Disk() }),
+      ),
       { numRuns: 3, ...options },
     ),
     fc.check(
