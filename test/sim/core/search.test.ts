@@ -1,6 +1,9 @@
 // A few seconds of the search of the Raft core, and its histories. situations.slow.test.ts continues with further seeds.
 import t from 'tap'
+import { asIndex } from '../../../src/base/ids.ts'
+import { checkVoterProof } from '../../support/raft/checks.ts'
 import { printMember } from '../../support/raft/print.ts'
+import type { Member } from '../../support/raft/world.ts'
 import { replay, runCoreSeed, scenarioOf, shrinkHistory } from './run.ts'
 import type { CoreRun } from './run.ts'
 import { formatHistory, parseHistory } from './steps.ts'
@@ -70,4 +73,14 @@ t.test('H28 a response may leave after the write that also stores the replacemen
   t.equal(violation, null)
   t.match(world.members[1]?.disk.log.entries.at(-1)?.note, { kind: 'memberReplaced', diskId: 'n2.2' })
   t.match(world.network.flights.find(({ from }) => from === 'n2')?.voter, { disk: 'n2.1' })
+})
+
+t.test('H28 a voter proof that ignores the replacement of its disk is detected', async (t) => {
+  const { world } = replay(threeMembers, parseHistory(`${election}; ${commit}; wipe n2; replace n1 n2`, 3))
+  const [n1, n2] = world.members as [Member, Member]
+  const withLeadersLog = { ...n2, log: n1.log }
+  const check = (since: number) => () =>
+    checkVoterProof(world.history, withLeadersLog, { disk: n2.disk.diskId, since: asIndex(since) })
+  t.doesNotThrow(check(2))
+  t.throws(check(1), /^H28: n2 speaks as a voter since entry 1/)
 })

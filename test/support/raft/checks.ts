@@ -261,7 +261,8 @@ export function checkVoterProof(history: History, { id, log, disk }: ObservedMem
 export function checkSent(history: History, disk: Disk, sent: SentMessage & { promised: number | null }): void {
   const { from, voter, message, promised } = sent
   const { diskId, hardState, log } = disk
-  // The disk must support the proof. An entry that was stored while the message waited only makes the message a late one.
+  // The disk must support the proof. It may also have stored its own replacement since the message was created. That is
+  // harmless, because the network could equally have delayed the message past that entry.
   const proven = { entries: history.committedLog.entries.slice(0, voter?.since ?? 0) }
   const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(proven, from))
   const lastTerm = log.entries.at(-1)?.term ?? 0
