@@ -7,7 +7,7 @@ import type { Edit, Mutant } from './mutant.ts'
 
 const directory = join(root, 'test/mutants/catalog')
 const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy
-const tagPattern = /^(?:past fix|safety|search|no search: .+|number \d+|tests .+)$/
+const tagPattern = /^(?:past fix|safety|search|no search: .+|known miss: .+|number \d+|tests .+)$/
 
 export const mutants = readdirSync(directory).flatMap((name) =>
   parseMutants(readFileSync(join(directory, name), 'utf8')),
@@ -28,7 +28,9 @@ function parseMutant(paragraph: string): Mutant {
   for (const tag of tags) assert(tagPattern.test(tag), `the mutant "${name}" has the unknown tag "${tag}"`)
   const wordsOf = (tag: string) => tags.flatMap((each) => (each.startsWith(tag) ? each.split(' ').slice(1) : []))
   const [number] = wordsOf('number')
-  const whyNotSearched = tags.find((tag) => tag.startsWith('no search: '))?.replace('no search: ', '')
+  const reasonIn = (tag: string) => tags.find((each) => each.startsWith(tag))?.slice(tag.length)
+  const whyNotSearched = reasonIn('no search: ')
+  const whyMissed = reasonIn('known miss: ')
   return {
     name,
     breaks,
@@ -39,6 +41,7 @@ function parseMutant(paragraph: string): Mutant {
     ...(tags.includes('safety') && { isSafety: true }),
     ...(tags.includes('search') && { measuresSearches: true }),
     ...(whyNotSearched !== undefined && { measuresSearches: true, whyNotSearched }),
+    ...(whyMissed !== undefined && { measuresSearches: true, whyMissed }),
   }
 }
 

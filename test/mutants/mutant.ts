@@ -30,6 +30,8 @@ export interface Mutant {
   readonly measuresSearches?: true
   /** Why no search can find such a mutant. */
   readonly whyNotSearched?: string
+  /** Why the searches are unlikely to find it, although better generators could. */
+  readonly whyMissed?: string
 }
 
 /** The file that runs: the compiled one for TypeScript, and any other file itself. */

@@ -24,6 +24,7 @@ export async function measureSearches(
   const waiting = mutants.filter(({ whyNotSearched }) => whyNotSearched === undefined)
   const count = waiting.length
   const failures: string[] = []
+  let found = 0
   const controls = new Map<string, Promise<SearchResult>>()
   console.log('| mutant | search | CPU seconds | seed | violation |\n| --- | --- | --- | --- | --- |')
 
@@ -32,10 +33,13 @@ export async function measureSearches(
     for (let mutant = waiting.shift(); mutant !== undefined; mutant = waiting.shift()) {
       copy.apply(mutant.edits)
       const { search, seed, cpuSeconds, violation } = await searchFor(mutant, copy.root, options)
-      const summary = violation?.split('\n')[0]?.slice(0, 120).replaceAll('|', '\\|') ?? 'none'
+      const summary = violation?.split('\n')[0]?.slice(0, 120).replaceAll('|', '\\|') ?? noneFor(mutant)
       console.log(`| ${mutant.name} | ${search} | ${cpuSeconds.toFixed(1)} | ${seed} | ${summary} |`)
-      if (violation === null) failures.push(`not found in ${options.seconds} s: ${mutant.name}`)
-      else if (await failsWithoutMutant(search, seed)) failures.push(`seed ${seed} also fails without: ${mutant.name}`)
+      if (violation === null) {
+        if (mutant.whyMissed === undefined) failures.push(`not found in ${options.seconds} s: ${mutant.name}`)
+      } else if (await failsWithoutMutant(search, seed)) {
+        failures.push(`seed ${seed} also fails without: ${mutant.name}`)
+      } else found++
     }
   }
 
@@ -49,9 +53,13 @@ export async function measureSearches(
   for (const { name, whyNotSearched } of mutants)
     if (whyNotSearched !== undefined) console.log(`| ${name} | - | - | - | not searched: ${whyNotSearched} |`)
   console.log(
-    `\nThe searches found ${count - failures.length} of ${mutants.length} mutants. ${mutants.length - count} are out of their reach.`,
+    `\nThe searches found ${found} of ${mutants.length} mutants. ${mutants.length - count} are out of their reach.`,
   )
   return failures
+}
+
+function noneFor({ whyMissed }: Mutant): string {
+  return whyMissed === undefined ? 'none' : `none, as expected: ${whyMissed}`
 }
 
 /** The properties of the lock table find most of its bugs far sooner than whole nodes do, so they get the first seconds. */

@@ -79,7 +79,10 @@ function drawFaults(drawn: readonly FaultKind[], random: Random): readonly Fault
   return random.chance(0.3) ? brief : [...drawn, ...brief, ...brief]
 }
 
-/** Only a single member is cheap enough to check the recovery of each restored cluster. A quarantine follows from long leases. */
+/**
+ * Checking the recovery of each restored cluster is affordable only with a single member. The other runs skip it, and use long
+ * leases instead, so that the quarantine must be longer than its minimum.
+ */
 function withRestores(dense: Scenario, random: Random): Scenario {
   const short: Scenario = { ...dense, clients: 2, locks: 2, faultsMs: 1000, restores: 4 }
   if (dense.members === 1 && random.chance(0.5)) return { ...short, skipsRecovery: false }
