@@ -1,13 +1,33 @@
 // Boots a copy of the minimal Debian system in a container, with a real systemd and only a loopback network.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { basename } from 'node:path'
+import { mkdirSync, readFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import type { Test } from 'tap'
 import { endWithTest } from '../../support/processes/end-with-test.ts'
 import { until } from '../../support/processes/process-cluster.ts'
 import { childOf, cleanEnvironment, hostShell, installed, shellThrough } from '../shell.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import type { Shell } from '../shell.ts'
+
+/**
+ * Creates a cgroup below this process's own, in each hierarchy that systemd uses to track processes. Machines in one
+ * cgroup would share the cgroups of their units, and see each other's processes in them.
+ */
+async function createCgroups(name: string): Promise<readonly string[]> {
+  const own = readFileSync('/proc/self/cgroup', 'utf8')
+  const hierarchies = [
+    { filter: '-t cgroup2', path: /^0::(.*)/m.exec(own)?.[1] },
+    { filter: '-t cgroup -O name=systemd', path: /:name=systemd:(.*)/.exec(own)?.[1] },
+  ]
+  const cgroups: string[] = []
+  for (const { filter, path } of hierarchies) {
+    const mountPoint = await hostShell(`findmnt --first-only --noheadings --output TARGET ${filter} || true`)
+    if (path !== undefined && mountPoint !== '') cgroups.push(join(mountPoint, path, name))
+  }
+  for (const cgroup of cgroups) mkdirSync(cgroup)
+  return cgroups
+}
 
 /** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
 export async function bootDebian(t: Test, shared: string): Promise<Shell> {
@@ -19,14 +39,17 @@ export async function bootDebian(t: Test, shared: string): Promise<Shell> {
     // These flags let it boot on a host that does not run systemd.
     ...['--register=no', '--keep-unit', '--link-journal=no'],
   ]
+  const cgroups = await createCgroups(basename(directory))
+  const enter = cgroups.map((cgroup) => `echo $$ >'${cgroup}/cgroup.procs'; `).join('')
   // Mount a private /run, so that nothing is left in the host's.
-  const boot = ['--mount', 'sh', '-ec', 'mount -t tmpfs tmpfs /run; exec systemd-nspawn "$@"', 'sh', ...flags]
+  const boot = ['--mount', 'sh', '-ec', `${enter}mount -t tmpfs tmpfs /run; exec systemd-nspawn "$@"`, 'sh', ...flags]
   const machine = spawn('unshare', boot, { stdio: ['ignore', 'ignore', 'inherit'] })
   const ended = once(machine, 'exit')
   endWithTest(machine, 'SIGTERM')
   t.teardown(async () => {
     machine.kill('SIGTERM')
     await ended
+    for (const cgroup of cgroups) await hostShell(`find '${cgroup}' -depth -type d -delete`)
   })
   const systemd = await childOf(machine.pid, /^systemd$/)
   const shell = shellThrough('nsenter', '--all', `--target=${systemd}`, ...cleanEnvironment, 'env', '--chdir=/mnt')
