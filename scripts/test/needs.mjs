@@ -199,16 +199,20 @@ async function installManifest(name, manifest, fill) {
   cpSync(manifest, installed)
 }
 
-/** @type {Need} A minimal Debian system in the cache. */
+/** @type {Need} A minimal Debian system in the cache, on which apt can install Prometheus without a network. */
 export const cleanDebian = {
   obstacle: () => null,
   async install() {
     const directory = join(cache, 'holdfast-debian')
-    if (existsSync(directory)) return
+    const archives = join(directory, 'var/cache/apt/archives')
+    if (existsSync(archives) && readdirSync(archives).some((name) => name.startsWith('prometheus_'))) return
     const unfinished = `${directory}.${process.pid}`
-    const include = '--include=systemd,systemd-sysv,dbus,man-db,bash-completion,curl,needrestart'
+    const include = '--include=systemd,systemd-sysv,dbus,man-db,bash-completion,curl,needrestart,openssh-server'
     // A mount namespace, so that no mount outlives debootstrap.
     await run('unshare', '--mount', 'debootstrap', '--variant=minbase', include, 'bookworm', unfinished)
+    const apt = ['apt-get', '-o', `Dir=${unfinished}`, '-o', `Dir::State::status=${unfinished}/var/lib/dpkg/status`]
+    await run(...apt, 'install', '-y', '--download-only', '--no-install-recommends', 'prometheus')
+    rmSync(directory, { recursive: true, force: true })
     renameSync(unfinished, directory)
   },
 }

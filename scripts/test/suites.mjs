@@ -282,7 +282,7 @@ export const suites = [
   },
   {
     name: 'debian',
-    about: 'the Debian package and the container image on a clean Debian',
+    about: 'the Debian package, the path to production on six hosts, and the container image',
     part: 'install',
     directory: 'install/debian/',
     usesRegistry: true,
@@ -351,15 +351,6 @@ export const suites = [
     part: 'cluster',
     program: 'test/chaos/members/main.js',
     needs: namespaces,
-    coverage: false,
-  },
-  {
-    name: 'secure-guide',
-    about: 'the guide to securing a cluster, on three hosts in network namespaces and with Prometheus',
-    part: 'cluster',
-    program: 'test/docs/secure-guide/main.js',
-    needs: [...namespaces, debian('prometheus')],
-    phase: 'deadlines',
     coverage: false,
   },
   {

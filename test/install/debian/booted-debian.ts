@@ -1,4 +1,4 @@
-// Boots a copy of the minimal Debian system in a container, with a real systemd and only a loopback network.
+// Boots a copy of the minimal Debian system in a container, with a real systemd and a private network.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync } from 'node:fs'
@@ -9,6 +9,13 @@ import { until } from '../../support/processes/process-cluster.ts'
 import { childOf, cleanEnvironment, hostShell, installed, shellThrough } from '../shell.ts'
 import { temporaryDirectory } from '../../support/temporary-directory.ts'
 import type { Shell } from '../shell.ts'
+
+export interface Machine {
+  /** A root shell in the container. Its working directory is /mnt, where the shared directory is mounted. */
+  readonly shell: Shell
+  /** The PID of its systemd, as seen from outside. */
+  readonly pid: number
+}
 
 /**
  * Creates a cgroup below this process's own, in each hierarchy that systemd uses to track processes. Machines in one
@@ -29,8 +36,7 @@ async function createCgroups(name: string): Promise<readonly string[]> {
   return cgroups
 }
 
-/** Returns a root shell in the container. Its working directory is /mnt, where `shared` is mounted. */
-export async function bootDebian(t: Test, shared: string): Promise<Shell> {
+export async function bootDebian(t: Test, shared: string): Promise<Machine> {
   const directory = temporaryDirectory(t)
   await hostShell(`cp -a '${installed.debian}/.' '${directory}'`)
   const flags = [
@@ -54,5 +60,27 @@ export async function bootDebian(t: Test, shared: string): Promise<Shell> {
   const systemd = await childOf(machine.pid, /^systemd$/)
   const shell = shellThrough('nsenter', '--all', `--target=${systemd}`, ...cleanEnvironment, 'env', '--chdir=/mnt')
   await until('Debian has booted', () => shell('systemctl is-active multi-user.target'))
-  return shell
+  return { shell, pid: systemd }
+}
+
+/** Connects the hosts to a switch in the workstation, and lets the workstation log in to them as root. */
+export async function connect(workstation: Machine, hosts: ReadonlyMap<string, Machine>): Promise<void> {
+  const names = [...hosts.keys()]
+  const ipOf = (name: string): string => `192.0.2.${names.indexOf(name) + 1}`
+  // Debian resolves a host's own name to 127.0.1.1.
+  const hostsFile = (own?: string): string =>
+    names.map((name) => `${name === own ? '127.0.1.1' : ipOf(name)} ${name}`).join('\n')
+  const ip = ({ pid }: Machine): string => `nsenter --net --target=${pid} ip`
+  await hostShell(`${ip(workstation)} link add switch up type bridge
+    ${ip(workstation)} address add 192.0.2.254/24 dev switch`)
+  const publicKey = await workstation.shell(`echo '${hostsFile()}' >>/etc/hosts
+    ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+    echo 'StrictHostKeyChecking accept-new' >~/.ssh/config
+    cat ~/.ssh/id_ed25519.pub`)
+  for (const [name, host] of hosts) {
+    await hostShell(`${ip(workstation)} link add up master switch type veth peer name eth0 netns ${host.pid}
+      ${ip(host)} address add ${ipOf(name)}/24 dev eth0
+      ${ip(host)} link set eth0 up`)
+    await host.shell(`echo '${hostsFile(name)}' >>/etc/hosts; echo '${publicKey}' >~/.ssh/authorized_keys`)
+  }
 }

@@ -16,7 +16,7 @@ const packages = temporaryDirectory(t)
 await hostShell(
   `node scripts/pack/debian.mjs --node '${installed.node}/bin/node' --compression none --into '${packages}'`,
 )
-const debian = await bootDebian(t, packages)
+const { shell: debian } = await bootDebian(t, packages)
 const follow = (heading: string): Promise<string> => debian(commandsBelow('docs/operations/install/debian.md', heading))
 const property = (unit: string, name: string): Promise<string> => debian(`systemctl show -P ${name} ${unit}`)
 
@@ -141,15 +141,6 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
   t.match(members, [{ program: ownRelease }, { program: ownRelease }, { program: ownRelease }])
   t.match(JSON.parse(await debian('holdfast show kept --json')), { holders: [{ token }] })
   t.equal(await debian('tail -n 1 /etc/holdfast/node.conf'), '# mine')
-})
-
-t.test('a sandboxed node reads certificates and keys and writes the audit log, and removal keeps them', async (t) => {
-  await debian(`systemctl stop 'holdfast@*'`)
-  t.match(await follow('Enable TLS and authentication'), /admin.*administer/s)
-  t.match(await debian('curl -sk https://127.0.0.1:7101/v1/locks'), 'unauthenticated')
-  await until('the refusal is recorded', () => debian('grep unauthenticated /var/log/holdfast/audit.log'))
-  await follow('Uninstall')
-  t.equal(await debian('stat -c %U:%G /etc/holdfast/n1.key /var/log/holdfast/audit.log | uniq'), 'root:root')
 })
 
 t.test('packaging fails with an unsupported Node.js', async (t) => {

@@ -1,4 +1,4 @@
-// A three-node cluster that is secured with the commands of docs/operations/security.md, and watched by Prometheus.
+// A three-node cluster that is secured with the commands of docs/operations/production.md, and watched by Prometheus.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -7,8 +7,8 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { LockClient } from '../../../src/client/index.ts'
 import { RunningProcess } from '../../support/processes/command-line.ts'
-import { pathWithCli } from '../../support/docs/pages.ts'
-import { compiled, root } from '../../support/compiled.ts'
+import { commandsBelow, pathWithCli, productionGuide } from '../../support/docs/pages.ts'
+import { compiled } from '../../support/compiled.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { ClusterNode, ProcessCluster, until } from '../../support/processes/process-cluster.ts'
@@ -53,10 +53,9 @@ export class Deployment {
   static async start(t: Test): Promise<{ deployment: Deployment; prometheus: Prometheus }> {
     const cluster = await ProcessCluster.prepare(t, 3)
     const deployment = new Deployment(t, cluster)
-    const guide = readFileSync(join(root, 'docs/operations/security.md'), 'utf8')
-    const [certificates, keys] = [...guide.matchAll(/^ {3}```console\n(.*?)^ {3}```$/gms)].map(([, text]) => text)
-    const identities = guide.match(/holdfast identity add .* > \w+\.key$/gm) ?? []
-    await deployment.run(`${certificates}${keys}`.replace('locks$n.example', '127.0.0.1'))
+    const certificates = commandsBelow(productionGuide, '2. Create certificates and an administrator key')
+    const identities = commandsBelow(productionGuide, '4. Create identities').match(/^holdfast identity add .*/gm) ?? []
+    await deployment.run(certificates.replace('locks$n.example', '127.0.0.1'))
     for (const node of deployment.nodes) {
       deployment.setFaults(node, {})
       deployment.#startNode(node)

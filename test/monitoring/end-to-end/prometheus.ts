@@ -1,10 +1,11 @@
-// A real Prometheus with the configuration of docs/operations/monitoring.md and the rules of docs/monitoring/alerts.yml.
+// A real Prometheus with the configuration of docs/operations/production.md and the rules of docs/monitoring/alerts.yml.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { root } from '../../support/compiled.ts'
+import { commandsBelow, productionGuide } from '../../support/docs/pages.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import { call } from '../../support/processes/http-client.ts'
 import { freePort, until } from '../../support/processes/process-cluster.ts'
@@ -26,7 +27,7 @@ export class Prometheus {
     this.#url = url
   }
 
-  /** `directory` contains the files of the security guide. Resolves once every target has been scraped. */
+  /** `directory` contains the keys and certificates of that page. Resolves once every target has been scraped. */
   static async start(t: Test, directory: string, targets: readonly string[]): Promise<Prometheus> {
     const address = `127.0.0.1:${await freePort()}`
     const prometheus = new Prometheus(directory, `http://${address}`)
@@ -67,11 +68,12 @@ export class Prometheus {
   }
 
   #configure(targets: readonly string[]): void {
-    const guide = readFileSync(join(root, 'docs/operations/monitoring.md'), 'utf8')
-    const [, documented] = /<<END\n(.*?) *END$/ms.exec(guide) ?? []
+    const guide = commandsBelow(productionGuide, '5. Load the alerts into Prometheus')
+    const [, documented] = /<<END\n(.*?)^END$/ms.exec(guide) ?? []
     assert.ok(documented !== undefined, 'the guide has a configuration')
     const configuration = documented
-      .replaceAll(/^ {3}/gm, '')
+      .replace('/etc/holdfast/ca.pem', 'tls/ca.pem')
+      .replace('/etc/holdfast/prometheus.key', 'prometheus.key')
       .replace(/scrape_interval: .*/, 'scrape_interval: 2s')
       .replace(/targets: .*/, `targets: ${JSON.stringify(targets)}`)
     writeFileSync(join(this.#directory, 'prometheus.yml'), `global: { evaluation_interval: 1s }\n${configuration}`)

@@ -29,6 +29,9 @@ export const redisGuide = 'docs/guides/redis.md'
 /** test/drill runs the recipes of this page, which run until they are stopped. */
 export const deploymentGuide = 'docs/guides/deploying.md'
 
+/** test/install/debian runs the commands of this page on several hosts. */
+export const productionGuide = 'docs/operations/production.md'
+
 /** The reference pages that continue a guide for developers. */
 const developerReference = ['jobs', 'redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
