@@ -129,6 +129,7 @@ t.test('an upgrade from 0.1.0 keeps settings and locks', async (t) => {
     cp -r '${releases[0]?.directory}'/{build,package.json,package-lock.json} former/usr/lib/holdfast
     (cd former/usr/lib/holdfast; npm ci --omit=dev --prefer-offline --no-audit --no-fund --loglevel=error)
     sed -i 's/^Version: .*/Version: 0.1.0-1/' former/DEBIAN/control
+    echo '# The settings differ between releases.' >>former/etc/holdfast/node.conf
     sed -i 's|build/bundled/cli|build/src/cli|' former/usr/bin/holdfast
     sed -i 's/^Type=notify/Type=exec/' former/usr/lib/systemd/system/*
     dpkg-deb -Znone --build former former.deb`)
