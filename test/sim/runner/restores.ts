@@ -40,11 +40,14 @@ function recover(lost: World, random: Random): void {
   const scenario: Scenario = { ...lost.scenario, members, faults: [], bootstrapWipes: 0, restores: 0 }
   const old = new World(`${random.next()}`, scenario, (line) => lost.note(`doomed site: ${line}`))
   const backup = loseQuorum(old, random, 'f'.repeat(64))
+  // The counters must also exceed the old ones on hosts whose clocks were never set.
+  const isClockSet = random.fork('clock').chance(0.7)
+  const wallClock = (): number => (isClockSet ? Date.UTC(2026, 11) + site.timeline.now : 0)
   const site: World = new World(
     `${random.next()}`,
     { ...scenario, clients: 2, members: 3, ...(random.chance(0.5) && { spares: 2, faults: ['changeMembers'] }) },
     (line) => lost.note(`recovered site: ${line}`),
-    { events: null, noise: 0, restored: { backup, wallClock: () => Date.UTC(2026, 11) + site.timeline.now } },
+    { events: null, noise: 0, restored: { backup, wallClock } },
   )
   checkCarriedState(site, backup)
   assert(bootstrap(site), 'L3: no cluster was bootstrapped from the survivor')
