@@ -84,3 +84,25 @@ t.test('H28 a voter proof that ignores the replacement of its disk is detected',
   t.doesNotThrow(check(2))
   t.throws(check(1), /^H28: n2 speaks as a voter since entry 1/)
 })
+
+t.test('a deposed leader may truncate the entries that it is still reading from disk', async (t) => {
+  const elect = (id: string, voter: string) =>
+    `timeout ${id}; deliver ${id} ${voter} preVote; deliver ${voter} ${id} preVoteResponse; write ${id} 9; ` +
+    `deliver ${id} ${voter} requestVote; write ${voter} 9; deliver ${voter} ${id} requestVoteResponse; write ${id} 9; tick ${id}`
+  const history = [
+    `${election}; propose n1 9; propose n1 9; propose n1 9; write n1 9; restart n1`,
+    elect('n1', 'n3'),
+    // n3 stores the entries up to 2, and n1 begins to read entry 4.
+    'deliver n1 n3 appendEntries; deliver n3 n1 appendRejected; tick n1; load n1',
+    'deliver n1 n3 appendEntries; write n3 9; deliver n3 n1 appendAccepted; tick n1; load n1; tick n1; restart n3',
+    elect('n3', 'n2'),
+    'deliver n3 n1 appendEntries; write n1 9',
+  ].join('; ')
+  const scenario = { ...threeMembers, isOrdered: true, options: { appendBytesMax: 1 } }
+  const [n1] = replay(scenario, parseHistory(history, 3)).world.members
+  t.match(
+    { lastIndex: n1?.disk.log.entries.length, loads: n1?.loads },
+    { lastIndex: 3, loads: [{ effect: { from: 4 } }] },
+  )
+  t.equal(replay(scenario, parseHistory(`${history}; load n1`, 3)).violation, null)
+})

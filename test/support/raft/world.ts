@@ -51,7 +51,7 @@ export interface Member extends ObservedMember {
   /** Messages that wait for a write. */
   readonly outbox: { readonly send: Send; readonly after: WriteNumber; readonly promised: number | null }[]
   /** Requests to the disk other than writes, oldest first. */
-  readonly loads: { readonly effect: LoadEntries | StoreVoterSince; readonly dueAt: number }[]
+  readonly loads: DiskRequest[]
   readonly transfers: SnapshotTransfer[]
   /** The transfer that brought each snapshot. */
   readonly received: Map<SnapshotMeta, SnapshotTransfer>
@@ -63,6 +63,13 @@ export interface Member extends ObservedMember {
   clockAhead: number
   lastTickAt: number
   appliedIndex: Index
+}
+
+interface DiskRequest {
+  readonly effect: LoadEntries | StoreVoterSince
+  readonly dueAt: number
+  /** The requested entries as they were on disk at the request. As in the real store, later writes do not change a read. */
+  readonly stored: readonly Entry[]
 }
 
 export type WorldEvent =
@@ -221,9 +228,11 @@ function carryOut(world: World, member: Member, effect: Effect): void {
       checkApply(member, effect, member.appliedIndex)
       member.appliedIndex = effect.entries.at(-1)?.index ?? member.appliedIndex
       return
-    case 'loadEntries':
-      member.loads.push({ effect, dueAt: world.now + 1 })
+    case 'loadEntries': {
+      const stored = member.disk.log.entries.slice(effect.from - 1, effect.to)
+      member.loads.push({ effect, dueAt: world.now + 1, stored })
       return
+    }
     case 'readReady':
       return checkRead(history, effect)
     case 'rejectProposal':
@@ -243,7 +252,7 @@ function carryOut(world: World, member: Member, effect: Effect): void {
       return transfer === undefined ? undefined : endTransfer(world, transfer, effect.snapshot.index)
     }
     case 'storeVoterSince':
-      member.loads.push({ effect, dueAt: world.now + 1 })
+      member.loads.push({ effect, dueAt: world.now + 1, stored: [] })
       return
     default:
       return unreachable(effect)
@@ -347,13 +356,13 @@ export function completeLoad(world: World, member: Member): void {
     member.disk.voterSince = request.effect.since
     return give(world, member, { kind: 'voterSinceStored' })
   }
-  const { from, to, bytesMax, load: number } = request.effect
+  const { from, bytesMax, load: number } = request.effect
   // A snapshot has replaced the entries to be read.
   if (!member.state.loads.has(number)) return
   assert(from > member.disk.log.start, () => `${member.id} reads entry ${from}, which it has trimmed`)
   const entries: Entry[] = []
   let bytes = 0
-  for (const entry of member.disk.log.entries.slice(from - 1, to)) {
+  for (const entry of request.stored) {
     entries.push(entry)
     bytes += entry.payload.length
     if (bytes > bytesMax) break
