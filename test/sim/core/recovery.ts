@@ -51,6 +51,7 @@ function maintain(world: World): void {
   if (leader === null) return
   if (makeCheckpoint(world, leader)) trim(world, leader, 5)
   for (const member of world.members) {
+    if (member.disk.checkpoint === null) makeCheckpoint(world, member)
     if (!leader.state.voters.includes(member.id)) changeIfAllowed(world, leader, member)
     if (!isVoter(member.state)) replaceWiped(world, leader, member)
     if (!member.state.hasState && leader.transfers.length === 0) beginTransfer(world, leader, member.id, 5)

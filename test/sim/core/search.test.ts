@@ -106,3 +106,8 @@ t.test('a deposed leader may truncate the entries that it is still reading from 
   )
   t.equal(replay(scenario, parseHistory(`${history}; load n1`, 3)).violation, null)
 })
+
+t.test('members that have lost their checkpoints make new ones, and can then become voters', async (t) => {
+  const history = parseHistory('damage n2; damage n3; recover n1', 3)
+  t.equal(replay({ ...threeMembers, initialMembers: 1 }, history).violation, null)
+})
