@@ -91,6 +91,14 @@ t.test('H5 a turn that advances cluster time by more than 200 ms is detected', a
   t.throws(look, /^H5: in one turn the time of n\d moved by 201 ms/)
 })
 
+t.test('H5 a turn of exactly 200 ms passes, even if the difference of the two times rounds up', async (t) => {
+  const { role, look } = fixture()
+  role.clock.time = 56.1
+  look()
+  role.clock.time += 200
+  t.doesNotThrow(look)
+})
+
 t.test('H5 an entry more than 2 s beyond the last committed one is detected', async (t) => {
   const s = fixture(false)
   stampLater(s, 2000)

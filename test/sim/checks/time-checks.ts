@@ -54,8 +54,11 @@ export class TimeChecks {
       this.#leaderships.set(machine.id, { raft, term: raft.currentTerm, since, clock })
       return
     }
-    const advancedMs = clock - known.clock
-    assert(advancedMs <= turnCountsMs, () => `H5: in one turn the time of ${machine.id} moved by ${advancedMs} ms`)
+    // Adding the limit rounds as the core does, whereas the difference of the two times can round up.
+    assert(
+      clock <= known.clock + turnCountsMs,
+      () => `H5: in one turn the time of ${machine.id} moved by ${clock - known.clock} ms`,
+    )
     known.clock = clock
     this.#checkAhead(machine.id, raft, role.termStart)
     checkContact(machine, raft, known.since)
