@@ -25,6 +25,7 @@ import type { After } from './auth/reauthorizer.ts'
 import { CommandCall } from './command-call.ts'
 import { clusterVersion, justBootstrapped, whyNotReady } from './core/node-status.ts'
 import { Reads } from './core/reads.ts'
+import type { View } from './core/reads.ts'
 import { InvalidRequest, NotReady, ProblemError, shorten } from './core/rejections.ts'
 import { ok, RawBody } from './core/responder.ts'
 import type { Input, Responder, Result } from './core/responder.ts'
@@ -167,18 +168,19 @@ export class Service implements Backend {
         meter: this.#unstarted(),
         user: new AuthContext(this.authorizer, caller, operation, input),
       })
+      const restart = (): void => this.run(operation, caller, input, responder)
       this.reads.withBarrier(responder, chargeTo, () => {
         const auth = this.authorizer.authorize(caller, operation, input)
         if (this.authorizer.needsBarrier(auth, operation))
-          return this.#afterBarrier(operation, auth, responder, () => this.run(operation, caller, input, responder))
+          return this.#afterBarrier(operation, auth, responder, restart)
         // Commands and views fail at once without the data, so that their clients try another node.
         if ('run' in operation && this.authorizer.needsLoadedData(operation))
           return this.after(loadingCheckMs, () => {
-            if (responder.isOpen && !this.#isClosed) this.run(operation, caller, input, responder)
+            if (responder.isOpen && !this.#isClosed) restart()
           })
         const call = { params, query, body, apiVersion, idempotencyKey, lastEventId, auth, backend: this }
         if ('command' in operation) this.#command(operation, call, responder)
-        else if ('view' in operation) this.#read(operation, call, responder)
+        else if ('view' in operation) this.#read(operation, call, responder, restart)
         else if ('compose' in operation) this.#compose(operation, call, responder)
         else administer(operation, call, responder)
       })
@@ -282,16 +284,28 @@ export class Service implements Backend {
     new CommandCall(operation, call, call.auth.attachActor(command), responder).begin()
   }
 
-  #read(operation: ReadOperation, call: Call, responder: Responder): void {
+  #read(operation: ReadOperation, call: Call, responder: Responder, restart: () => void): void {
     const { metric, isLong = false } = operation
     const stale = Object(call.query).consistency === 'stale'
+    const view = operation.view(call, responder)
+    // A long read waits in a queue, and a stale one may have been authorized by a node that lags behind the log.
+    const mayBeOutdated = stale && isLong && !this.reads.isPastBarrier
     this.reads.begin(responder, {
       meter: this.metrics.meter(metric),
       user: call.auth,
       stale,
       isLong,
-      view: operation.view(call, responder),
+      view: mayBeOutdated ? this.#restartIfOutdated(call.auth, view, restart) : view,
     })
+  }
+
+  #restartIfOutdated(auth: AuthContext, view: View, restart: () => void): View {
+    const isOutdated = this.authorizer.trackChanges(auth)
+    return (state) => {
+      if (!isOutdated()) return view(state)
+      restart()
+      return 'restarted'
+    }
   }
 
   #compose(operation: CompositeOperation, call: Call, responder: Responder): void {

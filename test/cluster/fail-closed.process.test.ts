@@ -38,17 +38,21 @@ const isClosed = async () => (await get(`${n3.url}/readyz`)).text.includes('has 
 /** Sends anonymous calls to n3 from its first moment on, until it reports that it is closed. Returns those it served. */
 async function servedUntilClosed(): Promise<readonly string[]> {
   const served: string[] = []
-  await until('n3 is closed', async () => {
-    const responses = await Promise.all([
-      call(`${n3.url}/v1/locks/secret/break`, { body: {} }),
-      get(`${n3.url}/v1/locks`),
-      get(`${n3.url}/v1/locks?consistency=stale`),
-    ])
-    served.push(
-      ...responses.filter(({ text }) => text.includes('secret') && text.includes('token')).map(({ text }) => text),
-    )
-    return isClosed()
-  })
+  let hasClosed = false
+  const repeat = async (send: () => Promise<{ text: string }>) => {
+    while (!hasClosed) {
+      const { text } = await send()
+      if (text.includes('secret') && text.includes('token')) served.push(text)
+    }
+  }
+  await until('n3 listens', async () => (await get(`${n3.url}/healthz`)).status > 0)
+  await Promise.all([
+    repeat(() => call(`${n3.url}/v1/locks/secret/break`, { body: {} })),
+    repeat(() => get(`${n3.url}/v1/locks`)),
+    // With several callers, some lists are in the queue when the node catches up.
+    ...Array.from({ length: 8 }, () => repeat(() => get(`${n3.url}/v1/locks?consistency=stale`))),
+    until('n3 is closed', isClosed).finally(() => (hasClosed = true)),
+  ])
   return served
 }
 

@@ -1,30 +1,56 @@
 // A node that is ready can still lag behind the log. It draws no conclusion from what its lock table lacks until a read
 // barrier has passed.
+import assert from 'node:assert'
 import t from 'tap'
 import type { Test } from 'tap'
 import { Access } from '../../src/access/access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
+import type { IdentitiesRecord } from '../../src/lockfsm/state/identities.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
 import { newestClusterVersion } from '../../src/lockfsm/state/version.ts'
 import type { UnstampedCommand } from '../../src/node/commands/submission.ts'
+import { Pacer } from '../../src/node/host/pacer.ts'
+import type { StoredIdentities } from '../../src/node/stored-identities.ts'
 import { Table } from '../lockfsm/table.ts'
 import { ask, isProblem, post } from '../support/http/calling.ts'
 import type { Asked } from '../support/http/calling.ts'
 import { serveReplica, startOneMember } from '../support/http/one-member.ts'
 
 const { key, ...hashed } = createKey()
-const identities = { ann: { hold: ['a'], keys: [hashed] } }
+const identities = { ann: { hold: ['a'], read: ['a*'], keys: [hashed] } }
 
-/** A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum. */
+/**
+ * A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum.
+ * `whileQueued` runs between the arrival of a list and its turn.
+ */
 async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } = {}) {
   const lock = createState(defaultLimits)
   const commands: UnstampedCommand[] = []
-  const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0 }
+  const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0, whileQueued: () => {} }
+  const stored = {
+    current: null as IdentitiesRecord | null,
+    next: null as IdentitiesRecord | null,
+    isProvisional: false,
+  }
+  const longReads = new Pacer(
+    {
+      now: () => 0,
+      setTimer: () => assert.fail('this pacer never pauses'),
+      defer: (resume) =>
+        void setImmediate(() => {
+          cluster.whileQueued()
+          resume()
+        }),
+    },
+    { share: 1, sliceMs: 0, stepsMax: 1 },
+  )
   const access = new Access('require', { identities, issuers: {} }, { directory: '.', now: Date.now, report: () => {} })
   const app = await serveReplica(
     {
       table: lock,
+      identities: stored as StoredIdentities,
+      longReads,
       read: (request) => {
         cluster.barriers++
         Object.assign(lock, cluster.catchUp)
@@ -40,7 +66,7 @@ async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } 
     isGuarded ? { access } : { failsClosed },
   )
   t.teardown(() => app.close())
-  return { app, lock, commands, cluster }
+  return { app, lock, commands, cluster, stored }
 }
 
 const gated: readonly Asked[] = [
@@ -135,6 +161,47 @@ t.test(
     t.same(commands, [])
   },
 )
+
+const staleLists = ['locks', 'sessions', 'jobs', 'partitions', 'deadlocks'].map((list): Asked => ({
+  method: 'GET',
+  url: `/v1/${list}?consistency=stale`,
+  headers: { authorization: `Bearer ${key}` },
+}))
+
+t.test('a stale list is not served if the node learns that it is closed while the list is queued', async (t) => {
+  const { app, lock, cluster } = await serveLagging(t, { failsClosed: true })
+  cluster.whileQueued = () => void (lock.requiresAccess = true)
+  for (const list of staleLists) {
+    lock.requiresAccess = false
+    isProblem(t, await ask(app, list), 'no_leader', { detail: /has no access file/ })
+  }
+})
+
+const revisionWith = (kept: object) =>
+  ({ revision: 1, document: JSON.stringify({ identities: kept, issuers: {} }) }) as IdentitiesRecord
+const staleLocks = { ...staleLists[0], url: '/v1/locks?consistency=stale&prefix=a' } as Asked
+
+t.test('a stale list is not served if the node learns of a revocation while the list is queued', async (t) => {
+  const { app, cluster, stored } = await serveLagging(t, { isGuarded: true })
+  t.equal((await ask(app, staleLocks)).status, 200)
+  cluster.whileQueued = () => void (stored.current = revisionWith({}))
+  cluster.catchUp = null
+  isProblem(t, await ask(app, staleLocks), 'unauthenticated')
+})
+
+t.test('a stale list waits for a read barrier if a change of its identity arrives while it is queued', async (t) => {
+  const { app, cluster, stored } = await serveLagging(t, { isGuarded: true })
+  cluster.whileQueued = () => void (stored.next ??= revisionWith({}))
+  cluster.catchUp = null
+  isProblem(t, await ask(app, staleLocks), 'no_leader')
+})
+
+t.test('a change of another identity leaves a queued stale list served, without a quorum', async (t) => {
+  const { app, cluster, stored } = await serveLagging(t, { isGuarded: true })
+  cluster.whileQueued = () => void (stored.current ??= revisionWith({ ...identities, bob: { hold: ['b'] } }))
+  cluster.catchUp = null
+  t.match(await ask(app, staleLocks), { status: 200, body: { locks: [] } })
+})
 
 t.test('in an open cluster only the first call waits for that barrier', async (t) => {
   const { app, commands, cluster } = await serveLagging(t, { failsClosed: true })

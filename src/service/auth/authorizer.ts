@@ -142,6 +142,19 @@ export class Authorizer {
     return auth.isLocal && (isApplied || !auth.isOperatorAction)
   }
 
+  /**
+   * For an authorized call that reads this node's state in a later turn. The node may catch up in between, and that state
+   * would then be newer than the authorization. The returned function tells whether the call must be authorized again.
+   */
+  trackChanges(auth: AuthContext): () => boolean {
+    const policy = this.access?.document
+    return () => {
+      if (!this.isEnforced) return this.enforcement.isClosed
+      this.identities?.refresh()
+      return this.access?.document !== policy || this.identities?.isChanging(auth) === true
+    }
+  }
+
   get isEnforced(): boolean {
     return this.access?.mode === 'require'
   }
