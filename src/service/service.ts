@@ -300,9 +300,8 @@ export class Service implements Backend {
   }
 
   #restartIfOutdated(auth: AuthContext, view: View, restart: () => void): View {
-    const isOutdated = this.authorizer.trackChanges(auth)
     return (state) => {
-      if (!isOutdated()) return view(state)
+      if (!this.authorizer.isOutdated(auth)) return view(state)
       restart()
       return 'restarted'
     }

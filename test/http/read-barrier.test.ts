@@ -5,6 +5,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { Access } from '../../src/access/access.ts'
 import { createKey } from '../../src/access/access-keys.ts'
+import { accessSettings } from '../../src/base/config-source.ts'
 import type { IdentitiesRecord } from '../../src/lockfsm/state/identities.ts'
 import { createState, defaultLimits } from '../../src/lockfsm/state/state.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
@@ -22,12 +23,17 @@ const identities = { ann: { hold: ['a'], read: ['a*'], keys: [hashed] } }
 
 /**
  * A ready node at cluster version 1. `catchUp` is what a read barrier applies; null if there is no quorum.
- * `whileQueued` runs between the arrival of a list and its turn.
+ * `whileQueued` runs between the arrival of a list and its turn, and `status` is what the member reports.
  */
 async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } = {}) {
   const lock = createState(defaultLimits)
   const commands: UnstampedCommand[] = []
-  const cluster = { catchUp: {} as Partial<LockState> | null, barriers: 0, whileQueued: () => {} }
+  const cluster = {
+    catchUp: {} as Partial<LockState> | null,
+    barriers: 0,
+    whileQueued: () => {},
+    status: (): object => ({}),
+  }
   const stored = {
     current: null as IdentitiesRecord | null,
     next: null as IdentitiesRecord | null,
@@ -51,6 +57,10 @@ async function serveLagging(t: Test, { isGuarded = false, failsClosed = false } 
       table: lock,
       identities: stored as StoredIdentities,
       longReads,
+      statuses: {
+        collect: (done: (all: unknown) => void) =>
+          setImmediate(() => done(new Map([['n1', { lags: [], ...cluster.status() }]]))),
+      } as never,
       read: (request) => {
         cluster.barriers++
         Object.assign(lock, cluster.catchUp)
@@ -196,11 +206,41 @@ t.test('a stale list waits for a read barrier if a change of its identity arrive
   isProblem(t, await ask(app, staleLocks), 'no_leader')
 })
 
-t.test('a change of another identity leaves a queued stale list served, without a quorum', async (t) => {
+t.test('a stale list is not served if its caller loses the permission while the list is queued', async (t) => {
   const { app, cluster, stored } = await serveLagging(t, { isGuarded: true })
-  cluster.whileQueued = () => void (stored.current ??= revisionWith({ ...identities, bob: { hold: ['b'] } }))
+  cluster.whileQueued = () => void (stored.current ??= revisionWith({ ann: { read: ['b'], keys: [hashed] } }))
+  isProblem(t, await ask(app, staleLocks), 'forbidden')
+})
+
+t.test('a stale list keeps its queue position if another identity changes, and needs no quorum', async (t) => {
+  const { app, cluster, stored } = await serveLagging(t, { isGuarded: true })
+  let turns = 0
+  cluster.whileQueued = () => {
+    turns++
+    stored.current ??= revisionWith({ ...identities, bob: { hold: ['b'] } })
+  }
   cluster.catchUp = null
   t.match(await ask(app, staleLocks), { status: 200, body: { locks: [] } })
+  t.equal(turns, 1)
+})
+
+t.test('a lagging node without an access file hides the configuration errors of enforcing peers', async (t) => {
+  const { app, lock, cluster } = await serveLagging(t, { failsClosed: true })
+  const details = () => ask(app, { method: 'GET', url: '/v1/cluster?details=true' })
+  const reportAs = (mode: string) => ({
+    certificates: [],
+    sharedSettings: accessSettings({ mode, digest: null }),
+    configErrors: [{ source: 'access_file', detail: 'the identity bob has no keys' }],
+  })
+  cluster.status = () => reportAs('open')
+  t.match(JSON.stringify((await details()).body), 'bob', 'an open cluster shows the cause')
+  cluster.status = () => reportAs('require')
+  t.match((await details()).body, { members: [{ configErrors: [{ detail: /log has the cause/ }] }] })
+  cluster.status = () => {
+    lock.requiresAccess = true
+    return reportAs('require')
+  }
+  isProblem(t, await details(), 'no_leader', { detail: /has no access file/ })
 })
 
 t.test('in an open cluster only the first call waits for that barrier', async (t) => {

@@ -143,16 +143,16 @@ export class Authorizer {
   }
 
   /**
-   * For an authorized call that reads this node's state in a later turn. The node may catch up in between, and that state
-   * would then be newer than the authorization. The returned function tells whether the call must be authorized again.
+   * Whether a read must be authorized again, because the node has since learned of a change that concerns its caller.
+   * The state that it would read is then newer than its authorization.
    */
-  trackChanges(auth: AuthContext): () => boolean {
-    const policy = this.access?.document
-    return () => {
-      if (!this.isEnforced) return this.enforcement.isClosed
-      this.identities?.refresh()
-      return this.access?.document !== policy || this.identities?.isChanging(auth) === true
-    }
+  isOutdated(auth: AuthContext): boolean {
+    if (!this.isEnforced) return this.enforcement.isClosed
+    this.identities?.refresh()
+    if (this.identities?.isChanging(auth) === true) return true
+    const now = auth.reauthenticate()
+    const permissions = now.identity?.permissions ?? Permissions.none
+    return now.kind !== auth.authentication.kind || !permissions.isSameAs(auth.permissions, 'read')
   }
 
   get isEnforced(): boolean {

@@ -4,6 +4,7 @@
 // `--access open`. It still votes and replicates, so the mistake does not cost the cluster its quorum.
 import type { ProblemDetails } from '../../api/problem.ts'
 import { accessSettings, ConfigSource } from '../../base/config-source.ts'
+import type { SharedSetting } from '../../base/config-source.ts'
 import { since } from '../../lockfsm/state/version.ts'
 import type { ServedNode } from '../../node/node-interface.ts'
 import type { Log } from '../../telemetry/log.ts'
@@ -46,6 +47,14 @@ export class Enforcement {
 
   get isClosed(): boolean {
     return this.#mode === 'unset' && this.#node.replica?.table.requiresAccess === true
+  }
+
+  /** Whether a peer with these settings enforces permissions, while this node has no access file and may be about to close. */
+  isContradictedBy(peerSettings: readonly SharedSetting[]): boolean {
+    return (
+      this.#mode === 'unset' &&
+      peerSettings.some(({ setting, value }) => setting === 'access_mode' && value === 'require')
+    )
   }
 
   /**

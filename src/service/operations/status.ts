@@ -8,7 +8,7 @@ import type { ClusterVersion, NodeId } from '../../base/ids.ts'
 import { usedBy } from '../../lockfsm/state/usage.ts'
 import { counts, viewQuarantine } from '../../lockfsm/views/queries.ts'
 import type { ListedMember } from '../../node/membership/roster.ts'
-import type { Statuses } from '../../codec/status-frame.ts'
+import type { DetailedStatus, Statuses } from '../../codec/status-frame.ts'
 import type { ServedReplica } from '../../node/node-interface.ts'
 import { jobMetricsText } from '../../telemetry/job-metrics.ts'
 import { partitionMetricsText } from '../../telemetry/partition-metrics.ts'
@@ -29,8 +29,12 @@ export const readCluster = operation({
   query: api.ClusterQuery,
   run: ({ auth, backend, query }, done) => {
     const { replica } = backend.node
-    if (query.details !== 'true' || replica === null) done(ok(clusterView(backend, auth)))
-    else replica.operators.statuses.collect((statuses) => done(ok(detailedClusterView(backend, auth, statuses))))
+    if (query.details !== 'true' || replica === null) return done(ok(clusterView(backend, auth)))
+    replica.operators.statuses.collect((statuses) => {
+      // A node without an access file may have caught up in the meantime.
+      if (backend.authorizer.enforcement.isClosed) done({ problem: closedProblem })
+      else done(ok(detailedClusterView(backend, auth, statuses)))
+    })
   },
 })
 
@@ -137,7 +141,7 @@ function clusterView(backend: Backend, auth: AuthContext) {
       replica?.hasState === true ? viewQuarantine(replica.table, (name) => auth.permissions.on('read', name)) : null,
     preferredLeaders: setup.preferredLeaders ?? [],
     access: { mode: backend.authorizer.access?.mode ?? 'open', digest: backend.authorizer.access?.digest ?? null },
-    configErrors: configErrorsOf(node.configSources()).map((error) => configErrorView(error, auth)),
+    configErrors: configErrorViews(configErrorsOf(node.configSources()), auth.permissions.onAll('administer')),
     totals: totalsView(replica),
     memory: memoryView(replica),
     nearLimits: backend.limits.near({ showsNames: auth.permissions.onAll('read') }),
@@ -159,15 +163,25 @@ function detailedClusterView(backend: Backend, auth: AuthContext, statuses: Stat
       expiresInMs: Math.floor(expiresAt - backend.wallClock()),
     })),
     sharedSettings: statuses.get(member.id)?.sharedSettings,
-    configErrors: statuses.get(member.id)?.configErrors.map((error) => configErrorView(error, auth)),
+    configErrors: reportedErrors(backend, auth, statuses.get(member.id)),
   }))
   return { ...view, members }
 }
 
+/** A caller who has all permissions only because this node lacks its access file is no administrator of the member. */
+function reportedErrors({ authorizer }: Backend, auth: AuthContext, status: DetailedStatus | undefined) {
+  if (status === undefined) return undefined
+  const isTrusted = !authorizer.enforcement.isContradictedBy(status.sharedSettings)
+  return configErrorViews(status.configErrors, isTrusted && auth.permissions.onAll('administer'))
+}
+
 /** The cause can name paths and other identities, so only administrators see it. */
-function configErrorView(error: ConfigSourceError, auth: AuthContext): ConfigSourceError {
-  if (auth.permissions.onAll('administer')) return error
-  return { source: error.source, detail: "it cannot be used. The node's log has the cause" }
+function configErrorViews(
+  errors: readonly ConfigSourceError[],
+  isAdministrator: boolean,
+): readonly ConfigSourceError[] {
+  if (isAdministrator) return errors
+  return errors.map(({ source }) => ({ source, detail: "it cannot be used. The node's log has the cause" }))
 }
 
 function memberView({ node }: Backend, { id, diskId, address, isLearner }: ListedMember, leader: NodeId | null) {
