@@ -28,11 +28,12 @@ export function checkRecovery(world: World): void {
     world.now + healMs,
     () =>
       appliedEverywhere(world) > before &&
+      isLeaderFollowed(world) &&
       world.members.every((each) => isHealthyVoter(world, each) && each.state.voters.length === world.members.length),
   )
   assert(
     isServed,
-    `no proposal is applied everywhere, or not every member is a voter, ${healMs} ms after all faults ended`,
+    `no proposal is applied everywhere, or not every member is a voter that follows the leader, ${healMs} ms after all faults ended`,
   )
   world.timer = null
   run(world, world.now + 1000)
@@ -57,6 +58,17 @@ function maintain(world: World): void {
     if (!member.state.hasState && leader.transfers.length === 0) beginTransfer(world, leader, member.id, 5)
   }
   give(world, leader, { kind: 'propose', payload: new Uint8Array(3).fill(122), note: null, exempt: true })
+}
+
+/** A member can catch up through a snapshot while it is in a later term. Its next response then deposes the leader. */
+function isLeaderFollowed(world: World): boolean {
+  const leader = newestLeader(world)
+  if (leader === null) return false
+  return world.members.every(
+    ({ id, state: { role, currentTerm } }) =>
+      id === leader.id ||
+      (role.kind === 'follower' && role.leader === leader.id && currentTerm === leader.state.currentTerm),
+  )
 }
 
 function appliedEverywhere(world: World): number {

@@ -111,3 +111,10 @@ t.test('members that have lost their checkpoints make new ones, and can then bec
   const history = parseHistory('damage n2; damage n3; recover n1', 3)
   t.equal(replay({ ...threeMembers, initialMembers: 1 }, history).violation, null)
 })
+
+t.test('the recovery is not over while a member that has installed a snapshot is in a later term', async (t) => {
+  const campaign = 'timeout n2; deliver n2 n3 preVote; deliver n3 n2 preVoteResponse; write n2 1; timeout n2; cut n1 n2'
+  const proposals = 'timeout n1; propose n1 29; propose n1 52; propose n1 48'
+  const history = parseHistory(`${campaign}; ${election}; ${proposals}; recover n1`, 3)
+  t.equal(replay({ ...threeMembers, options: { heartbeatMs: 300, notifyCommit: 'awaited' } }, history).violation, null)
+})
