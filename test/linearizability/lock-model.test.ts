@@ -26,6 +26,16 @@ t.test("a holder's value is the last one it proclaimed, even after a proclaim wi
   t.equal(then({ kind: 'proclaim', token: 2, revision: 3, result: 'done' }), 'broken')
 })
 
+t.test('a pause explains rejections, also around a read without a holder, but only until the next grant', async (t) => {
+  const pause = at(0, never, { kind: 'pause' })
+  const refusedAt = (time: number) => at(time, time + 1, { kind: 'acquire', token: 'refused' })
+  t.equal(verdict(pause, refusedAt(2), at(4, 5, { kind: 'read', result: null }), refusedAt(6)), 'linearizable')
+  t.equal(verdict(refusedAt(2)), 'broken')
+  const held = [at(4, 5, { kind: 'acquire', token: 1 }), at(6, 7, { kind: 'release', token: 1, result: 'released' })]
+  t.equal(verdict(pause, refusedAt(2), ...held, refusedAt(8)), 'broken')
+  t.equal(verdict(pause, at(2, 3, { kind: 'read', result: 1 })), 'broken', 'a pause is no holder')
+})
+
 t.test('valid histories are linearizable', (t) => {
   t.equal(
     verdict(

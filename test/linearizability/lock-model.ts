@@ -34,6 +34,8 @@ export type LockAction =
   | { readonly kind: 'endUntold' }
   /** An acquire was rejected because of the state of its job run (run-model.ts), regardless of the lock's holders. */
   | { readonly kind: 'noRun' }
+  /** An operator paused the lock. Redis clients then see it as held, but a read shows no holder. */
+  | { readonly kind: 'pause' }
   | { readonly kind: 'check'; readonly token: number; readonly result: boolean }
   /** The token of one of the holders; null if there is none. */
   | { readonly kind: 'read'; readonly result: number | null }
@@ -58,6 +60,8 @@ interface LockModelState {
   readonly holders: readonly Holder[]
   /** The greatest token that is known to have been granted. */
   readonly greatest: number
+  /** The lock has no holder, and may be paused. No client learns when a pause ends, so only the next grant ends it. */
+  readonly mayBePaused?: true
 }
 
 export const lockModel: Model<LockModelState, LockAction> = {
@@ -85,6 +89,8 @@ export const lockModel: Model<LockModelState, LockAction> = {
         )
       case 'noRun':
         return [state]
+      case 'pause':
+        return holders.length === 0 && state.mayBePaused !== true ? [{ ...state, mayBePaused: true }] : []
       case 'check':
         return action.result ? observeHolder(state, action.token) : unlessHeld(state, action.token)
       case 'read':
@@ -94,9 +100,10 @@ export const lockModel: Model<LockModelState, LockAction> = {
   },
   // Every mutation returns a new state object, while rejections and reads return the same object.
   isRead: () => true,
-  keyOf: ({ holders, greatest }) =>
+  keyOf: ({ holders, greatest, mayBePaused }) =>
     [
       greatest,
+      mayBePaused,
       ...holders
         .map(
           ({ token, above, share, mayEndAnytime: isLoose, revision }) =>
@@ -113,7 +120,7 @@ export const lockModel: Model<LockModelState, LockAction> = {
 function acquire(state: LockModelState, token: number | 'refused' | null, share: HoldMode): readonly LockModelState[] {
   const { holders, greatest } = state
   // Any holder justifies a rejection: even a compatible request is rejected if a waiter is queued before it.
-  if (token === 'refused') return holders.length === 0 ? [] : [state]
+  if (token === 'refused') return holders.length > 0 || state.mayBePaused === true ? [state] : []
   if (
     !isCompatible(
       share,

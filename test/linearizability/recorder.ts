@@ -85,6 +85,11 @@ export class HistoryRecorder {
     }
   }
 
+  /** Records a pause, which may take effect at any later time. */
+  pause(lock: string): void {
+    this.#call(lock, { kind: 'pause' })
+  }
+
   /** Records that an exclusive holder switches to shared mode. */
   downgrade(lock: string, token: number): RecordedCall {
     return this.#call(lock, { kind: 'downgrade', token, result: null })

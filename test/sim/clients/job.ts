@@ -434,8 +434,7 @@ export function* revoke(
 function* pause({ random, style, timeline, locks, history, operator: identity }: ClientDeps, caller: Caller): Task {
   const paused = random.chance(0.2) ? locks : [random.pick(locks)]
   const scope = paused === locks ? '*' : paused[0]
-  // Redis clients see a paused lock as held, so the history gets an acquire that never has a response.
-  for (const lock of paused) history.acquire(lock, exclusive)
+  for (const lock of paused) history.pause(lock)
   yield* caller.call(
     { operation: 'pause', body: { scope, durationMs: random.whole(1, style.delayMaxMs) } },
     { identity },
