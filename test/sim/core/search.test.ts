@@ -118,3 +118,12 @@ t.test('the recovery is not over while a member that has installed a snapshot is
   const history = parseHistory(`${campaign}; ${election}; ${proposals}; recover n1`, 3)
   t.equal(replay({ ...threeMembers, options: { heartbeatMs: 300, notifyCommit: 'awaited' } }, history).violation, null)
 })
+
+t.test('a member makes no checkpoint until the snapshot that it is installing is durable', async (t) => {
+  const loseState = 'checkpoint n1; checkpoint n3; write n3 9; damage n3'
+  const install = 'donate n1 n3; arrive n1 n3; checkpoint n3; write n3 9; restart n3'
+  const history = `${election}; ${commit}; ${loseState}; propose n1 1; ${commit}; ${commit}; ${install}`
+  const { world, violation } = replay({ ...threeMembers, keepsQuorum: false }, parseHistory(history, 3))
+  t.equal(violation, null)
+  t.match(world.members[2]?.state, { hasState: true, appliedIndex: 1, log: { lastIndex: 2 } })
+})

@@ -11,8 +11,10 @@ import { endTransfer, give, memberOf } from './world.ts'
 export function makeCheckpoint(world: World, member: Member): boolean {
   const { state, disk, appliedIndex, isUp, isStalled } = member
   if (!isUp || isStalled || !state.hasState || disk.log.entries.length < appliedIndex) return false
-  // A checkpoint waits until the log is durable up to it (H30), which it is not during a snapshot install.
+  // A checkpoint waits until the log is durable up to it (H30).
   if (state.durability.durableIndex < appliedIndex) return false
+  // The shell makes none during a snapshot install either (`Checkpoints.replaced`).
+  if (disk.queue.some((write) => 'install' in write)) return false
   const prefix = prefixAt(disk.log, appliedIndex)
   assert(prefix === prefixAt(world.history.committedLog, appliedIndex), 'a checkpoint is of committed entries')
   disk.checkpoint = appliedIndex
