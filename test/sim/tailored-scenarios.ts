@@ -24,7 +24,8 @@ export const tailored: readonly (readonly [seed: string, change: Partial<Scenari
     { members: 3, ...busy, faultPauseMs: 1500, faults: ['loseDisk', 'isolate', 'leaderWithOne', 'crash'] },
   ],
   [
-    'installs that are cut off',
+    // Only some seeds crash a node late enough in an install that its next start has to finish it.
+    'installs that are cut off 3',
     { members: 3, ...busy, clients: 3, faults: ['rotState', 'hitInstalls'], writeMs: [5, 30] },
   ],
   ['machines that run short', { members: 3, ...busy, faults: ['shortage', 'crash', 'away'] }],
