@@ -56,7 +56,7 @@ t.test('a crash of the product is a violation, but a crash of the search is not'
   const checks = [
     [['--core'], 'test/support/raft/evidence.ts', 'beforeStep(member, input) {'],
     [['--table'], 'test/lockfsm/mirror.ts', 'follow(state) {'],
-    [['--dense'], 'test/sim/checks/lock-checks.ts', 'committed(logged) {'],
+    [['--dense', '--jobs', '1'], 'test/sim/checks/lock-checks.ts', 'committed(logged) {'],
   ] as const
   for (const [args, file, find] of checks)
     t.match(runWithCrashIn(file, find, ...args), { status: 2, stderr: /the search itself failed in .*seed 1/ })
