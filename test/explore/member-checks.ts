@@ -43,10 +43,10 @@ export function checkApplied(log: readonly Entry[], { entries }: Apply): void {
 }
 
 /** Checks, when a message is sent, that the term, vote and entries that it claims are on disk. */
-export function checkSent({ hardState, entries, diskId, voterSince }: Disk, { to, happening }: Envelope): void {
+export function checkSent({ hardState, entries, start, diskId, voterSince }: Disk, { to, happening }: Envelope): void {
   if (happening.kind !== 'message') return
-  const end = { lastIndex: entries.length, lastTerm: entries.at(-1)?.term ?? 0 }
-  checkMessage({ ...happening, from: self, to }, { diskId, isVoter: voterSince !== null, hardState, ...end }, null)
+  const bounds = { start, lastIndex: entries.length, lastTerm: entries.at(-1)?.term ?? 0 }
+  checkMessage({ ...happening, from: self, to }, { diskId, isVoter: voterSince !== null, hardState, ...bounds }, null)
 }
 
 /** Whether both logs reach `index` and are equal up to it. */

@@ -26,7 +26,8 @@ export class DiskPromises {
     const { meta, hardState, lastIndex, start, entryAt } = from.disk.durable()
     assert(meta !== null, () => `11: ${from.id} speaks without a name`)
     const lastTerm = message.kind === 'requestVote' ? (entryAt(lastIndex) ?? start).term : 0
-    const disk = { diskId: meta.diskId, isVoter: meta.voterSince !== null, hardState, lastIndex, lastTerm }
+    const bounds = { start: start.index, lastIndex, lastTerm }
+    const disk = { diskId: meta.diskId, isVoter: meta.voterSince !== null, hardState, ...bounds }
     checkMessage({ from: from.id, to, voter, message }, disk, this.#votes)
     const promised = this.#promisedBy(meta.diskId)
     const isPreVote = message.kind === 'preVote' || message.kind === 'preVoteResponse'

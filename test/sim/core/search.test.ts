@@ -127,3 +127,20 @@ t.test('a member makes no checkpoint until the snapshot that it is installing is
   t.equal(violation, null)
   t.match(world.members[2]?.state, { hasState: true, appliedIndex: 1, log: { lastIndex: 2 } })
 })
+
+t.test('a vote request may leave after the write that also replaces its log with a snapshot', async (t) => {
+  const history = [
+    `${election}; propose n1 1; propose n1 1; write n1 9; restart n1`,
+    // n3 grants the pre-vote of n1 for term 3, and then leads term 2 and trims its log.
+    'timeout n3; deliver n3 n2 preVote; deliver n2 n3 preVoteResponse; write n3 9',
+    'deliver n3 n1 requestVote; write n1 9; timeout n1; deliver n1 n3 preVote',
+    'deliver n3 n2 requestVote; write n2 9; deliver n2 n3 requestVoteResponse',
+    commit.replaceAll('n3', 'n2').replaceAll('n1', 'n3'),
+    'checkpoint n3; tick n3; deliver n3 n1 preVoteResponse; arrive n3 n1; write n1 9',
+  ].join('; ')
+  const { world, violation } = replay({ ...threeMembers, isOrdered: false }, parseHistory(history, 3))
+  t.equal(violation, null)
+  t.match(world.members[0]?.state, { currentTerm: 3, role: { kind: 'follower' }, log: { lastIndex: 1 } })
+  const request = world.network.flights.findLast(({ message }) => message.kind === 'requestVote')
+  t.match(request, { from: 'n1', message: { term: 3, lastLogIndex: 3 } })
+})

@@ -265,8 +265,8 @@ export function checkSent(history: History, disk: Disk, sent: SentMessage & { pr
   // harmless, because the network could equally have delayed the message past that entry.
   const proven = { entries: history.committedLog.entries.slice(0, voter?.since ?? 0) }
   const isVoter = isConfirmedVoter(voterDiskOf(disk), namingIn(proven, from))
-  const lastTerm = log.entries.at(-1)?.term ?? 0
-  invariants.checkMessage(sent, { diskId, isVoter, hardState, lastIndex: log.entries.length, lastTerm }, history.votes)
+  const bounds = { start: log.start, lastIndex: log.entries.length, lastTerm: log.entries.at(-1)?.term ?? 0 }
+  invariants.checkMessage(sent, { diskId, isVoter, hardState, ...bounds }, history.votes)
   assert(
     promised === null || promised === emptyPrefix || disk.everDurable.has(promised),
     () => `${from} promises entries that its disk never had`,

@@ -5,7 +5,7 @@
 import { assert } from '../../../src/base/assert.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import type { Configuration, Entry, HardState } from '../../../src/raft/entry.ts'
-import type { Message, VoterProof } from '../../../src/raft/message.ts'
+import type { Message, RequestVote, VoterProof } from '../../../src/raft/message.ts'
 import { isSameEntry, namingIn, votersAfter } from './log-image.ts'
 
 /** Given log matching, an index and a term identify an entry and all entries before it. */
@@ -143,6 +143,8 @@ export interface SenderDisk {
   readonly diskId: DiskId
   readonly isVoter: boolean
   readonly hardState: HardState
+  /** The log is trimmed up to this index. */
+  readonly start: number
   readonly lastIndex: number
   readonly lastTerm: number
 }
@@ -165,17 +167,17 @@ export class Votes {
  * term. `votes` is null for a caller without a history of messages.
  */
 export function checkMessage({ from, to, voter, message }: SentMessage, disk: SenderDisk, votes: Votes | null): void {
-  const { diskId, isVoter, hardState, lastIndex, lastTerm } = disk
+  const { diskId, isVoter, hardState, lastIndex } = disk
   const { kind, term } = message
   const isItself = voter === null || (voter.disk === diskId && isVoter)
   assert(isItself, () => `H28: ${from} speaks as ${voter?.disk}, its disk is ${diskId}, a voter: ${isVoter}`)
   // A pre-vote names the term after the sender's own, and a granted one names whatever term was asked for.
   const ownTerm = kind === 'preVoteResponse' && message.granted ? 0 : kind === 'preVote' ? term - 1 : term
   assert(hardState.currentTerm >= ownTerm, () => `11: ${from} speaks in a term it has not stored`)
-  // A later leader may have truncated the entries since. So may this term's leader, and then no candidate can win it.
+  // A later leader may have truncated the entries since.
   const isOutdated = hardState.currentTerm > term
   const promised = kind === 'appendAccepted' ? message.matchIndex : kind === 'requestVote' ? message.lastLogIndex : 0
-  const isKept = lastIndex >= promised || isOutdated || (kind === 'requestVote' && lastTerm === term)
+  const isKept = lastIndex >= promised || isOutdated || (kind === 'requestVote' && isCampaignOver(message, disk))
   assert(isKept, () => `11: ${from} acknowledges entry ${promised}, which is not on its disk`)
   const candidate = kind === 'requestVote' ? from : kind === 'requestVoteResponse' && message.granted ? to : null
   if (candidate === null) return
@@ -185,4 +187,13 @@ export function checkMessage({ from, to, voter, message }: SentMessage, disk: Se
   votes?.add(diskId, term, candidate)
   const isStored = isOutdated || hardState.votedFor === candidate
   assert(isStored, () => `11: ${from} votes in term ${term} without having stored it`)
+}
+
+/**
+ * Whether the candidate's log was replaced while its request waited for the disk, by this term's leader or by a snapshot. It
+ * counts no votes after that, so the request is as harmless as one that the network has delayed.
+ */
+function isCampaignOver({ term, lastLogTerm }: RequestVote, { start, lastIndex, lastTerm }: SenderDisk): boolean {
+  const isReplacedBySnapshot = start > 0 && start === lastIndex && lastTerm !== lastLogTerm
+  return lastTerm === term || isReplacedBySnapshot
 }
