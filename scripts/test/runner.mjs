@@ -90,16 +90,18 @@ function failure(suite, name, output) {
 
 /**
  * A job is a batch of test files, or a program. Missing programs are installed in the background, one after
- * the other, while earlier suites run.
+ * the other, while earlier suites run. Each is installed once, because a second build would replace files that are in use.
  */
 function jobsOf(selected, isDone) {
   let installing = Promise.resolve()
+  const installations = new Map()
+  for (const need of new Set(selected.flatMap((suite) => suite.needs ?? []))) {
+    const done = installing.then(need.install)
+    installations.set(need, done)
+    installing = done.catch(() => {})
+  }
   return selected.flatMap((suite) => {
-    const installed = (suite.needs ?? []).map((need) => {
-      const done = installing.then(need.install)
-      installing = done.catch(() => {})
-      return done
-    })
+    const installed = (suite.needs ?? []).map((need) => installations.get(need))
     const installError = Promise.all(installed).then(
       () => null,
       (error) => error.message,

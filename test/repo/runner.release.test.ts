@@ -112,3 +112,17 @@ t.test('a resumed run repeats only what has not passed, and its summary covers b
   t.notMatch(resumed.stdout, /sound: /)
   t.match(run('0').stdout, /sound: /, 'a run that is not resumed starts over')
 })
+
+t.test('what several suites need is installed once, so that it is not replaced while a test uses it', async (t) => {
+  const directory = t.testdir({ 'check.mjs': '' })
+  const program = `
+    import { runSuites } from './scripts/test/runner.mjs'
+    const needs = [{ obstacle: () => null, install: async () => console.log('installing') }]
+    const suites = ['first', 'second'].map((name) => ({ name, program: process.argv[1], needs }))
+    await runSuites(suites, { required: [], coverage: null })`
+  const check = relative(join(root, 'build'), join(directory, 'check.mjs'))
+  const options = { cwd: root, encoding: 'utf8' } as const
+  const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', program, check], options)
+  t.same(stdout.match(/^installing$/gm), ['installing'])
+  t.match(stdout, /^2 passed, 0 failed$/m)
+})
