@@ -4,7 +4,7 @@
 // They record the messages that each process has received, and what caused them. A quorum is counted from those records
 // alone. The core's own tallies of votes, acknowledgments and rounds must never exceed them either.
 import { assert } from '../../../src/base/assert.ts'
-import { asTerm } from '../../../src/base/ids.ts'
+import { asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, Index, NodeId, Term } from '../../../src/base/ids.ts'
 import { committedConfiguration } from '../../../src/raft/configuration.ts'
 import type { Effect, Send } from '../../../src/raft/effect.ts'
@@ -15,6 +15,7 @@ import type { RaftState } from '../../../src/raft/state.ts'
 import { isSameData } from '../same-data.ts'
 import type { History, ObservedMember } from './checks.ts'
 import { imageTermAt, membersAfter, namingIn, prefixAt } from './log-image.ts'
+import type { LogImage } from './log-image.ts'
 import { votesOf } from '../../../src/raft/roles.ts'
 
 /** What one voter disk has sent to a process in one term. */
@@ -38,6 +39,8 @@ interface TermRecord {
   /** The index up to which appends have shown that the log equals the leader's, and the highest commit index in them. */
   verifiedIndex: number
   leaderCommit: number
+  /** Identifies the log that the process has described in its own vote requests. */
+  campaignLog: number | null
 }
 
 interface Read {
@@ -100,9 +103,13 @@ export class Evidence {
   }
 
   /** A wrong tally leads to a wrong decision only if it happens to complete a quorum. */
-  #checkTallies({ id, state }: ObservedMember): void {
+  #checkTallies({ id, state, log }: ObservedMember): void {
     const { role } = state
     const record = this.#recordOf(state)
+    assert(
+      votesOf(role) === null || record.campaignLog === null || record.campaignLog === nameOf(log),
+      () => `33: ${id} counts votes for a log that it no longer has`,
+    )
     for (const { id: peer, diskId } of state.configuration) {
       if (peer === id) continue
       const { hasVoted, matchIndex, round } = record.responses.get(diskId) ?? noResponses
@@ -162,6 +169,7 @@ export class Evidence {
         )
       }
       case 'requestVote':
+        this.#recordOf(state).campaignLog = nameOf(log)
         return assert(
           message.lastLogIndex === log.entries.length && message.lastLogTerm === (log.entries.at(-1)?.term ?? 0),
           () => `33: ${id} requests a vote with another log than its own`,
@@ -288,10 +296,15 @@ export class Evidence {
       round: 0,
       verifiedIndex: 0,
       leaderCommit: 0,
+      campaignLog: null,
     }
     this.#records.set(state, record)
     return record
   }
+}
+
+function nameOf(log: LogImage): number | null {
+  return prefixAt(log, asIndex(log.entries.length))
 }
 
 function changesMembers({ note }: Entry): boolean {
