@@ -92,7 +92,8 @@ async function pauseLock(t: Test, { client }: User, { client: operator }: User):
   await operator.pause('paused', { reason: 'freeze' })
   await held.release()
   t.equal(await client.tryAcquire('paused'), null)
-  await t.rejects(client.acquire('paused', { waitMs: 1 }), { code: 'wait_timeout', message: /paused by .*"freeze"/ })
+  // Clients up to 0.8.0 report `lock_held` if the wait is over before they send the request.
+  await t.rejects(client.acquire('paused', { waitMs: 100 }), { code: 'wait_timeout', message: /paused by .*"freeze"/ })
   const waiting = client.acquire('paused', { waitMs: 200_000 })
   await until('the client is queued', async () => (await operator.inspect('paused')).queueLength === 1)
   await operator.resume('paused')

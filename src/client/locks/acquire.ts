@@ -44,6 +44,11 @@ export class WaitBudget {
     return Math.max(0, Math.ceil(this.#waitMs - this.#elapsedMs()))
   }
 
+  /** The wait of the next attempt. It is 0 only if `waitMs` is, because a node would then respond with `lock_held`. */
+  get attemptMs(): number {
+    return this.#waitMs === 0 ? 0 : Math.max(1, this.leftMs)
+  }
+
   /** Whether `waitMs` plus `timeoutMs` has passed, so that no further attempt may start. */
   get isExhausted(): boolean {
     return this.#elapsedMs() >= this.#limitMs
@@ -99,7 +104,7 @@ function acquireGrant<Taken>(
   const wait = new WaitBudget(context, options)
   return scope.run(options.signal, async (signal) => {
     for (;;) {
-      const granted = await sendAcquire(context, options, { lock: name, ttlMs, waitMs: wait.leftMs, signal })
+      const granted = await sendAcquire(context, options, { lock: name, ttlMs, waitMs: wait.attemptMs, signal })
       let validity: Validity | null = signal.aborted ? null : granted
       if (validity !== null && !hasUsableValidity(context, granted))
         validity = await renewedValidity(context, { lock: name, granted, signal, timeoutMs })

@@ -43,7 +43,7 @@ export function acquireInDedicatedSession(
         signal,
       } as const
       const session = await HeldSession.open(context, settings, onOpened)
-      return session.take(name, { ...options, waitMs: wait.leftMs, signal }).catch((error: unknown) => {
+      return session.take(name, { ...options, waitMs: wait.attemptMs, signal }).catch((error: unknown) => {
         session.closeInBackground()
         throw error
       })

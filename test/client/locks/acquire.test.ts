@@ -1,7 +1,9 @@
 import t from 'tap'
+import { LockClient } from '../../../src/client/lock-client.ts'
 import { HoldfastError } from '../../../src/client/shared/errors.ts'
 import { Scope } from '../../../src/client/locks/scope.ts'
 import { tryWithBackoff } from '../../../src/client/locks/acquire.ts'
+import { ManualLeaseManager } from '../../support/client/client-world.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 
 t.test('the backoff between attempts stays within minMs and maxMs', async (t) => {
@@ -19,4 +21,32 @@ t.test('the backoff between attempts stays within minMs and maxMs', async (t) =>
   t.same(await pausesOf({ attempts: 8 }), [100, 200, 400, 800, 1600, 3200, 5000])
   t.same(await pausesOf({ attempts: 4, minMs: 1000, maxMs: 2500 }), [1000, 2000, 2500])
   t.same(await pausesOf({ attempts: 3, minMs: 60_000 }), [60_000, 60_000], 'minMs may exceed the default maxMs')
+})
+
+/** Acquires a lock that is held, and returns the wait of each request for it. */
+async function waitsSent(environment: VirtualEnvironment, waitMs: number): Promise<unknown[]> {
+  environment.createLeaseManager = () => new ManualLeaseManager()
+  const client = new LockClient({ endpoints: ['http://node:1'], timeoutMs: 60_000, onTrouble: () => {} }, environment)
+  await environment.run(Promise.allSettled([client.acquire('busy', { waitMs })]))
+  return environment.sent.filter(({ path }) => path.endsWith('/acquire')).map(({ fields }) => fields['waitMs'] ?? 0)
+}
+
+const busy = { status: 423, body: { code: 'wait_timeout', detail: 'the lock is held' } }
+
+t.test('a wait that is over before its request is sent does not become 0, which means lock_held', async (t) => {
+  for (const waitMs of [0, 1]) {
+    const environment = new VirtualEnvironment(() => busy)
+    // A millisecond passes whenever the client reads the clock.
+    environment.clock.now = () => ({ monotonicMs: environment.nowMs++, sinceBootMs: null })
+    t.strictSame(await waitsSent(environment, waitMs), [waitMs])
+  }
+})
+
+t.test('a long wait that is over before its session is open does not become 0 either', async (t) => {
+  const waitMs = 300_000
+  const environment = new VirtualEnvironment(({ atMs, path }) => {
+    if (atMs <= waitMs) return { fails: 'refused' }
+    return path.endsWith('/acquire') ? busy : { status: 201, body: { session: 's', ttlMs: 15_000, validForMs: 15_000 } }
+  })
+  t.strictSame(await waitsSent(environment, waitMs), [1])
 })
