@@ -54,7 +54,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [core, cluster, clients, faults, integrations, install, search, mutants]
+        part: [core, cluster, clients, faults, upgrades, integrations, install, search, mutants]
         node: [20, 24]
     runs-on: ubuntu-latest
     timeout-minutes: 90

@@ -23,7 +23,17 @@ import {
 } from './needs.mjs'
 
 /** The parts of the release tier. Each can run on its own machine, and should take less than 40 minutes on two cores. */
-export const parts = ['core', 'cluster', 'clients', 'faults', 'integrations', 'install', 'search', 'mutants']
+export const parts = [
+  'core',
+  'cluster',
+  'clients',
+  'faults',
+  'upgrades',
+  'integrations',
+  'install',
+  'search',
+  'mutants',
+]
 
 /**
  * @typedef {object} Suite
@@ -97,7 +107,7 @@ export const suites = [
   {
     name: 'released',
     about: 'the names and the behavior of earlier releases, and upgrades from them',
-    part: 'integrations',
+    part: 'upgrades',
     directory: 'released/',
     needs: [latestRelease],
     releaseNeeds: [
