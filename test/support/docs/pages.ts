@@ -73,9 +73,14 @@ export function pathWithCli(directory: string): string {
 
 /** Returns the shell commands in the section under a second-level heading. */
 export function commandsBelow(page: string, heading: string): string {
+  return codeBelow(page, heading, 'sh')
+}
+
+/** Returns the blocks of one language in the section under a second-level heading. */
+export function codeBelow(page: string, heading: string, language: 'sh' | 'dockerfile'): string {
   const sections = readFileSync(`${root}${page}`, 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  const blocks = [...section.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text]) => text)
-  if (blocks.length === 0) throw new Error(`${page} has no commands below "${heading}"`)
+  const blocks = [...section.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'gms'))].map(([, text]) => text)
+  if (blocks.length === 0) throw new Error(`${page} has no ${language} block below "${heading}"`)
   return blocks.join('')
 }
