@@ -113,7 +113,8 @@ export async function underLoad(
 
   await Promise.all(held.map(untilRenewed))
   for (const lock of held) {
-    record({ kind: 'counts', token: lock.token, until: instant() })
+    // The checker would mistake the next grant of a lost lock for a second holder.
+    if (!lock.signal.aborted) record({ kind: 'counts', token: lock.token, until: instant() })
     t.equal(lock.signal.reason, undefined, `${lock.name} was held throughout`)
     const { body } = await cluster.member(0).post(`/v1/locks/${pathOf(lock)}/check`, { token: lock.token })
     t.equal(body['valid'], true, 'the cluster agrees')
