@@ -5,13 +5,14 @@ import { adapters, pythonAdapter } from './adapters.ts'
 import { runMatrix, startTestbed } from './driver.ts'
 import { features, recipes, workerRecipes } from './protocol.ts'
 
-t.setTimeout(600_000)
+t.setTimeout(900_000)
 
 t.test('the clients behave alike', async (t) => {
   const testbed = await startTestbed(t)
-  t.jobs = Object.keys(adapters).length + 1
+  // The clients run one after another. This process carries all their connections, and the waiters of several clients
+  // together would delay renewals by more than the cells allow.
   for (const [name, command] of Object.entries(adapters))
-    void t.test(name, async (t) => {
+    await t.test(name, async (t) => {
       // The Node.js client plans for itself, and test/client covers its workers.
       const expected = {
         recipes,
@@ -19,7 +20,7 @@ t.test('the clients behave alike', async (t) => {
       }
       t.has(await runMatrix(t, testbed, { name, command }), expected, 'no cell is left out')
     })
-  void t.test('examples/python', async (t) => {
+  await t.test('examples/python', async (t) => {
     await runMatrix(t, testbed, {
       name: 'example',
       command: pythonAdapter('example'),
