@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,8 @@ func TestEnvironment(t *testing.T) {
 func TestInvalidConfig(t *testing.T) {
 	secret := "hf_" + strings.Repeat("s", 40)
 	endpoints := []string{"a:1"}
+	damagedCA := filepath.Join(t.TempDir(), "ca.pem")
+	wantErr(t, os.WriteFile(damagedCA, []byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), 0o600), nil)
 	for want, config := range map[string]Config{
 		"no endpoints":              {},
 		`invalid endpoint "a"`:      {Endpoints: []string{"a"}},
@@ -52,6 +55,7 @@ func TestInvalidConfig(t *testing.T) {
 		"not its content":           {Endpoints: endpoints, KeyFile: secret},
 		"invalid KeyFile":           {Endpoints: endpoints, KeyFile: "missing"},
 		"PEM certificates":          {Endpoints: endpoints, CAFile: "go.mod"},
+		"no readable certificate":   {Endpoints: endpoints, CAFile: damagedCA},
 		"would not use the TLS":     {Endpoints: []string{"http://a"}, TLS: &tls.Config{}},
 		"either CAFile or":          {Endpoints: endpoints, CAFile: "file", TLS: &tls.Config{RootCAs: x509.NewCertPool()}},
 		"either ClientCertFile or":  {Endpoints: endpoints, ClientCertFile: "file", TLS: &tls.Config{Certificates: make([]tls.Certificate, 1)}},

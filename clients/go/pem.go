@@ -47,20 +47,15 @@ func (s trustSettings) allowsServers() bool {
 	return s.Trusted == nil || slices.ContainsFunc(s.Trusted, coversServers)
 }
 
-// parseCAs only warns of an unreadable certificate, because the client may not need it.
-// The pool is never nil, which would stand for the system's CAs.
+// parseCAs needs one readable certificate. It only warns of unreadable ones beside
+// it, because the client may not need them.
 func parseCAs(file source, isReload bool, log *slog.Logger) (*x509.CertPool, error) {
 	blocks, err := certificatesIn(file)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(blocks, func(block certificateBlock) bool { return block.certificate != nil }) {
-		problem := file.invalid("it has no readable certificate")
-		if isReload {
-			return nil, problem
-		}
-		log.Warn("holdfast: no https:// endpoint is trusted until the CA file is replaced", "file", file.path, "error", problem)
-		return x509.NewCertPool(), nil
+		return nil, file.invalid("it has no readable certificate")
 	}
 	if isReload && blocks[len(blocks)-1].isCutOff {
 		return nil, file.invalid("it ends in the middle of a certificate")

@@ -8,7 +8,7 @@ import { buildAdapter } from './go.ts'
 t.setTimeout(1_800_000)
 const timeout = 600_000
 
-const subject = { name: 'Go', command: await buildAdapter(t) }
+const subject = { name: 'Go', command: await buildAdapter(t), needsReadableCa: true }
 
 t.test('the client passes every case', { timeout }, async (t) => runConnectionCases(t, await startTestbed(t), subject))
 

@@ -70,13 +70,39 @@ function defaultTrust(stores: Readonly<Record<string, TrustStore>>): Cases {
       scene.write('CA', otherCa)
       await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
     }),
+  }
+}
+
+function toleratedUnreadableCa(stores: Readonly<Record<string, TrustStore>>): Cases {
+  return {
+    async 'connects once an unreadable CA has been replaced'(scene, { ca }) {
+      scene.write('CA', withoutOneLine(ca))
+      const replace = async (): Promise<void> => {
+        await until('the client has read the file', async () => variableOf('CA').test(scene.log))
+        scene.write('CA', ca)
+      }
+      await Promise.all([scene.keepsLock(), replace()])
+    },
     ...each('does not fall back from an unreadable CA to', stores, (store) => async (scene, { ca }) => {
       Object.assign(scene.variables, store(scene.save(ca)))
       scene.write('CA', withoutOneLine(ca))
       await rejectsGateway(scene, /HOLDFAST_CA_FILE/)
       assert(scene.gateway.connections > 0, 'the client did not start')
     }),
+    async 'starts with only an unreadable CA, and warns'(scene, { ca }) {
+      scene.write('CA', withoutOneLine(ca))
+      await scene.locksWithoutTls()
+      await scene.warnsOnce(variableOf('CA'), /no readable certificate/)
+    },
   }
+}
+
+const rejectedUnreadableCa: Cases = {
+  async 'does not start with only an unreadable CA'(scene, { ca }) {
+    scene.write('CA', withoutOneLine(ca))
+    await scene.fails(variableOf('CA'), /no readable certificate/)
+    assert.equal(scene.gateway.connections, 0, 'the client started')
+  },
 }
 
 const trust: Cases = {
@@ -150,11 +176,6 @@ const files: Cases = {
     scene.write('CA', withoutOneLine(otherCa) + otherCa.slice(1) + ca + firstHalf(otherCa))
     await scene.keepsLock()
     for (const number of [1, 2, 4]) await scene.warnsOnce(variableOf('CA'), new RegExp(`certificate ${number}`))
-  },
-  async 'starts with only an unreadable CA, and warns'(scene, { ca }) {
-    scene.write('CA', withoutOneLine(ca))
-    await scene.locksWithoutTls()
-    await scene.warnsOnce(variableOf('CA'), /no readable certificate/)
   },
   async 'rejects a CA file in DER'(scene, { ca }) {
     scene.write('CA', new X509Certificate(ca).raw)
@@ -233,14 +254,6 @@ const rotation: Cases = {
     await scene.renew()
     for (const name of ['CA', 'HEADERS'] as const) await scene.warnsOnce(variableOf(name), /stays in use/)
     await scene.release()
-  },
-  async 'connects once an unreadable CA has been replaced'(scene, { ca }) {
-    scene.write('CA', withoutOneLine(ca))
-    const replace = async (): Promise<void> => {
-      await until('the client has read the file', async () => variableOf('CA').test(scene.log))
-      scene.write('CA', ca)
-    }
-    await Promise.all([scene.keepsLock(), replace()])
   },
   async 'keeps its certificate until the new one has its key'(scene, { clients }) {
     scene.useClientCertificate(clients.first)
@@ -387,6 +400,15 @@ const gateways: Cases = {
 }
 
 /** The longest cases come first. */
-export function connectionCases(stores: Readonly<Record<string, TrustStore>>): Cases {
-  return { ...rotation, ...defaultTrust(stores), ...trust, ...files, ...clientCertificates, ...gateways }
+export function connectionCases(stores: Readonly<Record<string, TrustStore>>, { needsReadableCa = false } = {}): Cases {
+  const unreadableCa = needsReadableCa ? rejectedUnreadableCa : toleratedUnreadableCa(stores)
+  return {
+    ...rotation,
+    ...unreadableCa,
+    ...defaultTrust(stores),
+    ...trust,
+    ...files,
+    ...clientCertificates,
+    ...gateways,
+  }
 }

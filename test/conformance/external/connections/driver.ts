@@ -13,7 +13,7 @@ const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
 export const shortSelection =
-  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|only an unreadable CA, and warns/
+  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA/
 
 export interface ConnectionSubject {
   readonly name: string
@@ -22,6 +22,8 @@ export interface ConnectionSubject {
   readonly select?: RegExp
   /** The runtime's sources of default trust, by name. The default is SSL_CERT_FILE. */
   readonly trustStores?: Readonly<Record<string, TrustStore>>
+  /** Whether the client fails to start if its CA file has no readable certificate, as every release of the Go client does. */
+  readonly needsReadableCa?: boolean
 }
 
 const systemStore: Readonly<Record<string, TrustStore>> = { SSL_CERT_FILE: (caFile) => ({ SSL_CERT_FILE: caFile }) }
@@ -30,7 +32,7 @@ const systemStore: Readonly<Record<string, TrustStore>> = { SSL_CERT_FILE: (caFi
 export async function runConnectionCases(t: Test, testbed: Testbed, subject: ConnectionSubject): Promise<void> {
   const { name, command, select = /./, trustStores = systemStore } = subject
   const certificates = await createCertificates(t)
-  const pending = Object.entries(connectionCases(trustStores)).filter(([title]) => select.test(title))
+  const pending = Object.entries(connectionCases(trustStores, subject)).filter(([title]) => select.test(title))
   t.ok(pending.length > 0, 'at least one case is selected')
   const work = async (): Promise<void> => {
     for (let next = pending.shift(); next !== undefined; next = pending.shift()) {
