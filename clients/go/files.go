@@ -15,7 +15,8 @@ import (
 	"unicode/utf16"
 )
 
-var secretPattern = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN`)
+// secretPattern matches an access key, a JWT, or PEM as text or in base64.
+var secretPattern = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT`)
 
 // A source is the content of a credential's file at one moment.
 type source struct {

@@ -6,7 +6,8 @@ import { monotonicMs } from '../../base/real-timers.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
 
-const secretForm = /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN/
+/** Matches an access key, a JWT, or PEM as text or in base64. */
+const secretForm = /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT/
 
 /** A text and its origin, as plain data that can be passed to another thread. */
 export interface Source {

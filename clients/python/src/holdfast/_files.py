@@ -16,7 +16,8 @@ from ._errors import logger
 FilePath = str | os.PathLike[str]
 T = TypeVar("T")
 
-_SECRET = re.compile(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN")
+# Matches an access key, a JWT, or PEM as text or in base64.
+_SECRET = re.compile(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT")
 
 
 @dataclass(frozen=True)

@@ -330,6 +330,12 @@ const clientCertificates: Cases = {
     scene.variables['HOLDFAST_CLIENT_KEY_FILE'] = clients.first.key
     await scene.fails(variableOf('CLIENT_KEY'), /not its content/)
   },
+  async 'rejects a certificate and its key in base64 in place of their file name'(scene, { clients }) {
+    const content = clients.first.certificate + clients.first.key
+    scene.write('CLIENT_CERT', content)
+    scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = btoa(content)
+    await scene.fails(variableOf('CLIENT_CERT'), /not its content/)
+  },
   async 'explains a response that rejects its certificate'(scene, { clients }) {
     scene.useClientCertificate(clients.first)
     scene.gateway.clientCertificate = clients.second.certificate

@@ -18,7 +18,9 @@ import org.jspecify.annotations.Nullable;
  * mistake.
  */
 final class SettingFile {
-  private static final Pattern SECRET = Pattern.compile("hf_\\w{40}|eyJ[\\w-]+\\.eyJ|-----BEGIN");
+  /** Matches an access key, a JWT, or PEM as text or in base64. */
+  private static final Pattern SECRET =
+      Pattern.compile("hf_\\w{40}|eyJ[\\w-]+\\.eyJ|-----BEGIN|LS0tLS1CRUdJT");
 
   final String setting;
 
