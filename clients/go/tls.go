@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 )
 
@@ -59,7 +60,7 @@ func followClientCertificate(config Config, endpoints []string) (func() *tls.Cer
 		return nil, nil
 	}
 	if !hasOption {
-		config.ClientCertFile, config.ClientKeyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
+		config.ClientCertFile, config.ClientKeyFile = certificateVariables(config.Logger)
 	}
 	if config.ClientCertFile == "" && config.ClientKeyFile == "" {
 		return nil, nil
@@ -68,7 +69,6 @@ func followClientCertificate(config Config, endpoints []string) (func() *tls.Cer
 		if hasOption {
 			return nil, err
 		}
-		// An application that is older than these variables may use them for its own purposes.
 		config.Logger.Warn("holdfast: an environment variable is ignored", "error", err)
 		return nil, nil
 	}
@@ -77,6 +77,21 @@ func followClientCertificate(config Config, endpoints []string) (func() *tls.Cer
 		sources = append(sources, source{option: clientKeyOption, path: config.ClientKeyFile, isPathSecret: true})
 	}
 	return followFiles(parseClientCertificate, config.Logger, sources...)
+}
+
+// certificateVariables requires an opt-in, because an application that is older
+// than these variables may use them for its own purposes.
+func certificateVariables(log *slog.Logger) (certFile, keyFile string) {
+	certFile, keyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
+	optIn := env("HOLDFAST_PRESENT_CLIENT_CERT")
+	if optIn == "true" {
+		return certFile, keyFile
+	}
+	if (certFile != "" || keyFile != "") && optIn != "false" {
+		log.Warn("holdfast: HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: " +
+			"set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning")
+	}
+	return "", ""
 }
 
 func checkCertificateHasEffect(config Config, endpoints []string) error {

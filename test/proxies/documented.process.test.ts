@@ -7,7 +7,8 @@ import { environmentFor, holdfast, start } from '../support/processes/command-li
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
 
-const proxy = await startProxy(t, 'nginx', await ProcessCluster.start(t, 1))
+const cluster = await ProcessCluster.start(t, 1)
+const proxy = await startProxy(t, 'nginx', cluster)
 const variables = { ...environmentFor(proxy.url), ...proxy.variables }
 
 t.test('nginx passes on an upgrade, an encoded lock name, and each event as it happens', async (t) => {
@@ -41,6 +42,13 @@ t.test('a backup passes nginx, and a command does not inherit the client certifi
   const { out } = await holdfast(t, ['run', 'a/b', '--', 'env'], variables)
   t.match(out, 'HOLDFAST_LOCK=a/b')
   t.notMatch(out, 'HOLDFAST_CLIENT')
+})
+
+t.test('without the opt-in, a command inherits the variables of a client certificate, as in 0.8.0', async (t) => {
+  const own = { HOLDFAST_CLIENT_CERT_FILE: 'own.pem', HOLDFAST_CLIENT_KEY_FILE: 'own.key' }
+  const args = ['run', 'own', '--', 'printenv', ...Object.keys(own)]
+  const { code, out } = await holdfast(t, args, { ...environmentFor(...cluster.nodes.map(({ url }) => url)), ...own })
+  t.same([code, out], [0, 'own.pem\nown.key\n'])
 })
 
 t.test('`holdfast status` says why nginx rejects it', async (t) => {

@@ -406,13 +406,9 @@ export function sendSignal(target: number, signal: NodeJS.Signals | 0): boolean 
  * Returns the environment for child processes, without the access key: they need no permission to acquire other locks.
  */
 export function environmentWithoutKey(): NodeJS.ProcessEnv {
-  const secrets = [
-    'HOLDFAST_KEY',
-    'HOLDFAST_KEY_FILE',
-    'HOLDFAST_HEADERS',
-    'HOLDFAST_HEADERS_FILE',
-    'HOLDFAST_CLIENT_CERT_FILE',
-    'HOLDFAST_CLIENT_KEY_FILE',
-  ]
+  const secrets = ['HOLDFAST_KEY', 'HOLDFAST_KEY_FILE', 'HOLDFAST_HEADERS', 'HOLDFAST_HEADERS_FILE']
+  // Without the opt-in, these variables may be the command's own.
+  if (process.env['HOLDFAST_PRESENT_CLIENT_CERT']?.trim() === 'true')
+    secrets.push('HOLDFAST_CLIENT_CERT_FILE', 'HOLDFAST_CLIENT_KEY_FILE')
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !secrets.includes(name)))
 }

@@ -193,6 +193,10 @@ function parseKey([source]: Sources, { isReload }: ParseContext): string {
   return key
 }
 
+const missingOptIn =
+  'HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: ' +
+  'set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning'
+
 function clientCertificateSources(
   options: CredentialOptions,
   variables: Variables,
@@ -201,10 +205,15 @@ function clientCertificateSources(
   const [certificate, key] = hasOption
     ? [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
     : [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
+  // An application that is older than these variables may use them for its own purposes, so they need an opt-in.
+  const optIn = variable(variables, 'HOLDFAST_PRESENT_CLIENT_CERT')?.value
+  if (!hasOption && optIn !== 'true') {
+    const shouldWarn = (certificate !== null || key !== null) && optIn !== 'false'
+    return { clientCertificate: null, ...(shouldWarn && { warning: missingOptIn }) }
+  }
   const withoutEffect = ({ name }: Setting, reason: string): { clientCertificate: null; warning: string } => {
     const problem = invalid(name, `has no effect, because ${reason}`)
     if (hasOption) throw problem
-    // An application that is older than these variables may use them for its own purposes.
     return { clientCertificate: null, warning: problem.message }
   }
   if (certificate === null) {

@@ -314,6 +314,23 @@ const clientCertificates: Cases = {
     await scene.fails(variableOf('CLIENT_CERT'), /PEM/)
   },
   // An application for 0.8.0 or earlier may have variables of these names, for example for a TLS proxy beside it.
+  async 'presents no certificate without the opt-in, and warns'(scene, { clients }) {
+    scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.save(clients.first.certificate + clients.first.key)
+    await scene.keepsLock()
+    await scene.warnsOnce(variableOf('CLIENT_CERT'), /HOLDFAST_PRESENT_CLIENT_CERT/)
+  },
+  async 'reads no file if the opt-in is misspelled, and warns'(scene) {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'ture'
+    scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.pathOf('CLIENT_CERT')
+    await scene.keepsLock()
+    await scene.warnsOnce(variableOf('CLIENT_CERT'), /HOLDFAST_PRESENT_CLIENT_CERT/)
+  },
+  async 'does not warn if the opt-in is false'(scene) {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'false'
+    scene.write('CLIENT_CERT', 'not PEM')
+    await scene.keepsLock()
+    assert.doesNotMatch(scene.log, /CLIENT_CERT/)
+  },
   async 'starts with only a key and no certificate, and warns'(scene, { clients }) {
     scene.write('CLIENT_KEY', clients.first.key)
     await scene.keepsLock()

@@ -26,7 +26,7 @@ interface GatewayOptions {
 }
 
 export class TlsGateway {
-  /** The only client certificate that is accepted. As with nginx, any other gets a 400. */
+  /** The only client certificate that is accepted, or null for none. As with nginx, any other gets a 400. */
   clientCertificate: string | null = null
   /** The headers that each request must have, or must lack if the value is undefined. */
   readonly requiredHeaders: Record<string, string | undefined> = {}
@@ -137,7 +137,7 @@ export class TlsGateway {
   }
 
   #acceptsPeer(socket: TLSSocket): boolean {
-    if (this.clientCertificate === null) return true
+    if (this.clientCertificate === null) return socket.getPeerX509Certificate() === undefined
     const { fingerprint256 } = new X509Certificate(this.clientCertificate)
     return socket.authorized && socket.getPeerCertificate().fingerprint256 === fingerprint256
   }

@@ -191,6 +191,16 @@ public final class Settings implements HoldfastClient.Builder {
         hasOption ? clientCertFile != null : !variable("HOLDFAST_CLIENT_CERT_FILE").isEmpty();
     boolean hasKey =
         hasOption ? clientKeyFile != null : !variable("HOLDFAST_CLIENT_KEY_FILE").isEmpty();
+    // The variables need an opt-in, because they may be meant for another program.
+    String optIn = variable("HOLDFAST_PRESENT_CLIENT_CERT");
+    if (!hasOption && !optIn.equals("true")) {
+      if ((hasCertificate || hasKey) && !optIn.equals("false")) {
+        log.warn(
+            "HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: "
+                + "set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning");
+      }
+      return null;
+    }
     if (hasCertificate && hasHttps) {
       return ClientCertificate.in(
           requireNonNull(file("clientCertFile", clientCertFile, "HOLDFAST_CLIENT_CERT_FILE")),
@@ -203,7 +213,6 @@ public final class Settings implements HoldfastClient.Builder {
               ? "clientCertFile (HOLDFAST_CLIENT_CERT_FILE) has no effect, because no endpoint starts with https://"
               : "clientKeyFile (HOLDFAST_CLIENT_KEY_FILE) has no effect, because clientCertFile (HOLDFAST_CLIENT_CERT_FILE) is not set";
       require(!hasOption, problem);
-      // The variables may be meant for another program in the same environment.
       log.warn(problem);
     }
     return null;
