@@ -1,5 +1,6 @@
 import t from 'tap'
 import { unknownVariableWarnings } from '../../src/server/unknown-variables.ts'
+import { clientVariables } from '../docs/reference/configuration.ts'
 
 const warningsFor = (...names: string[]) =>
   unknownVariableWarnings(Object.fromEntries(names.map((name) => [name, 'secret'])))
@@ -27,4 +28,8 @@ t.test('variables that Kubernetes injects for a service get no warning, unless t
   for (const service of ['HOLDFAST', 'HOLDFAST_PEERS', 'HOLDFAST_REDIS'])
     t.same(warningsFor(...suffixes.map((suffix) => `${service}_${suffix}`)), [])
   t.equal(warningsFor('HOLDFAST_PORT').length, 1)
+})
+
+t.test('no documented variable of the clients gets a warning', async (t) => {
+  t.same(warningsFor(...clientVariables.map(([name]) => name)), [])
 })

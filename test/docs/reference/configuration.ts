@@ -2,7 +2,7 @@
 import { options } from '../../../src/server/flags.ts'
 import { code, page, prose, sentence, table } from './markdown.ts'
 
-const clientVariables = [
+export const clientVariables = [
   ['HOLDFAST_ENDPOINTS', 'endpoints', 'The URLs of the nodes or gateways, separated by commas.'],
   ['HOLDFAST_KEY', 'key', 'An access key or a JWT.'],
   ['HOLDFAST_KEY_FILE', 'keyFile', 'A file with the access key or JWT. Set either this or `HOLDFAST_KEY`.'],
