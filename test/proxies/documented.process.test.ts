@@ -4,11 +4,12 @@ import { join } from 'node:path'
 import t from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { environmentFor, holdfast, start } from '../support/processes/command-line.ts'
-import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
+import { startTlsCluster } from './tls-cluster.ts'
+import { checkVerification } from './verification.ts'
 
-const cluster = await ProcessCluster.start(t, 1)
-const proxy = await startProxy(t, 'nginx', cluster)
+const { cluster, upstream } = await startTlsCluster(t, 1)
+const proxy = await startProxy(t, 'nginx', upstream)
 const variables = { ...environmentFor(proxy.url), ...proxy.variables }
 
 t.test('nginx passes on an upgrade, an encoded lock name, and each event as it happens', async (t) => {
@@ -23,6 +24,8 @@ t.test('nginx passes on an upgrade, an encoded lock name, and each event as it h
   t.same([status, JSON.parse(text).lock], [200, lock])
   await t.resolves(watch.waitForOutput('granted'))
 })
+
+t.test('nginx sends a key only to a node whose certificate it has verified', (t) => checkVerification(t, 'nginx'))
 
 t.test('nginx serves the console and its files under the prefix', async (t) => {
   t.equal((await sendRequest(proxy, { path: '' })).status, 301)

@@ -6,10 +6,12 @@ import type { NodeStatus } from '../../src/cli/output/node-status.ts'
 import { environmentFor, holdfast, start } from '../support/processes/command-line.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { call, lockUrl } from '../support/processes/http-client.ts'
-import { ProcessCluster, stableLeader, until } from '../support/processes/process-cluster.ts'
+import { stableLeader, until } from '../support/processes/process-cluster.ts'
 import { sendRequest, startProxy } from './proxy.ts'
+import { startTlsCluster } from './tls-cluster.ts'
+import { checkVerification } from './verification.ts'
 
-const cluster = await ProcessCluster.start(t, 3)
+const { cluster, upstream } = await startTlsCluster(t, 3)
 const [node = cluster.node('n1')] = cluster.nodes
 
 t.jobs = 2
@@ -18,7 +20,7 @@ for (const name of ['nginx', 'haproxy'] as const) {
     `with the documented ${name} configuration, everything works as it does without a proxy`,
     { buffered: true },
     async (t) => {
-      const proxy = await startProxy(t, name, cluster)
+      const proxy = await startProxy(t, name, upstream)
       const lock = `${name}/a b/%2F`
       const environment = proxy.variables
 
@@ -54,9 +56,11 @@ for (const name of ['nginx', 'haproxy'] as const) {
   )
 }
 
+t.test('HAProxy sends a key only to a node whose certificate it has verified', (t) => checkVerification(t, 'haproxy'))
+
 t.test('the operator commands reach every node through the path prefix', { buffered: true }, async (t) => {
-  const own = await ProcessCluster.start(t, 3, stableLeader)
-  const proxy = await startProxy(t, 'nginx', own)
+  const own = await startTlsCluster(t, 3, stableLeader)
+  const proxy = await startProxy(t, 'nginx', own.upstream)
   const run = (...args: string[]) => holdfast(t, args, { ...environmentFor(proxy.url), ...proxy.variables })
   const survey = async (): Promise<readonly string[]> => {
     const { nodes }: { nodes: NodeStatus[] } = JSON.parse((await run('status', '--json')).out)
@@ -66,7 +70,7 @@ t.test('the operator commands reach every node through the path prefix', { buffe
   for (const command of ['members', 'can-stop n2', 'acquire a/b --ttl 10m', 'show a/b', 'ls', 'whoami', 'jobs'])
     t.match(await run(...command.split(' ')), { code: 0 }, command)
 
-  const [follower = own.node('n1')] = await own.followers()
+  const [follower = own.cluster.node('n1')] = await own.cluster.followers()
   await follower.kill()
   await until('the node is reported as down', async () => (await survey()).includes('down'))
   t.same(await survey(), [proxy.url, proxy.url, 'down'])

@@ -9,13 +9,14 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { startPython } from '../python/python.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { until } from '../support/processes/process-cluster.ts'
 import { startProxy } from './proxy.ts'
+import { startTlsCluster } from './tls-cluster.ts'
 
-const cluster = await ProcessCluster.start(t, 3)
-const proxy = await startProxy(t, 'haproxy', cluster)
+const { cluster, upstream } = await startTlsCluster(t, 3)
+const proxy = await startProxy(t, 'haproxy', upstream)
 /** The Python clients have their own proxy, so that their connections are counted separately. */
-const pythonProxy = await startProxy(t, 'haproxy', cluster)
+const pythonProxy = await startProxy(t, 'haproxy', upstream)
 const caFile = proxy.files.ca
 
 function openClient(t: Test, ttlMs: number, endpoint = proxy.url): LockClient {

@@ -1,6 +1,7 @@
 // Starts real nginx and HAProxy with the configurations in docs/operations/proxies.md.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import { ServerProcess } from '../support/processes/server-process.ts'
@@ -8,7 +9,15 @@ import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate } from '../support/tls/test-certificates.ts'
 import { root } from '../support/compiled.ts'
-import type { ProcessCluster } from '../support/processes/process-cluster.ts'
+
+export type ProxyName = 'haproxy' | 'nginx'
+
+/** The nodes behind a proxy. Their certificates must have the host names of the production guide. */
+export interface Upstream {
+  /** The client ports of n1, n2 and n3 on loopback. */
+  readonly ports: readonly number[]
+  readonly caFile: string
+}
 
 type ProxyFiles = Readonly<
   Record<'ca' | 'certificate' | 'key' | 'clientCa' | 'clientCertificate' | 'clientKey', string>
@@ -19,9 +28,9 @@ export interface Proxy {
   /** The endpoint, with the path prefix of the configuration. */
   readonly url: string
   readonly files: ProxyFiles
-  /** The environment of a client. */
+  /** The environment of a client, except for its access key. */
   readonly variables: Readonly<Record<string, string>>
-  /** Closes all connections, and reads the files again. */
+  /** Closes all connections, and reads the files again. The port stays the same. */
   restart(): Promise<void>
 }
 
@@ -30,14 +39,15 @@ type Start = (place: { readonly directory: string; readonly settings: string }) 
   readonly args: readonly string[]
 }
 
-const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
+const proxies: Readonly<Record<ProxyName, Start>> = {
   nginx: ({ directory, settings }) => {
     const temporary = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi'].map(
       (name) => `${name}_temp_path ${join(directory, name)};`,
     )
     const file = join(directory, 'nginx.conf')
     const http = `http { access_log off; ${temporary.join(' ')}\n${settings} }`
-    writeFileSync(file, `daemon off; master_process off; pid ${directory}/pid; events {}\n${http}`)
+    const events = 'events { worker_connections 8192; }'
+    writeFileSync(file, `daemon off; master_process off; pid ${directory}/pid; ${events}\n${http}`)
     return { program: 'nginx', args: ['-e', 'stderr', '-c', file] }
   },
   haproxy: ({ directory, settings }) => {
@@ -49,21 +59,19 @@ const proxies: Readonly<Record<'nginx' | 'haproxy', Start>> = {
 
 /** Returns the documented configuration for a proxy, with this test's addresses and files. A smaller cluster's nodes repeat. */
 function documented(
-  language: string,
-  cluster: ProcessCluster,
+  language: ProxyName,
+  { ports, caFile }: Upstream,
   { port, files }: { port: number; files: ProxyFiles },
 ): string {
   const page = readFileSync(join(root, 'docs/operations/proxies.md'), 'utf8')
   const [, settings = ''] = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(page) ?? []
   return settings
-    .replace(
-      /10\.0\.0\.(\d):7100/g,
-      (_, number: string) => `127.0.0.1:${cluster.nodes[(Number(number) - 1) % cluster.nodes.length]?.place.httpPort}`,
-    )
+    .replace(/10\.0\.0\.(\d):7100/g, (_, number: string) => `127.0.0.1:${ports[(Number(number) - 1) % ports.length]}`)
     .replace(/listen 443|bind :443/, (words) => `${words.split(' ')[0]} 127.0.0.1:${port}`)
     .replace('/etc/ssl/locks.pem', files.certificate)
     .replace('/etc/ssl/locks.key', files.key)
     .replace('/etc/ssl/clients-ca.pem', files.clientCa)
+    .replace('/etc/holdfast/ca.pem', caFile)
 }
 
 async function writeCertificates(directory: string): Promise<ProxyFiles> {
@@ -85,20 +93,29 @@ async function writeCertificates(directory: string): Promise<ProxyFiles> {
   }
 }
 
-export async function startProxy(t: Test, name: keyof typeof proxies, cluster: ProcessCluster): Promise<Proxy> {
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', () => resolve(false))
+  })
+}
+
+/** Resolves when the proxy accepts connections, whatever the state of the nodes. */
+export async function startProxy(t: Pick<Test, 'teardown'>, name: ProxyName, upstream: Upstream): Promise<Proxy> {
   const directory = temporaryDirectory(t)
   const files = await writeCertificates(directory)
   const port = await freePort()
   const url = `https://127.0.0.1:${port}${name === 'nginx' ? '/locks' : ''}`
-  const place = { directory, settings: documented(name, cluster, { port, files }) }
-  const isReady = async (): Promise<boolean> =>
-    (await sendRequest({ url, files }, { path: '/readyz' }).catch(() => ({ status: 0 }))).status === 200
+  const place = { directory, settings: documented(name, upstream, { port, files }) }
   const server = new ServerProcess(t, {
     name,
     ...proxies[name](place),
     folder: directory,
     stopSignal: 'SIGTERM',
-    isReady,
+    isReady: () => isListening(port),
   })
   await server.start()
   const variables = {

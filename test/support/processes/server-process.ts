@@ -29,7 +29,7 @@ export class ServerProcess {
   #process: ChildProcess | null = null
   #exit: Promise<void> = Promise.resolve()
 
-  constructor(t: Test, plan: ServerOptions) {
+  constructor(t: Pick<Test, 'teardown'>, plan: ServerOptions) {
     this.#plan = plan
     t.teardown(() => this.stop())
   }

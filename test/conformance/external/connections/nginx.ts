@@ -4,7 +4,8 @@ import { writeFileSync } from 'node:fs'
 import type { Test } from 'tap'
 import { startProxy } from '../../../proxies/proxy.ts'
 import type { Proxy } from '../../../proxies/proxy.ts'
-import { ProcessCluster, until } from '../../../support/processes/process-cluster.ts'
+import { startTlsCluster } from '../../../proxies/tls-cluster.ts'
+import { until } from '../../../support/processes/process-cluster.ts'
 import { authority, certificate } from '../../../support/tls/test-certificates.ts'
 import { startAdapter } from '../adapter-process.ts'
 import type { Adapter } from '../adapter-process.ts'
@@ -24,8 +25,8 @@ interface Workload {
 }
 
 export async function runBehindNginx(t: Test, subjects: readonly ConnectionSubject[]): Promise<void> {
-  const cluster = await ProcessCluster.start(t, 3)
-  const proxy = await startProxy(t, 'nginx', cluster)
+  const { cluster, upstream } = await startTlsCluster(t, 3)
+  const proxy = await startProxy(t, 'nginx', upstream)
   const workloads: Workload[] = []
   for (const subject of subjects) workloads.push(await startWorkload(t, subject, proxy))
   const awaitRuns = (count: number) => Promise.all(workloads.map((workload) => awaitRunsOf(workload, count)))

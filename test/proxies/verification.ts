@@ -1,0 +1,54 @@
+// Checks which certificates a documented proxy accepts. HTTPS servers stand in for the nodes, and record the keys that reach them.
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import { createServer } from 'node:https'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
+import { commandsBelow, pathWithCli, productionGuide } from '../support/docs/pages.ts'
+import { freePort } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { authority, certificate, days } from '../support/tls/test-certificates.ts'
+import { sendRequest, startProxy } from './proxy.ts'
+import type { ProxyName } from './proxy.ts'
+import { hosts } from './tls-cluster.ts'
+
+const ids = ['n1', 'n2', 'n3']
+
+export async function checkVerification(t: Test, name: ProxyName): Promise<void> {
+  const directory = temporaryDirectory(t)
+  const commands = commandsBelow(productionGuide, '2. Create certificates and an administrator key')
+  execFileSync('bash', ['-ec', commands], { cwd: directory, env: { PATH: pathWithCli(directory) }, stdio: 'pipe' })
+  const read = (id: string): CertificateWithKey => ({
+    certificate: readFileSync(join(directory, `tls/${id}.pem`), 'utf8'),
+    key: readFileSync(join(directory, `tls/${id}.key`), 'utf8'),
+  })
+
+  const countNodesReached = async (certificates: readonly CertificateWithKey[]): Promise<number> => {
+    const reached = new Set<CertificateWithKey>()
+    const ports = await Promise.all(certificates.map((each) => startNode(t, each, () => reached.add(each))))
+    const proxy = await startProxy(t, name, { ports, caFile: join(directory, 'tls/ca.pem') })
+    const request = { path: '/v1/cluster', headers: { authorization: 'Bearer key' } }
+    await Promise.all(ids.map(() => sendRequest(proxy, request)))
+    return reached.size
+  }
+
+  t.equal(await countNodesReached(ids.map(read)), 3, 'the certificates of the production guide')
+  t.equal(await countNodesReached([await certificate(await authority(), hosts)]), 0, 'another CA')
+  t.equal(await countNodesReached([await certificate(read('ca'), ['other.example', '127.0.0.1'])]), 0, 'another name')
+  t.equal(await countNodesReached([await certificate(read('ca'), hosts, days(-2, -1))]), 0, 'an expired certificate')
+  const ownNames = await Promise.all([1, 2, 3].map((n) => certificate(read('ca'), [`locks${n}.example`])))
+  t.equal(await countNodesReached(ownNames), name === 'nginx' ? 0 : 3, 'only nginx needs the shared name')
+}
+
+async function startNode(t: Test, { certificate: cert, key }: CertificateWithKey, onKey: () => void): Promise<number> {
+  const server = createServer({ cert, key }, (request, response) => {
+    if (request.headers.authorization !== undefined) onKey()
+    response.end()
+  })
+  t.teardown(() => server.close().closeAllConnections())
+  const port = await freePort()
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  return port
+}
