@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import gc
 import os
 import random
 import socket
@@ -10,15 +11,17 @@ import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
 from types import ModuleType
+from unittest import mock
 
 import pytest
 
 import holdfast
+from holdfast._garbage import GarbageCollector
 from support.clock import Clock
 from support.nodes import Operator, SecureNode, run_node, run_secure_node
 from support.postgres import Postgres, run_postgres
 from support.stubs import Request, Stub
-from support.waiting import TIMEOUT, in_thread
+from support.waiting import TIMEOUT, in_thread, wait_for_collections
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -96,6 +99,26 @@ def no_slowness_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
     """Keeps a slow machine from causing a warning, for tests that expect an empty log."""
     monkeypatch.setattr("holdfast._transport._WARN_AFTER", 600)
     monkeypatch.setattr("holdfast._schedule._LAST_CALL_TIMEOUT", 600)
+
+
+@pytest.fixture(autouse=True)
+def _no_background_collections(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keeps a collection that one test has caused from running during another."""
+    monkeypatch.setattr("holdfast._request.collector", mock.Mock())
+    monkeypatch.setattr("holdfast._work_threads.collector", mock.Mock())
+
+
+@pytest.fixture
+def only_client_collects(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Lets the client collect garbage without a rate limit. Python itself collects none, as in an idle process."""
+    monkeypatch.setattr("holdfast._request.collector", GarbageCollector())
+    monkeypatch.setattr("holdfast._garbage._INTERVAL_MIN", 0)
+    monkeypatch.setattr("holdfast._garbage._UNWIND_TIME", 0.2)
+    thresholds = gc.get_threshold()
+    gc.set_threshold(1 << 30)
+    yield
+    gc.set_threshold(*thresholds)
+    wait_for_collections()
 
 
 @pytest.fixture

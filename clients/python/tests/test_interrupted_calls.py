@@ -1,7 +1,6 @@
-"""A later call never commits what an interrupted call has left in its thread's SQLAlchemy session."""
+"""A later call neither commits nor waits forever for what an interrupted call has left in its SQLAlchemy session."""
 
 import contextlib
-import gc
 import threading
 from datetime import datetime, timedelta, timezone
 
@@ -23,20 +22,15 @@ class Billing:
         self._raises = raises
         self._session = sqlalchemy.orm.scoped_session(sqlalchemy.orm.sessionmaker(engine))
         self._has_committed = threading.Event()
-        self._first_thread = None
         self.first_lock = None
 
     def work(self, lock):
         if self._has_committed.is_set():
             return
-        if self._first_thread not in (None, threading.current_thread()):
-            # This frees the abandoned transaction, for which the guard would wait until its idle timeout.
-            self._first_thread.join(TIMEOUT)
-            gc.collect()
-        guard_transaction(self._session(), lock)
+        # The idle timeout would also end the abandoned transaction.
+        guard_transaction(self._session(), lock, idle_timeout=None)
         self._session.execute(sqlalchemy.text("INSERT INTO invoices VALUES (1), (2)"))
         if self.first_lock is None:
-            self._first_thread = threading.current_thread()
             self.first_lock = lock
             lock.lost.wait()
             if self._raises:
@@ -53,7 +47,7 @@ class Billing:
 
 
 @pytest.fixture(params=["returns", pytest.param("raises", marks=release)])
-def billing(request, postgres, monkeypatch):
+def billing(request, postgres, monkeypatch, only_client_collects):
     monkeypatch.setattr("holdfast._work_threads._THREAD_AGE_MAX", 86_400)
     engine = sqlalchemy.create_engine(postgres.url.replace("postgresql:", "postgresql+psycopg2:"))
     with engine.begin() as connection:

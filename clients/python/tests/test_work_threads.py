@@ -7,7 +7,6 @@ from unittest import mock
 
 import pytest
 
-from holdfast._work_threads import GarbageCollector
 from support.waiting import TIMEOUT, until
 
 
@@ -59,34 +58,12 @@ def test_a_broken_thread_local_resource_fails_only_one_call(repeat):
 def test_work_that_never_raises_gets_a_new_thread_after_the_maximum_age(repeat, monkeypatch):
     threads = []
     collector = mock.Mock()
-    monkeypatch.setattr("holdfast._work_threads._collector", collector)
+    monkeypatch.setattr("holdfast._work_threads.collector", collector)
     monkeypatch.setattr("holdfast._work_threads.now", lambda: 300 * len(threads))
     with repeat(lambda lock: threads.append(threading.current_thread())):
         until(lambda: len(threads) >= 3)
         assert threads[0] is threads[1] is not threads[2]
         until(lambda: collector.count_replaced_thread.called)
-
-
-def test_garbage_is_collected_after_eight_threads_at_most_once_a_minute_and_only_if_enabled(clock, monkeypatch):
-    gc = mock.Mock()
-    gc.get_threshold.return_value = (700, 10, 10)
-    monkeypatch.setattr("holdfast._work_threads.gc", gc)
-    collector = GarbageCollector()
-
-    def collections_after(threads):
-        for _ in range(threads):
-            collector.count_replaced_thread()
-        return gc.collect.call_count
-
-    assert [collections_after(threads) for threads in (7, 1, 100)] == [0, 1, 1]
-    clock.advance(61)
-    assert collections_after(1) == 2
-    clock.advance(61)
-    gc.isenabled.return_value = False
-    assert collections_after(100) == 2
-    gc.isenabled.return_value = True
-    gc.get_threshold.return_value = (0, 10, 10)
-    assert collections_after(100) == 2
 
 
 def test_the_thread_of_a_partition_that_has_moved_ends(client, name, monkeypatch):

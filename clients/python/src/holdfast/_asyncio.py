@@ -43,6 +43,7 @@ from ._worker import Worker, WorkRequest, current_work
 if TYPE_CHECKING:
     from typing_extensions import Self, Unpack
 
+_ENDED_TASK = object()
 _SHUTDOWN_WAIT = 0.25
 _STOP_MESSAGE = "the work under a Holdfast lock must stop"
 
@@ -167,6 +168,8 @@ class AsyncClient(BaseClient):
                 return OnceResult(ran=True, result=await _execute(work, lock), owner=request.fields["owner"])
         except HoldfastError as error:
             return done_elsewhere(request, error)
+        finally:
+            request.free_abandoned_resources()
 
     async def lead(
         self,
@@ -194,6 +197,8 @@ class AsyncClient(BaseClient):
                     return
                 if inspect.iscoroutine(campaign.handler_result):
                     await campaign.handler_result
+            finally:
+                request.free_abandoned_resources()
 
     async def schedule(
         self,
@@ -349,6 +354,8 @@ class _WorkerTasks:
                 result = self._on_error(error)
                 if inspect.isawaitable(result):
                     await result
+            # Its traceback would keep the local variables of the work alive until the next error.
+            del error
 
     def _start_task(self, request: WorkRequest) -> None:
         task = asyncio.create_task(self._hold_and_work(request), name=request.name)
@@ -357,7 +364,10 @@ class _WorkerTasks:
 
     def _end_task(self, task: asyncio.Task[None]) -> None:
         error = asyncio.CancelledError() if task.cancelled() else task.exception()
-        self._worker.end_work(self._tasks.pop(task), error)
+        request = self._tasks.pop(task)
+        # The request outlives the task, whose exception would keep the local variables of the work alive.
+        request.holder = _ENDED_TASK
+        self._worker.end_work(request, error)
 
     async def _hold_and_work(self, request: WorkRequest) -> None:
         current_work.set(request)

@@ -169,6 +169,8 @@ class Client(BaseClient):
                 return OnceResult(ran=True, result=completed(work(lock)), owner=request.fields["owner"])
         except HoldfastError as error:
             return done_elsewhere(request, error)
+        finally:
+            request.free_abandoned_resources()
 
     def lead(
         self,
@@ -199,6 +201,8 @@ class Client(BaseClient):
             except Exception as error:
                 if not campaign.continues_after(request, error):
                     return
+            finally:
+                request.free_abandoned_resources()
 
     def schedule(
         self,
@@ -328,6 +332,8 @@ def _report_until_end(worker: Worker[Any], on_error: ErrorHandler) -> None:
                 return
             with worker.next_error() as error:
                 on_error(error)
+            # Its traceback would keep the local variables of the work alive until the next error.
+            del error
     finally:
         worker.drop_handler()
 
@@ -336,5 +342,5 @@ def _finish(request: Request, error: BaseException | None) -> None:
     request.finish(error)
     request.wait_for(request.has_release_result, request.release_timeout())
     work = current_work.get()
-    if work is not None and work is not request and (request.loss is not None or request.is_closing):
+    if work is not None and work is not request and request.was_interrupted():
         work.has_interrupted_inner_lock = True

@@ -16,6 +16,7 @@ from datetime import datetime
 from ._activity import Activity, open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
+from ._garbage import collector
 from ._lease import Lease
 from ._outcomes import DONE, is_clean_exit, run_outcome
 from ._protocol import LockProtocol, MultiLockProtocol, tokens_in
@@ -64,6 +65,9 @@ class Request(Activity):
         self.leftover = Leftover()
         # What the release reports about a run.
         self.outcome: Json = {}
+        self.has_raised = False
+        # Whether blocking work was told to stop by a further lock that it had acquired.
+        self.has_interrupted_inner_lock = False
 
         self.protocol_state = ProtocolState.NEW
         # The node's response to the acquire. It is empty until the grant is ready to use.
@@ -182,6 +186,7 @@ class Request(Activity):
         if self.is_inherited():
             return
         with self._changed:
+            self.has_raised |= error is not None
             if self.caller_state is CallerState.WAITING:
                 self._leave(CallerState.GAVE_UP)
             elif self.caller_state is CallerState.WORKING:
@@ -210,6 +215,19 @@ class Request(Activity):
             self.check()
         if (self.is_run or must_confirm) and not is_confirmed:
             raise self.failure or Unavailable("unreachable", f"no node confirmed the release of lock {self.name!r}")
+
+    def was_interrupted(self) -> bool:
+        """Whether the client has asked the work to stop."""
+        return self.is_closing or self.loss is not None
+
+    def may_be_incomplete(self) -> bool:
+        """Whether the work may have stopped halfway, for example inside a transaction."""
+        return self.is_taken and (self.has_raised or self.was_interrupted() or self.has_interrupted_inner_lock)
+
+    def free_abandoned_resources(self) -> None:
+        """Frees what incomplete work has left open. The caller must be about to drop the exception of that work."""
+        if self.may_be_incomplete():
+            collector.collect_soon()
 
     def _record_outcome(self, error: BaseException | None) -> None:
         reason = self.stop_reason() or error

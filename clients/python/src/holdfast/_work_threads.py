@@ -10,8 +10,6 @@ catches its errors never fails, so a thread is also replaced once it has reached
 from __future__ import annotations
 
 import contextvars
-import gc
-import math
 import queue
 import sys
 import threading
@@ -20,38 +18,13 @@ from typing import Any, TypeAlias
 
 from ._clock import now
 from ._errors import logger
+from ._garbage import collector
 from ._worker import Worker, WorkRequest
 
 # None tells the reader that the worker has ended.
 Inbox: TypeAlias = "queue.SimpleQueue[WorkRequest | None]"
 
 _THREAD_AGE_MAX = 30.0
-# A full garbage collection pauses the process, so it needs both this many replaced threads and this much time.
-_THREADS_PER_COLLECTION = 8
-_COLLECTION_INTERVAL_MIN = 60.0
-
-
-class GarbageCollector:
-    """Frees what replaced threads have left in reference cycles. A large process may not do that for days.
-
-    It has no mutex, which a fork could leave locked. A race only shifts or repeats one collection.
-    """
-
-    def __init__(self) -> None:
-        self._replaced_threads = 0
-        self._collected_at = -math.inf
-
-    def count_replaced_thread(self) -> None:
-        self._replaced_threads += 1
-        is_too_soon = now() - self._collected_at < _COLLECTION_INTERVAL_MIN
-        is_enabled = gc.isenabled() and gc.get_threshold()[0] != 0
-        if self._replaced_threads >= _THREADS_PER_COLLECTION and not is_too_soon and is_enabled:
-            self._replaced_threads = 0
-            self._collected_at = now()
-            gc.collect()
-
-
-_collector = GarbageCollector()
 
 
 class WorkThreads:
@@ -98,7 +71,7 @@ class WorkThreads:
             has_worked |= request.is_taken
             request = None if inbox is None else self._next_request(request.name, inbox, retire_at)
         if has_worked and not self._worker.is_stopping() and not self._worker.is_inherited():
-            _collector.count_replaced_thread()
+            collector.count_replaced_thread()
 
     def _call(self, request: WorkRequest, retire_at: float) -> Inbox | None:
         """Executes a request. Returns where its successor will arrive, or None if this thread must end."""
@@ -114,9 +87,8 @@ class WorkThreads:
             return None
         if request.is_taken:
             _close_django_connections()
-        may_be_incomplete = error is not None or request.was_interrupted() or request.has_interrupted_inner_lock
         # The thread must be idle before `end_work`, which can launch the next call.
-        inbox = None if request.is_taken and may_be_incomplete else self._become_idle(request.name, retire_at)
+        inbox = None if request.may_be_incomplete() else self._become_idle(request.name, retire_at)
         self._worker.end_work(request, error)
         return inbox
 

@@ -32,16 +32,10 @@ class WorkRequest(Request):
     # Whether the interface has passed the request to `end_work`.
     has_returned = False
     is_loss_reported = False
-    # Whether blocking work was told to stop by a further lock that it had acquired.
-    has_interrupted_inner_lock = False
 
     def has_work_ended(self) -> bool:
         """Whether the work has returned, and so has any thread that it left behind."""
         return self.has_returned and self.is_cleaned_up()
-
-    def was_interrupted(self) -> bool:
-        """Whether the client has asked the work to stop."""
-        return self.is_closing or self.loss is not None
 
     def is_failure(self, error: BaseException | None) -> bool:
         """Whether there is an error, other than the one with which the work follows a request to stop."""
@@ -81,7 +75,8 @@ class Worker(Activity, Generic[RequestT]):
         # The name of a job or group follows the rules for that of a lock.
         self._quoted_name = lock_path(name).removeprefix("/v1/locks/")
         self.state = WorkerState.NEW
-        self.errors: collections.deque[Exception] = collections.deque()
+        # Each error with the request that it concerns, if any.
+        self.errors: collections.deque[tuple[Exception, Request | None]] = collections.deque()
         self._has_responded = False
         self._has_reported = False
         self._warnings: list[str] = []
@@ -138,12 +133,15 @@ class Worker(Activity, Generic[RequestT]):
     @contextlib.contextmanager
     def next_error(self) -> Iterator[Exception]:
         """Provides the oldest error. The worker is not done until its handler has returned."""
+        error, request = self.errors[0]
         try:
-            yield self.errors[0]
+            yield error
         except Exception:
             logger.exception("the error handler of %r failed", self.name)
         finally:
             self.errors.popleft()
+            if request is not None:
+                request.free_abandoned_resources()
             self._notify()
 
     def drop_handler(self) -> None:
@@ -151,7 +149,7 @@ class Worker(Activity, Generic[RequestT]):
         with self._changed:
             self.on_error = self.reporter = None
             while self.errors:
-                self._report_error(self.errors.popleft())
+                self._report_error(*self.errors.popleft())
 
     def end_work(self, request: RequestT, error: BaseException | None) -> None:
         if request.is_failure(error) and not self._is_expected(request, error):
@@ -161,6 +159,7 @@ class Worker(Activity, Generic[RequestT]):
             self._after_work(request, error)
             request.has_returned = True
         self._on_change(request)
+        request.free_abandoned_resources()
 
     def _stop_starting_work(self, state: WorkerState) -> None:
         """Enters DRAINING or STOPPING, unless the worker is already beyond that state."""
@@ -256,7 +255,7 @@ class Worker(Activity, Generic[RequestT]):
         with self._changed:
             self._has_reported = True
             if self.on_error is not None:
-                self.errors.append(error)
+                self.errors.append((error, request))
             else:
                 trace = None if isinstance(error, HoldfastError) else error
                 logger.error("the worker for %r failed: %s", (request or self).name, error, exc_info=trace)

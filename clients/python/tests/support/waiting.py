@@ -44,6 +44,11 @@ def wait_for_background_requests(name: str) -> None:
     until(lambda: not any(request.name.startswith(name) for request in holdfast._request.open_requests()))
 
 
+def wait_for_collections() -> None:
+    """Waits until no garbage collection of the client is pending."""
+    until(lambda: all(thread.name != "holdfast garbage collector" for thread in threading.enumerate()))
+
+
 def in_thread(function: Callable[..., T], *args: Any, **kwargs: Any) -> Future[T]:
     """Calls a function in a daemon thread, which cannot keep pytest alive after a failure."""
     future: Future[T] = Future()
