@@ -1,12 +1,14 @@
-"""Closing a blocking client."""
+"""Closing a client."""
 
+import asyncio
 import queue
 import socket
+import threading
 
 import pytest
 
 import holdfast
-from support.waiting import in_thread, wait_for_background_requests
+from support.waiting import in_thread, until, until_async, wait_for_background_requests
 
 
 def test_closing_ends_waits_releases_manual_locks_and_waits_for_other_threads(client, operator, clock, name, gate):
@@ -49,6 +51,43 @@ def test_work_that_ignores_the_closing_keeps_its_lock_until_it_expires(url, oper
     assert loss.value.ended_by is None
     wait_for_background_requests(name)
     assert len(operator.holders(name)) == 1
+
+
+def test_a_revoked_lock_is_also_left_to_expire(url, operator, clock, name, caplog):
+    client = holdfast.Client(url, timeout=0.1, ttl=600)
+    with pytest.raises(holdfast.LockLost, match="revoked"), client.lock(name):
+        operator.send("revoke", name)
+        clock.advance(300)
+        until(lambda: "is lost" in caplog.text)
+        clock.start()
+        in_thread(client.close).result()
+        clock.stop()
+    wait_for_background_requests(name)
+    assert len(operator.holders(name)) == 1
+
+
+def test_the_end_of_asyncio_run_does_not_release_a_partition_that_closing_has_given_up(
+    url, operator, clock, name, caplog
+):
+    client = holdfast.AsyncClient(url, timeout=0.1, ttl=600)
+    started = []
+
+    async def work(lock):
+        started.append(lock.partition)
+        step = asyncio.sleep(600)
+        await (holdfast.uninterrupted(step) if lock.partition == "long" else step)
+
+    async def main():
+        worker = asyncio.create_task(client.partitions(name, ["long", "short"], work))
+        await until_async(lambda: len(started) == 2)
+        worker.cancel()
+        await until_async(lambda: operator.is_free(f"{name}/partitions/short"))
+        await client.close()
+
+    asyncio.run(main())
+    until(lambda: not any(name in thread.name for thread in threading.enumerate()))
+    assert len(operator.holders(f"{name}/partitions/long")) == 1
+    assert f"closed without releasing lock '{name}/partitions/long'" in caplog.text
 
 
 @pytest.mark.parametrize(

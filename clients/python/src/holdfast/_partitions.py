@@ -366,6 +366,8 @@ class PartitionWorker(Worker[PartitionRequest]):
             while not request.wait_for(request.has_work_ended, CLOCK_CHECK_INTERVAL):
                 if self.is_cleaned_up():
                     return
+        if any(each.is_abandoned for each in session.claims.values()):
+            return
         call = Call("DELETE", f"/v1/sessions/{session.id}", cluster=session.cluster, lane="release")
         while not self.is_inherited():
             try:

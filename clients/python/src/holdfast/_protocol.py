@@ -195,7 +195,7 @@ class LockProtocol:
             if loss.ended_by is None or not request.wait_for(request.has_caller_left, self._lease.deadline - now()):
                 self._release_lost()
                 return
-        if self._outlast_leftover(self._lease.deadline):
+        if not request.is_abandoned and self._outlast_leftover(self._lease.deadline):
             self._release()
 
     def _outlast_leftover(self, until: float) -> bool:

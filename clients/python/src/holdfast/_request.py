@@ -81,6 +81,9 @@ class Request(Activity):
         # The two reasons to stop the work. Neither is ever taken back.
         self.loss: LockLost | None = None
         self.is_closing = False
+        # Whether a closing client has given up on the work. The lock is then never released, even if its block ends:
+        # the end of `asyncio.run` cancels every task, but not the subprocess or the query that the task waits for.
+        self.is_abandoned = False
 
     @property
     def names(self) -> list[str]:
@@ -270,7 +273,7 @@ class Request(Activity):
 
     def abandon(self) -> None:
         if not self.has_caller_left():
-            # The work may still be running, so the lock must not be released.
+            self.is_abandoned = True
             self.lose(LockLost("the client was closed and the work did not stop, so it is left to expire"))
         super().abandon()
 
