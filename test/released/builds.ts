@@ -17,6 +17,7 @@ const history = [
   { version: '0.6.0', commit: 'da8b8a6bf6bed2a096fefafb9abb8ee87d6b993b', clusterVersion: 7 },
   { version: '0.7.0', commit: 'd1606ec7f2c1e49cab24387225966e075edb9aa6', clusterVersion: 8 },
   { version: '0.8.0', commit: 'fa99ed183058cc9d77f7826e0d8758f7214f610f', clusterVersion: 9 },
+  { version: '0.9.0', commit: '14ca570fb44c00a26dfcac67558faaadbcc83b7b', clusterVersion: 9 },
 ]
 
 /** The packages that releases load at run time, whether they declare or bundle them. */
