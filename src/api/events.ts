@@ -1,6 +1,6 @@
 // Schemas for the event stream and for the recent events of a lock.
 import { holderEvents, waiterEvents } from '../base/enums.ts'
-import { AppliedIndex, EndedBy, Mode, Permits, ReadQuery, Sequence, SessionId } from './fields.ts'
+import { AppliedIndex, EndedBy, Mode, NameInPath, Permits, ReadQuery, Sequence, SessionId } from './fields.ts'
 import { Holder } from './holders.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
@@ -54,6 +54,7 @@ const PastEvent = Type.Object(
   { title: 'LockEvent' },
 )
 export const LastEvents = Type.Object({
+  lock: NameInPath,
   events: Type.Array(PastEvent, { description: 'the events that this node still retains, newest first' }),
   appliedIndex: AppliedIndex,
 })

@@ -7,6 +7,10 @@ import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 const idPattern = '^[A-Za-z0-9._:-]{1,128}$'
 
 export const LockName = formatted('lock-name', { description: formatRule('lock-name') })
+/** It is optional, so that a generated client also accepts the response of a node before 1.0.0. */
+export const NameInPath = Type.Optional(
+  Type.String({ description: 'the name in the path, as the node decoded it; compare it with the requested name' }),
+)
 export const SessionId = Type.String({
   pattern: idPattern,
   description: 'the session id returned when the session was opened',

@@ -13,6 +13,7 @@ import {
   LocksQuery,
   Metadata,
   Mode,
+  NameInPath,
   Permits,
   RenewInMs,
   RequestId,
@@ -283,6 +284,7 @@ export const ReleaseResponse = Type.Object({
   ),
 })
 export const CheckResponse = Type.Object({
+  lock: NameInPath,
   valid: Type.Boolean(),
   endedBy: Type.Optional(EndedBy),
   actualEndedBy: ActualEndedBy,
@@ -322,6 +324,7 @@ export const LocksView = Type.Object({
   appliedIndex: AppliedIndex,
 })
 export const RequestView = Type.Object({
+  lock: NameInPath,
   state: oneOf(['waiting', 'granted', 'ended']),
   session: Type.Optional(orNull(SessionId)),
   sequence: Type.Optional(Sequence),
@@ -338,6 +341,7 @@ export const RequestView = Type.Object({
   appliedIndex: AppliedIndex,
 })
 export const CancelResponse = Type.Object({
+  lock: NameInPath,
   state: oneOf(['withdrawn', 'released', 'none'], {
     description: 'what the call did; in every case the request no longer waits for or holds the lock',
   }),

@@ -1,6 +1,6 @@
 // Schemas for the two calls with which a client in any language is a scheduler or a partition worker.
 import { clockMaxMs } from '../scheduling/jobs/cursor.ts'
-import { Label, SessionId, Token, ValidForMs } from './fields.ts'
+import { Label, NameInPath, SessionId, Token, ValidForMs } from './fields.ts'
 import { Cause } from './jobs.ts'
 import { limits } from './limits.ts'
 import { AcquireBody } from './locks.ts'
@@ -126,6 +126,7 @@ const PartitionGrant = Type.Object(
 )
 
 export const Heartbeat = Type.Object({
+  group: NameInPath,
   session: SessionId,
   validForMs: ValidForMs,
   askInMs: count('call again after this time, or as soon as work fails or has stopped'),

@@ -74,6 +74,7 @@ export const readLastEvents = operation({
     return () => {
       const last = feed.lastOf(asLockName(params.lock), pageLimit(query.limit))
       return ok({
+        lock: params.lock,
         events: last.map(({ cursor, agoMs, event }) => ({ id: eventId(cluster, cursor), agoMs, ...showEvent(event) })),
       })
     }

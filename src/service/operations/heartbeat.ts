@@ -209,6 +209,7 @@ function responseOf(
   }
   const isChanging = plan?.isChanging === true && errors.length === 0 && warnings.length === 0
   return {
+    group: call.params.group,
     session,
     validForMs: renewal.validForMs,
     askInMs: Math.min(isChanging ? intervalMs.changing : intervalMs.settled, Math.floor(renewal.ttlMs / 4)),

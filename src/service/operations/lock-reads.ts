@@ -32,7 +32,7 @@ export const checkToken = operation({
     const grant = { lock: asLockName(call.params.lock), token: asToken(call.body.token) }
     const { endedBy, holders, ...checked } = views.checkToken(state, grant)
     const ended = endedBy === undefined ? {} : endedByFields(endedBy, call)
-    return ok({ ...checked, ...ended, holders: showHolders(holders, call) })
+    return ok({ lock: grant.lock, ...checked, ...ended, holders: showHolders(holders, call) })
   },
 })
 
@@ -113,8 +113,9 @@ export const readRequest = operation({
       const detail = 'this request is unknown: it never arrived, was rejected, or ended too long ago'
       return { problem: { code: 'not_found', detail, requestId: address.requestId } }
     }
-    if (request.state === 'waiting') return ok({ ...request, blockedBy: showBlockers(request.blockedBy, call) })
+    const view = { lock: address.lock, ...request }
+    if (request.state === 'waiting') return ok({ ...view, blockedBy: showBlockers(request.blockedBy, call) })
     const endedBy = 'endedBy' in request ? request.endedBy : null
-    return ok(endedBy === null ? request : { ...request, ...endedByFields(endedBy, call) })
+    return ok(endedBy === null ? view : { ...view, ...endedByFields(endedBy, call) })
   },
 })

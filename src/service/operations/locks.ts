@@ -154,6 +154,8 @@ export const cancelRequest = operation({
   responses: { ok: api.CancelResponse },
   errors: ['session_unknown', 'request_mismatch', 'quota_exceeded'],
   command: ({ params, query }) => ({ kind: 'cancelRequest', ...requestAddress(params, query) }),
+  result: (outcome, call) =>
+    outcome.kind === 'requestCancelled' ? ok({ lock: call.params.lock, ...outcome }) : resultOf(outcome, call),
 })
 
 export const downgradeLock = operation({

@@ -25,6 +25,7 @@ t.test('GET of a request shows whether it is waiting, granted or ended', async (
   t.ok(tokenOf(granted) > holder)
   await release(app, 'life', { token: granted.body.token })
   t.same((await get(app, url)).body, {
+    lock: 'life',
     state: 'ended',
     session,
     token: granted.body.token,
@@ -53,10 +54,11 @@ t.test('DELETE removes a waiting request from the queue, and delayed retries of 
   while ((await get(app, `/v1/locks/cancel/requests/${requestId}`)).status !== 200);
   const cancelled = await remove(app, `/v1/locks/cancel/requests/${requestId}`)
   t.equal(cancelled.status, 200)
-  t.same(cancelled.body, { state: 'withdrawn' })
+  t.same(cancelled.body, { lock: 'cancel', state: 'withdrawn' })
   isProblem(t, await waiting, 'request_cancelled', { requestId })
   isProblem(t, await acquire(app, 'cancel', { requestId }), 'request_cancelled', { requestId })
   t.same((await get(app, `/v1/locks/cancel/requests/${requestId}`)).body, {
+    lock: 'cancel',
     state: 'ended',
     session: null,
     token: null,
@@ -67,13 +69,13 @@ t.test('DELETE removes a waiting request from the queue, and delayed retries of 
 t.test('DELETE of a granted request releases the lock', async (t) => {
   const requestId = 'granted-0123456789'
   const token = tokenOf(await acquire(app, 'granted', { requestId }))
-  t.same((await remove(app, `/v1/locks/granted/requests/${requestId}`)).body, { state: 'released' })
+  t.same((await remove(app, `/v1/locks/granted/requests/${requestId}`)).body, { lock: 'granted', state: 'released' })
   t.ok(tokenOf(await acquire(app, 'granted')) > token)
 })
 
 t.test('after a DELETE of a request that has not arrived, the request is rejected when it arrives', async (t) => {
   const requestId = 'late-0123456789abc'
-  t.same((await remove(app, `/v1/locks/late/requests/${requestId}`)).body, { state: 'none' })
+  t.same((await remove(app, `/v1/locks/late/requests/${requestId}`)).body, { lock: 'late', state: 'none' })
   isProblem(t, await acquire(app, 'late', { requestId }), 'request_cancelled')
 })
 
@@ -87,10 +89,16 @@ t.test('DELETE of a request under another lock changes nothing', async (t) => {
 t.test('DELETE finds a request in a session only if it names that session', async (t) => {
   const session = await openSession(app)
   const token = tokenOf(await acquire(app, 'in-session', { session, requestId: 'x' }))
-  t.same((await remove(app, '/v1/locks/in-session/requests/x')).body, { state: 'none' })
+  t.same((await remove(app, '/v1/locks/in-session/requests/x')).body, { lock: 'in-session', state: 'none' })
   t.match((await get(app, '/v1/locks/in-session')).body, { holders: [{ token }] })
-  t.same((await remove(app, `/v1/locks/in-session/requests/x?session=${session}`)).body, { state: 'released' })
+  t.same((await remove(app, `/v1/locks/in-session/requests/x?session=${session}`)).body, {
+    lock: 'in-session',
+    state: 'released',
+  })
   isProblem(t, await remove(app, '/v1/locks/in-session/requests/x?session=s-999999'), 'session_unknown')
   await remove(app, `/v1/sessions/${session}`)
-  t.same((await remove(app, `/v1/locks/in-session/requests/x?session=${session}`)).body, { state: 'none' })
+  t.same((await remove(app, `/v1/locks/in-session/requests/x?session=${session}`)).body, {
+    lock: 'in-session',
+    state: 'none',
+  })
 })
