@@ -44,6 +44,14 @@ t.test('the installed manual has no dead link, and has the pages that the settin
   )
 })
 
+t.test('every service in the manual starts after the network, and therefore stops before it', async (t) => {
+  const manual = join(root, 'docs')
+  const blocks = pagesIn(manual).flatMap((page) => readFileSync(join(manual, page), 'utf8').split(/```|<<END/))
+  const services = blocks.filter((block) => block.includes('\n[Service]\n'))
+  t.not(services.length, 0)
+  for (const service of services) t.match(service, '[Unit]\nWants=network-online.target\nAfter=network-online.target\n')
+})
+
 t.test('systemd restarts a node only after exits that may be transient', async (t) => {
   const unit = readFileSync(`${root}deploy/debian/holdfast@.service`, 'utf8')
   const final = /^RestartPreventExitStatus=(.*)/m.exec(unit)?.[1]?.split(' ').map(Number) ?? []
