@@ -6,6 +6,9 @@ import java.util.function.Consumer;
 /**
  * Says when work must stop: its lock is lost or released, its partition moves, or its worker or
  * client closes. The signal is final.
+ *
+ * <p>When the signal reports a stop, {@link Work} already has its interrupt. The work can therefore
+ * call {@link Thread#interrupted}, and then clean up undisturbed.
  */
 public interface StopSignal {
   /**

@@ -72,6 +72,7 @@ final class Acquisition {
           }
         } catch (HoldfastException e) {
           if (!GRANT_HAS_ENDED.contains(e.code())) {
+            Execution.deliverInterrupt();
             throw e;
           }
         } finally {

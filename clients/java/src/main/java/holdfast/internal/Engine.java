@@ -1,5 +1,6 @@
 package holdfast.internal;
 
+import holdfast.HoldfastException;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -58,8 +59,14 @@ final class Engine {
 
   /** Makes a call that is retried for the client's timeout, and waits for its response. */
   Response call(Request request, Cancellation cancellation) throws InterruptedException {
-    cancellation.throwIfCanceled();
-    return transport.send(request, timeoutMs).await(cancellation);
+    try {
+      cancellation.throwIfCanceled();
+      return transport.send(request, timeoutMs).await(cancellation);
+    } catch (HoldfastException e) {
+      // The cause may be the same one that stops the calling work.
+      Execution.deliverInterrupt();
+      throw e;
+    }
   }
 
   /** Starts a call that frees a lock. It continues without its caller, and closing waits for it. */

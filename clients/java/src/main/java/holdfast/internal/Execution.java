@@ -4,6 +4,7 @@ import holdfast.Work;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.Callable;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -25,7 +26,11 @@ final class Execution {
 
     /** Whether the application had interrupted the thread before the client did. */
     boolean hasForeign;
+
+    volatile @Nullable Execution innermost;
   }
+
+  private static final long DELIVERY_POLL_NANOS = 100_000;
 
   /** The innermost work of each thread. A thread without work has no value. */
   private static final ThreadLocal<@Nullable Execution> CURRENT = new ThreadLocal<>();
@@ -35,7 +40,7 @@ final class Execution {
   private final Interrupts interrupts = outer == null ? new Interrupts() : outer.interrupts;
   private final LeaseSignal signal;
   private final @Nullable Holding holding;
-  private State state = State.RUNNING;
+  private volatile State state = State.RUNNING;
 
   private Execution(LeaseSignal signal, @Nullable Holding holding) {
     this.signal = signal;
@@ -50,6 +55,8 @@ final class Execution {
       LeaseSignal signal, @Nullable Holding holding, Callable<T> work) {
     var execution = new Execution(signal, holding);
     CURRENT.set(execution);
+    execution.interrupts.innermost = execution;
+    signal.execution = execution;
     T value = null;
     Throwable thrown = null;
     try (var listening = signal.stop.onCancel(reason -> execution.requestInterrupt())) {
@@ -71,13 +78,26 @@ final class Execution {
   }
 
   /**
-   * Throws the interrupt for a signal that has fired, so that it cannot arrive during the work's
-   * cleanup.
+   * Interrupts this thread's work now if it must stop. Work is about to learn of the stop in
+   * another way, and a later interrupt would break its cleanup.
    */
-  static void takeInterrupt(LeaseSignal fired) throws InterruptedException {
-    enclosing().filter(execution -> execution.signal == fired).forEach(Execution::interrupt);
-    if (Thread.interrupted()) {
-      throw new InterruptedException();
+  static void deliverInterrupt() {
+    Execution current = CURRENT.get();
+    if (current != null) {
+      current.interrupt();
+    }
+  }
+
+  /**
+   * Waits until this work, which must stop, has its interrupt. It does not wait for an interrupt
+   * that blocks on a channel, because the JDK sets the status first.
+   */
+  void awaitInterrupt() {
+    if (state == State.RUNNING) {
+      requestInterrupt();
+    }
+    while (state == State.RUNNING && !thread.isInterrupted()) {
+      LockSupport.parkNanos(DELIVERY_POLL_NANOS);
     }
   }
 
@@ -119,13 +139,24 @@ final class Execution {
     }
   }
 
+  /**
+   * Sends one interrupt for all nested work that must stop, as when the client closes. It needs no
+   * memory.
+   */
   private void interrupt() {
     synchronized (interrupts) {
-      if (state == State.RUNNING) {
-        state = State.INTERRUPTED;
+      boolean isFirst = true;
+      for (Execution each = interrupts.innermost; each != null; each = each.outer) {
+        if (each.state != State.RUNNING || !each.signal.hasFired()) {
+          continue;
+        }
         interrupts.hasForeign |= interrupts.count == 0 && thread.isInterrupted();
+        if (isFirst) {
+          thread.interrupt();
+        }
+        isFirst = false;
         interrupts.count++;
-        thread.interrupt();
+        each.state = State.INTERRUPTED;
       }
     }
   }
@@ -136,6 +167,7 @@ final class Execution {
    */
   private void end() {
     CURRENT.set(outer);
+    interrupts.innermost = outer;
     synchronized (interrupts) {
       if (state == State.INTERRUPTED) {
         interrupts.count--;

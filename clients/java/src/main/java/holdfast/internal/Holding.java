@@ -99,6 +99,6 @@ final class Holding {
     if (engine.overdueReleases.get() > 0 && !outcome.equals(RunOutcome.DONE)) {
       return BRIEF_WAIT_MS;
     }
-    return signal.isActive() ? engine.timeoutMs : engine.shutdownTimeoutMs();
+    return signal.reason() == null ? engine.timeoutMs : engine.shutdownTimeoutMs();
   }
 }

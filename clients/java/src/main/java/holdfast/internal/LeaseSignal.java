@@ -15,6 +15,9 @@ final class LeaseSignal implements StopSignal {
 
   private final List<Lease> leases;
 
+  /** The work that this signal interrupts. A {@code HeldLock} has none. */
+  volatile @Nullable Execution execution;
+
   LeaseSignal(Engine engine, List<Lease> leases) {
     this.engine = engine;
     this.leases = leases;
@@ -33,15 +36,32 @@ final class LeaseSignal implements StopSignal {
     return stop.isCanceled() ? stop.reason() : engine.closing.reason();
   }
 
+  /**
+   * Returns whether a reason to stop is already known. It neither reads the clock nor needs memory.
+   */
+  boolean hasFired() {
+    for (int i = 0; i < leases.size(); i++) {
+      if (leases.get(i).end.isCanceled()) {
+        return true;
+      }
+    }
+    return stop.isCanceled() || engine.closing.isCanceled();
+  }
+
   @Override
   public boolean isActive() {
-    return reason() == null;
+    if (reason() == null) {
+      return true;
+    }
+    interruptWork();
+    return false;
   }
 
   @Override
   public void ensureActive() {
     StopReason reason = reason();
     if (reason != null) {
+      interruptWork();
       throw reason.toException();
     }
   }
@@ -49,7 +69,10 @@ final class LeaseSignal implements StopSignal {
   @Override
   public void awaitStop() throws InterruptedException {
     stop.sleep(Waits.FOREVER_MS);
-    Execution.takeInterrupt(this);
+    interruptWork();
+    if (Thread.interrupted()) {
+      throw new InterruptedException();
+    }
   }
 
   @Override
@@ -65,9 +88,21 @@ final class LeaseSignal implements StopSignal {
 
   private void call(Consumer<? super HoldfastException> callback, StopReason reason) {
     try {
+      interruptWork();
       callback.accept(reason.toException());
     } catch (Throwable e) {
       engine.log.error("an onStop callback failed", e);
+    }
+  }
+
+  /**
+   * Precedes every report of the stop, also to another thread, which may pass it on to the work.
+   */
+  private void interruptWork() {
+    Execution.deliverInterrupt();
+    Execution work = execution;
+    if (work != null) {
+      work.awaitInterrupt();
     }
   }
 }

@@ -21,12 +21,17 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Queue;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -89,6 +94,63 @@ class StoppingTest extends NodeFixture {
             });
     assertEquals(losesOuter, result.value());
     assertFalse(Thread.interrupted());
+  }
+
+  @ParameterizedTest
+  @ValueSource(strings = {"isActive", "ensureActive", "acquire", "leader"})
+  void workThatSeesTheStopHasItsOnlyInterrupt(String check) throws Exception {
+    Holding outer = hold(name);
+    Holding inner = hold(name + "/inner");
+    var resumed = new CompletableFuture<Void>();
+    Callable<List<Boolean>> work =
+        () -> {
+          // An interrupt from another thread passes through the loop.
+          inner.engine.loop.execute(resumed::join);
+          try {
+            inThread(Executors.callable(() -> inner.engine.closing.cancel(StopReason.CLOSED)))
+                .get();
+            switch (check) {
+              case "isActive" -> assertFalse(inner.signal.isActive());
+              case "ensureActive" ->
+                  assertThrows(HoldfastException.class, inner.signal::ensureActive);
+              case "acquire" ->
+                  assertThrows(HoldfastException.class, client.mutex("other")::acquire);
+              default -> assertThrows(HoldfastException.class, client.election(name)::leader);
+            }
+            boolean wasInterrupted = Thread.interrupted();
+            assertFalse(outer.signal.isActive());
+            return List.of(wasInterrupted, Thread.interrupted());
+          } finally {
+            resumed.complete(null);
+          }
+        };
+    assertEquals(List.of(true, false), outer.run(() -> inner.run(work).get()).get());
+    assertFalse(Thread.interrupted());
+  }
+
+  @Test
+  void otherThreadsSeeTheStopOnlyAfterTheWorkIsInterrupted() throws Exception {
+    Thread worker = Thread.currentThread();
+    for (int i = 0; i < 10; i++) {
+      Holding holding = hold(name + i);
+      Queue<Boolean> seen = new ConcurrentLinkedQueue<>();
+      holding.signal.onStop(reason -> seen.add(worker.isInterrupted()));
+      Callable<Boolean> helper =
+          () -> {
+            lose(holding);
+            return seen.add(!holding.signal.isActive() && worker.isInterrupted());
+          };
+      holding.run(
+          () -> {
+            Future<Boolean> helped = inThread(helper);
+            // A blocking wait would clear the interrupt status.
+            while (seen.size() < 2) {
+              LockSupport.parkNanos(100_000);
+            }
+            return helped;
+          });
+      assertEquals(List.of(true, true), List.copyOf(seen));
+    }
   }
 
   @Test
