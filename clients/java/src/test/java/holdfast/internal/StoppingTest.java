@@ -8,12 +8,14 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.DistributedLock;
+import holdfast.Grant;
 import holdfast.HeldLock;
 import holdfast.HoldfastClient;
 import holdfast.HoldfastException;
 import holdfast.Leader;
 import holdfast.LockLostException;
 import holdfast.StopSignal;
+import holdfast.Work;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -22,6 +24,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
@@ -30,6 +33,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
@@ -227,6 +231,37 @@ class StoppingTest extends NodeFixture {
     impatient.close();
     assertEquals(List.of(lock.token()), node.holders(name));
     assertThrows(LockLostException.class, lock::close);
+  }
+
+  @Test
+  void closingThatGivesUpReleasesNoRunningWork() throws Exception {
+    BlockingQueue<Grant> started = new LinkedBlockingQueue<>();
+    var finished = new CompletableFuture<Void>();
+    Work<Grant, RuntimeException> batch =
+        grant -> {
+          started.add(grant);
+          finished.join();
+        };
+    HoldfastClient impatient = settings().timeout(Duration.ofSeconds(1)).build();
+    Duration ttl = Duration.ofMinutes(5);
+    impatient.election(name).withTtl(ttl).start(batch);
+    impatient.partitionGroup(name, 1).withTtl(ttl).start(batch);
+    impatient
+        .scheduledJob(name + "/job", "@yearly")
+        .withTtl(ttl)
+        .withCatchUp(Duration.ofDays(400))
+        .withDrain(Duration.ofMillis(10))
+        .start(batch);
+    List<Grant> grants = List.of(started.take(), started.take(), started.take());
+    try {
+      impatient.close();
+      for (Grant grant : grants) {
+        assertEquals(List.of(grant.token()), node.holders(grant.lockName()));
+        assertThrows(LockLostException.class, grant::ensureActive);
+      }
+    } finally {
+      finished.complete(null);
+    }
   }
 
   @Test
