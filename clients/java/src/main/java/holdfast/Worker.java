@@ -36,8 +36,9 @@ public interface Worker extends AutoCloseable {
   CompletionStage<Void> termination();
 
   /**
-   * Stops the worker, and waits regardless of interrupts, for at most the drain time plus the
-   * client's timeout. In the worker's own work or error handler, it does not wait.
+   * Stops the worker, and waits regardless of interrupts, for at most the drain time of a run in
+   * progress plus the client's timeout. In the worker's own work or error handler, it does not
+   * wait.
    *
    * <p>Work that still runs after that time keeps its lock, until it returns or the client closes.
    * To wait without a limit, call {@link #stop} and {@link #await}.

@@ -33,6 +33,7 @@ final class Supervisor implements Worker {
   private final Activities tasks = new Activities();
   private final Set<Thread> ownThreads = ConcurrentHashMap.newKeySet();
   private final Semaphore news = new Semaphore(0);
+  private final CompletableFuture<Void> drained = new CompletableFuture<>();
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
@@ -70,6 +71,7 @@ final class Supervisor implements Worker {
 
   private void end(Registration activity) {
     stop();
+    drained.complete(null);
     // Closing the client does not wait for work that has lost its lock.
     activity.close();
     Waits.uninterruptibly(() -> engine.terminated.await(tasks.shutDown(), Waits.FOREVER_MS));
@@ -268,8 +270,12 @@ final class Supervisor implements Worker {
     if (ownThreads.contains(Thread.currentThread())) {
       return;
     }
-    if (!Waits.awaitUninterruptibly(ended, drainMs + engine.timeoutMs)) {
-      warn("its work was interrupted, but has not returned");
+    // Only a run gets the drain time. An error handler may be waiting for this thread, in
+    // System.exit.
+    Waits.awaitUninterruptibly(drained, drainMs);
+    if (!Waits.awaitUninterruptibly(ended, engine.timeoutMs)) {
+      warn(
+          "its interrupted work or its error handler has not returned; running work keeps its lock");
     }
   }
 

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.Election;
 import holdfast.Grant;
+import holdfast.HoldfastClient;
 import holdfast.HoldfastException;
 import holdfast.Leader;
 import holdfast.Leadership;
@@ -26,6 +27,7 @@ import java.util.List;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.Test;
 
@@ -198,5 +200,29 @@ class WorkerTest extends NodeFixture {
     var failed = assertInstanceOf(WorkFailedException.class, reported.get());
     assertEquals("eu", assertInstanceOf(Partition.class, failed.grant()).partitionName());
     assertInstanceOf(StackOverflowError.class, failed.getCause());
+  }
+
+  @Test
+  void blockedErrorHandlerGetsNoDrainTime() throws Exception {
+    var reported = new CompletableFuture<HoldfastException>();
+    var unblocked = new CompletableFuture<Void>();
+    try (HoldfastClient impatient = settings().timeout(Duration.ofMillis(200)).build()) {
+      Worker worker =
+          impatient
+              .scheduledJob(name, "61 * * * *")
+              .withDrain(Duration.ofHours(1))
+              .withErrorHandler(
+                  error -> {
+                    reported.complete(error);
+                    unblocked.join();
+                  })
+              .start(run -> {});
+      reported.get();
+      try {
+        inThread(Executors.callable(worker::close)).get();
+      } finally {
+        unblocked.complete(null);
+      }
+    }
   }
 }
