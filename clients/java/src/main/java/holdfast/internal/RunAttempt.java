@@ -27,10 +27,30 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
     return options.toAcquireBody().put("once", run).put("confirm", true);
   }
 
+  /** Runs the work in a thread of the application, which may interrupt it to shut down. */
   Report execute(Work<? super ScheduledRun, ?> work) {
+    return execute(work, /* isScheduled= */ false);
+  }
+
+  /**
+   * Runs the work in a scheduler's thread, where an interrupt that the client did not send is a
+   * failure.
+   */
+  Report executeScheduled(Work<? super ScheduledRun, ?> work) {
+    return execute(
+        grant -> {
+          work.run(grant);
+          if (Thread.currentThread().isInterrupted() && !isMarkedDone && isActive()) {
+            throw new InterruptedException("the work returned with its thread interrupted");
+          }
+        },
+        /* isScheduled= */ true);
+  }
+
+  private Report execute(Work<? super ScheduledRun, ?> work, boolean isScheduled) {
     try {
       WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
-      RunOutcome outcome = outcomeOf(result);
+      RunOutcome outcome = outcomeOf(result, isScheduled);
       HoldfastException releaseFailure = holding.release(outcome);
       return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
     } finally {
@@ -38,13 +58,14 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
     }
   }
 
-  private RunOutcome outcomeOf(WorkResult<?> result) {
+  private RunOutcome outcomeOf(WorkResult<?> result, boolean isScheduled) {
+    boolean wasInterrupted =
+        result.thrown() instanceof InterruptedException || Thread.currentThread().isInterrupted();
     if (isMarkedDone) {
       return RunOutcome.DONE;
     } else if (result.stop() != null) {
       return RunOutcome.interrupted(result.stop());
-    } else if (result.thrown() instanceof InterruptedException
-        || Thread.currentThread().isInterrupted()) {
+    } else if (wasInterrupted && !isScheduled) {
       // The application has stopped the work, which may have returned without finishing.
       return RunOutcome.interrupted(StopReason.INTERRUPTED);
     }

@@ -220,7 +220,7 @@ final class Scheduler {
       supervisor.wake();
 
       var grant = new RunAttempt(holding, run);
-      RunAttempt.Report attempt = grant.execute(work);
+      RunAttempt.Report attempt = grant.executeScheduled(work);
       WorkResult<?> result = attempt.result();
       Throwable failure = result.failure();
       if (failure != null) {

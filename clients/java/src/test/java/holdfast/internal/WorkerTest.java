@@ -30,6 +30,8 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Elections, jobs and partitions. The conformance suite covers their behavior under faults. */
 class WorkerTest extends NodeFixture {
@@ -224,5 +226,25 @@ class WorkerTest extends NodeFixture {
         unblocked.complete(null);
       }
     }
+  }
+
+  @ParameterizedTest
+  @ValueSource(booleans = {false, true})
+  void scheduledRunThatInterruptsItselfHasFailed(boolean throwsToo) throws Exception {
+    var reported = new CompletableFuture<HoldfastException>();
+    dueJob()
+        .withRetryDelay(Duration.ofHours(1))
+        .withErrorHandler(reported::complete)
+        .start(
+            run -> {
+              Thread.currentThread().interrupt();
+              if (throwsToo) {
+                throw new IOException("the mail server is down");
+              }
+            });
+    assertInstanceOf(WorkFailedException.class, reported.get());
+    Json run = node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0);
+    assertTrue(run.objects("failures").get(0).isTrue("counted"));
+    assertTrue(run.has("retryInMs"));
   }
 }
