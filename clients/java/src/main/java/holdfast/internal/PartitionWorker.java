@@ -140,13 +140,25 @@ final class PartitionWorker {
   /** Restarts the work under the same lock, so that an occasional failure moves nothing. */
   private void runWork(Claim claim) {
     if (claim.lease.isHeld() && !claim.lease.stop.isCanceled()) {
-      supervisor.spawn(() -> attempt(claim), () -> runWork(claim));
+      Throwable noThread = supervisor.spawn(() -> attempt(claim), () -> runWork(claim));
+      if (noThread != null) {
+        recordShortage(claim, noThread);
+      }
       return;
     }
     claim.lease.finish();
     claims.remove(claim.partition, claim);
     claim.returned.complete(null);
     supervisor.wake();
+  }
+
+  /** Lets the nodes move the partition if the shortage of threads lasts. */
+  private void recordShortage(Claim claim, Throwable noThread) {
+    try {
+      recordFailure(claim.partition, noThread, 0);
+    } catch (OutOfMemoryError fullHeap) {
+      // The caller would repeat its step, although a restart is already scheduled.
+    }
   }
 
   /** Calls the work once, and waits until its restart is due. */

@@ -19,6 +19,8 @@ final class Supervisor implements Worker {
   /** Work that keeps failing at once must not flood the nodes with calls. */
   private static final long PAUSE_MIN_MS = 50;
 
+  private static final long THREAD_RETRY_MS = 1000;
+
   interface Task {
     void run() throws InterruptedException;
   }
@@ -37,6 +39,7 @@ final class Supervisor implements Worker {
   private final CompletableFuture<Void> ended = new CompletableFuture<>();
   private final CompletableFuture<Void> termination = new CompletableFuture<>();
   private volatile @Nullable HoldfastException fatalError;
+  private volatile boolean lacksThreads;
   private List<String> warnings = List.of();
   private boolean wasAccepted;
 
@@ -83,9 +86,14 @@ final class Supervisor implements Worker {
 
   /**
    * Runs a task in a new thread, so that no work inherits an interrupt or a thread-local value.
-   * {@code next} follows even if the task fails or gets no thread, and must be idempotent.
+   * {@code next} follows even if the task fails. It must be idempotent, and must not block.
+   *
+   * <p>If no thread is available, the task is skipped, and {@code next} can try again after a
+   * pause.
+   *
+   * @return the error that prevented the start, if any
    */
-  void spawn(Task task, Runnable next) {
+  @Nullable OutOfMemoryError spawn(Task task, Runnable next) {
     Registration activity = tasks.enter();
     try {
       Runnable body =
@@ -94,12 +102,27 @@ final class Supervisor implements Worker {
               runThen(task, next);
             }
           };
-      engine.threads.newThread(description + " work", body).start();
+      engine.threads.start(description + " work", body);
+      lacksThreads = false;
+      return null;
     } catch (OutOfMemoryError noThread) {
       try (activity) {
-        fail(noThread);
-        Waits.repeatWhileHeapIsFull(next);
+        postpone(next, noThread);
       }
+      return noThread;
+    }
+  }
+
+  private void postpone(Runnable next, OutOfMemoryError noThread) {
+    try {
+      if (!lacksThreads) {
+        warn("cannot start a thread for its work, and keeps trying: " + noThread.getMessage());
+      }
+      lacksThreads = true;
+      engine.loop.schedule(THREAD_RETRY_MS, () -> Waits.repeatWhileHeapIsFull(next));
+    } catch (OutOfMemoryError fullHeap) {
+      fail(fullHeap);
+      Waits.repeatWhileHeapIsFull(next);
     }
   }
 

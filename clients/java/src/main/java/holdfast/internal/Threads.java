@@ -11,21 +11,26 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /** All threads of a client. It shares none with the application or with another client. */
 final class Threads {
   private static final long JOIN_TIMEOUT_MS = 1000;
   private static final long IDLE_TIMEOUT_MS = 60_000;
+  private static final long SHORTAGE_IDLE_TIMEOUT_MS = 500;
   private static final long RETRY_MS = 100;
   private static final int RESERVED_THREADS = 2;
 
   private final Queue<Thread> all = new ConcurrentLinkedQueue<>();
   private final @Nullable ClassLoader classLoader = Thread.currentThread().getContextClassLoader();
   private final ThreadPoolExecutor renewals = newPool("renewal", RESERVED_THREADS);
-  private final ExecutorService requests = newPool("request", 0);
+  private final ThreadPoolExecutor requests = newPool("request", 0);
   private final ExecutorService callbacks = newPool("callback", 0);
   private final EventLoop loop;
+
+  /** Tests replace this to simulate a limit on threads. */
+  volatile Consumer<Thread> starter = Thread::start;
 
   Threads(Clock clock) {
     loop = new EventLoop(clock, task -> newThread("loop", task));
@@ -87,6 +92,20 @@ final class Threads {
     thread.setDaemon(true);
     thread.setContextClassLoader(classLoader);
     return thread;
+  }
+
+  /**
+   * Starts a thread, or throws {@link OutOfMemoryError}. The idle threads that a burst of requests
+   * has left may be the cause, so they then end early.
+   */
+  void start(String name, Runnable task) {
+    try {
+      starter.accept(newThread(name, task));
+    } catch (OutOfMemoryError noThread) {
+      requests.setKeepAliveTime(SHORTAGE_IDLE_TIMEOUT_MS, MILLISECONDS);
+      throw noThread;
+    }
+    requests.setKeepAliveTime(IDLE_TIMEOUT_MS, MILLISECONDS);
   }
 
   boolean includesCurrentThread() {

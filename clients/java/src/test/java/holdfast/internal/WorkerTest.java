@@ -18,14 +18,18 @@ import holdfast.Partition;
 import holdfast.RunOnceJob;
 import holdfast.ScheduledJob;
 import holdfast.StopSignal;
+import holdfast.Work;
 import holdfast.WorkFailedException;
 import holdfast.Worker;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.ZoneOffset;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -246,5 +250,45 @@ class WorkerTest extends NodeFixture {
     Json run = node.read("/v1/jobs/" + Names.encode(name)).objects("runs").get(0);
     assertTrue(run.objects("failures").get(0).isTrue("counted"));
     assertTrue(run.has("retryInMs"));
+  }
+
+  @Test
+  void workersOutlastAShortageOfThreads() throws Exception {
+    Set<String> refused = ConcurrentHashMap.newKeySet();
+    ((DefaultClient) client).engine().threads.starter =
+        thread -> {
+          if (refused.add(thread.getName())) {
+            throw new OutOfMemoryError("unable to create native thread");
+          }
+          thread.start();
+        };
+    var started = new CountDownLatch(3);
+    Work<Grant, RuntimeException> work =
+        grant -> {
+          started.countDown();
+          grant.awaitStop();
+        };
+    List<Worker> workers =
+        List.of(
+            dueJob().start(work),
+            client.election(name + "/leader").start(work),
+            client.partitionGroup(name, 1).start(work));
+    TestNode.until(() -> started.getCount() == 0 || !workers.stream().allMatch(Worker::isRunning));
+    assertEquals(0, started.getCount());
+    assertEquals(3, refused.size());
+  }
+
+  @Test
+  void partitionWithoutAThreadIsPublishedAsFailingAndReleasedOnAStop() throws Exception {
+    ((DefaultClient) client).engine().threads.starter =
+        thread -> {
+          throw new OutOfMemoryError("no thread");
+        };
+    Worker worker = client.partitionGroup(name, 1).start(StopSignal::awaitStop);
+    TestNode.until(
+        () -> node.read("/v1/partitions/" + Names.encode(name)).toString().contains("no thread"));
+    worker.stop();
+    worker.await();
+    assertEquals(List.of(), node.holders(name + "/partitions/0"));
   }
 }
