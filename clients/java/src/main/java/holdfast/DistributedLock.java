@@ -8,9 +8,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * A lock with a FIFO queue. The client renews its lease until it is released.
  *
- * <p>It is not reentrant: work that would wait forever for its own lock gets an {@link
- * IllegalStateException}. It does not implement {@link java.util.concurrent.locks.Lock}, which has
- * no fencing token and cannot report a loss.
+ * <p>It is not reentrant: {@link Work} that requests its own lock in a conflicting mode, without a
+ * maximum wait, gets an {@link IllegalStateException}. Any other wait of a thread behind its own
+ * grant logs a warning. It does not implement {@link java.util.concurrent.locks.Lock}, which has no
+ * fencing token and cannot report a loss.
  */
 @CheckReturnValue
 public interface DistributedLock {

@@ -113,7 +113,9 @@ final class Acquisition {
   /** Repeats the request while it is queued. Its ID keeps the queue position, at any node. */
   private Response awaitGrant(String requestId) throws InterruptedException {
     Response response = poll(requestId, FIRST_POLL_MS, Priority.ORDINARY);
+    boolean hasWarned = false;
     while (response.isQueued()) {
+      hasWarned = hasWarned || engine.reentries.warnIfHeld(names);
       // Cluster time stops during an outage, so the cluster may consider the wait far from over.
       if (engine.clock.now() > waitUntil + 1000) {
         throw new LockHeldException(

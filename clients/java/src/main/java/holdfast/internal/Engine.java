@@ -16,6 +16,7 @@ final class Engine {
   final EventLoop loop;
   final Log log;
   final Transport transport;
+  final ReentryDetector reentries;
 
   /** The first phase of closing, which stops only the schedulers in {@link #drains}. */
   final Cancellation draining = new Cancellation();
@@ -49,6 +50,7 @@ final class Engine {
     threads = new Threads(clock);
     loop = threads.loop();
     log = new Log(threads);
+    reentries = new ReentryDetector(clock, log);
     try {
       transport = new Transport(settings, clock, threads, log);
     } catch (RuntimeException invalid) {

@@ -28,6 +28,7 @@ final class LockKeeper {
     this.lock = lock;
     activity = engine.pending.enter();
     lease = new Lease(engine, lock.name(), lock.response().cluster(), lock.validity(), working);
+    lease.end.closeOnCancel(engine.reentries.register(lock));
     scheduleRenewal(lock.validity().renewAt());
     lease.end.closeOnCancel(() -> renewal.close());
     lease.end.closeOnCancel(engine.loop.afterFailure(() -> scheduleRenewal(0)));

@@ -20,9 +20,12 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 
 class LockTest extends NodeFixture {
   @Test
@@ -122,6 +125,41 @@ class LockTest extends NodeFixture {
               client.readLock(name).acquire().close();
             });
     client.mutex(name).acquire().close();
+  }
+
+  @ParameterizedTest
+  @EnumSource(Mode.class)
+  void threadThatWaitsBehindItsOwnGrantIsWarnedAndKeepsWaiting(Mode mode) throws Exception {
+    DistributedLock lock =
+        switch (mode) {
+          case EXCLUSIVE -> client.mutex(name);
+          case SHARED -> client.readLock(name);
+          case PERMITS -> client.semaphore(name, 1);
+        };
+    try (var log = new LogCapture();
+        HeldLock outer = lock.acquire()) {
+      // A reader waits only behind a writer.
+      DistributedLock rival = mode == Mode.SHARED ? client.writeLock(name) : lock;
+      Future<Long> bystander = inThread(() -> rival.callLocked(Grant::token));
+      node.awaitQueue(name, 1);
+      String warning = Thread.currentThread().getName() + "\" waits for lock \"" + name;
+      Future<Long> closer =
+          inThread(
+              () -> {
+                TestNode.until(() -> log.count(warning) > 0);
+                outer.close();
+                return bystander.get();
+              });
+      lock.acquire().close();
+      closer.get();
+      assertEquals(1, log.count("not reentrant"));
+    }
+  }
+
+  @Test
+  void releasedGrantCausesNoWarning() throws Exception {
+    client.mutex(name).acquire().close();
+    assertFalse(((DefaultClient) client).engine().reentries.warnIfHeld(List.of(name)));
   }
 
   @Test
