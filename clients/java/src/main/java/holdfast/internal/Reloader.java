@@ -1,13 +1,26 @@
 package holdfast.internal;
 
+import static java.util.concurrent.TimeUnit.MILLISECONDS;
+import static java.util.concurrent.TimeUnit.NANOSECONDS;
+
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A value that is parsed from files whenever their content changes. While they are missing or
- * invalid, the last valid value stays in use.
+ * invalid, the last valid value stays in use. One thread reads at a time, so a read that hangs
+ * blocks only that thread.
  */
 final class Reloader<T> implements Supplier<T> {
+  /** How long a read may take before other threads continue with the previous value. */
+  private static final long PATIENCE_MS = 250;
+
+  private static final long HUNG_AFTER_MS = 1000;
+
   interface Parser<T> {
     /**
      * Throws {@link IllegalArgumentException} for invalid content. On a reload, that includes
@@ -19,8 +32,11 @@ final class Reloader<T> implements Supplier<T> {
   private final List<SettingFile> files;
   private final Parser<T> parser;
   private final Log log;
+  private final Lock reading = new ReentrantLock();
+  private final AtomicBoolean hasWarnedOfHang = new AtomicBoolean();
+  private volatile @Nullable Long readBeganNanos;
+  private volatile T value;
   private List<String> texts;
-  private T value;
   private String lastWarning = "";
 
   Reloader(List<SettingFile> files, Log log, Parser<T> parser) {
@@ -32,7 +48,40 @@ final class Reloader<T> implements Supplier<T> {
   }
 
   @Override
-  public synchronized T get() {
+  public T get() {
+    if (awaitTurn()) {
+      try {
+        readBeganNanos = System.nanoTime();
+        reload();
+      } finally {
+        readBeganNanos = null;
+        hasWarnedOfHang.set(false);
+        reading.unlock();
+      }
+    } else if (readAgeMs() >= HUNG_AFTER_MS && !hasWarnedOfHang.getAndSet(true)) {
+      log.warn(
+          "a read of "
+              + files.get(0).setting
+              + " hangs, so its previous content stays in use: keep the file on a local disk");
+    }
+    return value;
+  }
+
+  private boolean awaitTurn() {
+    try {
+      return reading.tryLock(PATIENCE_MS - readAgeMs(), MILLISECONDS);
+    } catch (InterruptedException e) {
+      Thread.currentThread().interrupt();
+      return false;
+    }
+  }
+
+  private long readAgeMs() {
+    Long began = readBeganNanos;
+    return began == null ? 0 : NANOSECONDS.toMillis(System.nanoTime() - began);
+  }
+
+  private void reload() {
     try {
       List<String> current = read();
       if (!current.equals(texts)) {
@@ -47,7 +96,6 @@ final class Reloader<T> implements Supplier<T> {
       }
       lastWarning = warning;
     }
-    return value;
   }
 
   private List<String> read() {

@@ -16,14 +16,22 @@ import holdfast.LockHeldException;
 import holdfast.LockLostException;
 import holdfast.MultiLock;
 import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.DisabledOnOs;
+import org.junit.jupiter.api.condition.OS;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
@@ -189,6 +197,37 @@ class LockTest extends NodeFixture {
       assertEquals(
           "Bearer hf_second",
           keyed.engine().transport.headers("", Waits.FOREVER_MS).get("Authorization"));
+    }
+  }
+
+  @Test
+  @DisabledOnOs(OS.WINDOWS)
+  void hungReadOfAFileBlocksOneThreadAndNoCall(@TempDir Path directory) throws Exception {
+    Path file = Files.writeString(directory.resolve("headers"), "X-Team: billing");
+    var settings =
+        new Settings(
+            Map.of("HOLDFAST_ENDPOINTS", node.url, "HOLDFAST_HEADERS_FILE", file.toString()));
+    try (var log = new LogCapture();
+        var reader = (DefaultClient) settings.build()) {
+      Files.delete(file);
+      assertEquals(0, new ProcessBuilder("mkfifo", file.toString()).start().waitFor());
+      // A read of the pipe hangs while this end is open.
+      try (var pipe = new RandomAccessFile(file.toFile(), "rw")) {
+        assertTrue(reader.mutex(name).tryRunLocked(grant -> {}));
+        TestNode.until(
+            () -> {
+              assertEquals("billing", reader.engine().transport.headers("", 0).get("X-Team"));
+              return log.count("(HOLDFAST_HEADERS_FILE) hangs") == 1;
+            });
+        assertEquals(
+            1,
+            Thread.getAllStackTraces().values().stream()
+                .filter(stack -> Arrays.toString(stack).contains("Reloader.get"))
+                .count());
+        Files.delete(file);
+        Files.writeString(file, "X-Team: sales");
+      }
+      TestNode.until(() -> reader.engine().transport.headers("", 0).containsValue("sales"));
     }
   }
 }
