@@ -12,7 +12,7 @@ import {
 } from '../../scheduling/partitions/health.ts'
 import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
 import type { ClientContext } from '../locks/context.ts'
-import { whenLost } from '../locks/lock.ts'
+import { HeldLock, whenLost } from '../locks/lock.ts'
 import { scheduleOverlapWarning } from '../locks/with-lock.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Timer } from '../shared/clock.ts'
@@ -104,6 +104,7 @@ export class Workload implements Health {
       if (watchdog !== null) onChange()
     })
     this.#running.set(name, running)
+    if (lock instanceof HeldLock) lock.workEnded = running
     return new Promise((resolve) => {
       void running.then(resolve)
       whenLost(lock, (loss) => {
