@@ -29,6 +29,9 @@ export const redisGuide = 'docs/guides/redis.md'
 /** test/drill runs the recipes of this page, which run until they are stopped. */
 export const deploymentGuide = 'docs/guides/deploying.md'
 
+/** test/drill runs the transactions of this page as the work of those recipes. */
+export const transactionGuide = 'docs/guides/transactions.md'
+
 /** test/install/debian runs the commands of this page on several hosts. */
 export const productionGuide = 'docs/operations/production.md'
 
@@ -44,7 +47,7 @@ export function developerBlocks(): readonly Block[] {
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
   const blocks = [...pages, ...developerReference]
-    .filter((page) => page !== redisGuide && page !== deploymentGuide)
+    .filter((page) => ![redisGuide, deploymentGuide, transactionGuide].includes(page))
     .flatMap(blocksOf)
   // test/generators runs the commands that generate clients.
   return blocks.filter(({ text }) => !text.includes('openapi.json'))
