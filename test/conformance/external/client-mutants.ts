@@ -279,7 +279,7 @@ export const clientMutants: readonly ClientMutant[] = [
   ]),
   mutant('sends heartbeats like any other call', 'partitions: new connections fail beside own waiters', [
     partitions,
-    'lane="renew", ',
+    'lane="renew",',
     '',
   ]),
   mutant('forgets a failure that took long', 'partitions: work keeps failing slowly', [

@@ -50,3 +50,10 @@ def suspect_path(endpoint: Endpoint, path: str, *, verb: str = "decoded") -> str
             f"a proxy or gateway may have {verb} the %2F in the lock's name; make it pass paths on unchanged"
         )
     return ", or ".join(suspicions)
+
+
+def describe_mismatch(kind: str, *, requested: str, received: object) -> str:
+    return (
+        f"the response is about {kind} {received!r} instead of {requested!r}: "
+        "a gateway or proxy has probably changed the encoding of the path; make it pass paths on unchanged"
+    )

@@ -43,6 +43,10 @@ class Unavailable(HoldfastError):
     """No node completed the call in time. The call may or may not have taken effect."""
 
 
+class NameMismatch(Unavailable):
+    """A node has responded about another lock, job or group. Applications see it as `Unavailable`."""
+
+
 class AccessDenied(HoldfastError):
     """The key is missing or invalid, or its identity lacks a permission."""
 

@@ -38,7 +38,7 @@ class LockInfo:
 
 
 def read_call(name: str) -> Call:
-    return Call("GET", lock_path(name), expect={"lock": name})
+    return Call("GET", lock_path(name), expect={"lock": name}, subject=("lock", name))
 
 
 def lock_info(lock: Json) -> LockInfo:

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 
 from ._activity import open_activities
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, check_interval, now
-from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger, rejection
+from ._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, Unavailable, logger, rejection
 from ._lease import deadline_in, effective_ttl, safety_margin
 from ._outcomes import cause_of
 from ._states import ProtocolState
@@ -226,12 +226,26 @@ class PartitionWorker(Worker[PartitionRequest]):
         while now() < session.stop_at:
             self._check_own_work()
             body = self._heartbeat(session)
-            expect = {"session": session.id}
-            call = Call("POST", path, body, expect, cluster=session.cluster, lane="renew", since="0.7.0")
+            call = Call(
+                "POST",
+                path,
+                body,
+                {"session": session.id},
+                subject=("group", self.name),
+                may_grant=True,
+                cluster=session.cluster,
+                lane="renew",
+                since="0.7.0",
+            )
             try:
                 response = self.transport.call(call, until=session.stop_at, cancellation=self.handover_calls)
             except ClientClosed:
                 return
+            except NameMismatch as error:
+                if not self._has_responded:
+                    raise
+                # Only closing the session gives back the partitions of the other group.
+                raise LockLost(error.detail) from None
             except HoldfastError as error:
                 if error.code in ("lock_lost", "session_ended", "session_unknown"):
                     raise LockLost(error.detail, error.details) from None

@@ -98,7 +98,10 @@ class LockProtocol:
             wait_ms = 0 if request.wait == 0 else max(1, math.ceil(min(wait_until - now(), _WAIT_MAX) * 1000))
             return request.fields | {"requestId": self._id, "waitMs": wait_ms, "pollMs": math.ceil(poll * 1000)}
 
-        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, poll=_FIRST_POLL)
+        call = Call("POST", self._acquire_path(), body, {"requestId": self._id}, may_grant=True, poll=_FIRST_POLL)
+        # The names of a multi-lock are in the body, which no gateway changes.
+        if "locks" not in request.fields:
+            call.subject = ("lock", self._name)
         completed_polls = 0
         try:
             while (response := self._call(call, until)).status == 202:

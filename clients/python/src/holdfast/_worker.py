@@ -16,7 +16,7 @@ from typing import Generic, TypeVar
 from ._activity import Activity
 from ._clock import now
 from ._election import ErrorHandler
-from ._errors import ClientClosed, HoldfastError, LockLost, logger
+from ._errors import ClientClosed, HoldfastError, LockLost, NameMismatch, logger
 from ._outcomes import is_clean_exit
 from ._request import Request
 from ._states import WorkerState, transition
@@ -246,7 +246,8 @@ class Worker(Activity, Generic[RequestT]):
 
     def _survive(self, error: HoldfastError, *, is_repeated: bool = False) -> None:
         """Reports a failed call, or raises its error if no retry can succeed."""
-        if error.code == "invalid_request" or (error.code in ("not_found", "too_large") and not self._has_responded):
+        is_misconfigured = error.code in ("not_found", "too_large") or isinstance(error, NameMismatch)
+        if error.code == "invalid_request" or (is_misconfigured and not self._has_responded):
             raise error
         if not is_repeated and not isinstance(error, ClientClosed):
             self._report_error(error)
