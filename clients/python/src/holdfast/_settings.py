@@ -133,10 +133,10 @@ def _certificate_variables() -> tuple[str | None, str | None]:
     """These variables need an opt-in, because an older application may use them for its own purposes."""
     certificate = _variable("HOLDFAST_CLIENT_CERT_FILE")
     key = _variable("HOLDFAST_CLIENT_KEY_FILE")
-    opt_in = _variable("HOLDFAST_PRESENT_CLIENT_CERT")
-    if opt_in == "true":
+    opt_in = (_variable("HOLDFAST_PRESENT_CLIENT_CERT") or "").lower()
+    if opt_in in ("true", "yes", "1"):
         return certificate, key
-    if (certificate or key) and opt_in != "false":
+    if (certificate or key) and opt_in not in ("false", "no", "0"):
         logger.warning(
             "HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: "
             "set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning"
