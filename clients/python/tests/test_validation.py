@@ -48,6 +48,17 @@ def test_invalid_settings_are_rejected(url, monkeypatch, options, message):
         holdfast.Client(**options)
 
 
+@pytest.mark.parametrize("option", ["key_file", "ca_file", "client_cert_file"])
+@pytest.mark.parametrize(
+    "content",
+    ["MC4C" + "secret" * 10, "MIIK" + "secret/\n" * 200, "0\x82\x04secret", "aGZf" + "secret" * 17, "secret" * 50],
+    ids=["Ed25519 key", "PKCS 12", "binary DER", "access key in base64", "unknown format"],
+)
+def test_key_material_in_place_of_a_file_name_is_not_quoted(option, content):
+    with rejected(ValueError, f"^cannot read the file in {option}(?!.*secret)"):
+        holdfast.Client("https://127.0.0.1:1", **{option: content})
+
+
 def test_endpoints_are_read_as_the_cli_reads_them():
     endpoints = parse_endpoints(" HTTPS://A:1/, b:2;[::1]:3\nhttps://a:1 http://c,")
     assert list(map(str, endpoints)) == ["https://a:1", "https://b:2", "https://[::1]:3", "http://c:80"]

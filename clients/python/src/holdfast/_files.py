@@ -18,6 +18,8 @@ T = TypeVar("T")
 
 # Matches an access key, a JWT, or PEM as text or in base64.
 _SECRET = re.compile(r"hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT")
+# Matches DER or PKCS #12, as bytes or in base64, an access key in base64, and anything longer than a usual path.
+_POSSIBLE_SECRET = re.compile(r"[\x00-\x1f]|\A\s*(?:M|aGZf)[A-Za-z0-9+/=\s]{63,}\Z|.{256}")
 
 
 @dataclass(frozen=True)
@@ -34,6 +36,8 @@ class Source:
         # A file may have a name that resembles a secret, as long as no message quotes it.
         if _SECRET.search(os.fspath(given)) and not (hides_path and os.path.exists(given)):
             raise ValueError(f"{option} must be the name of a file, not its content")
+        if _POSSIBLE_SECRET.search(os.fspath(given)) and not os.path.exists(given):
+            hides_path = True
         path = Path(given).absolute()
         source = Source(f"{'the file' if hides_path else path} in {option}", path, b"").reread()
         return source if path.is_file() else replace(source, path=None)
