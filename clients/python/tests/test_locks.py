@@ -148,6 +148,12 @@ def test_ctrl_c_leaves_no_request_wherever_it_interrupts_an_acquire(client, oper
     assert step > 10
 
 
+def test_a_timeout_states_the_wait_of_the_caller(client, operator, clock, name):
+    operator.acquire(name)
+    with pytest.raises(holdfast.LockBusy, match=r"^wait_timeout.* 0\.05 seconds"):
+        client.acquire(name, wait=0.05)
+
+
 def test_a_decorated_function_holds_the_lock_during_each_call_in_any_thread(client, operator, name):
     @client.lock(name)
     def work(number):

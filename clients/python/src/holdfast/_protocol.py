@@ -117,8 +117,11 @@ class LockProtocol:
             # A rejection settles only the attempt that it responds to.
             was_rejected = isinstance(error, HoldfastError) and "status" in error.details
             self._may_exist = call.sent > (1 if was_rejected else 0)
-            has_timed_out = was_rejected and isinstance(error, LockBusy) and error.code == "wait_timeout"
-            request.is_wait_settled = has_timed_out and call.sent == completed_polls + 1
+            if was_rejected and isinstance(error, LockBusy) and error.code == "wait_timeout":
+                request.is_wait_settled = call.sent == completed_polls + 1
+                # The node knows only what was left of the wait in the last attempt.
+                detail = f"{error.detail}, after a wait of {request.wait:g} seconds"
+                raise LockBusy(error.code, detail, error.details) from None
             raise
         self._may_exist = True
         return response
