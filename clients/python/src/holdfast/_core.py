@@ -14,6 +14,7 @@ from ._activity import Activity
 from ._blocks import decorated_locks
 from ._clock import Duration, now, seconds
 from ._connections import Cancellation
+from ._credential_reader import CredentialReader
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
 from ._files import FilePath
@@ -65,9 +66,9 @@ def done_elsewhere(request: Request, error: HoldfastError) -> OnceResult[T]:
 class Process:
     """The connections, activities and calls of a client in one process. A child gets its own after a fork."""
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, threads: ThreadCache) -> None:
         self.transport = transport
-        self.threads = ThreadCache()
+        self.threads = threads
         self.mutex = threading.RLock()
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self.activities: weakref.WeakSet[Activity] = weakref.WeakSet()
@@ -140,13 +141,15 @@ class BaseClient:
     def _process(self) -> Process:
         pid = os.getpid()
         if pid not in self._processes:
+            threads = ThreadCache()
+            credentials = CredentialReader(self._credentials, threads)
             router = Router(
                 self._endpoints,
-                self._credentials,
+                credentials,
                 follow_members=self._follow_members,
                 follow_leader=self._follow_leader,
             )
-            self._processes.setdefault(pid, Process(Transport(router, self._credentials)))
+            self._processes.setdefault(pid, Process(Transport(router, credentials), threads))
         return self._processes[pid]
 
     def _request(self, name: str, fields: Json, wait: float) -> Request:

@@ -63,7 +63,7 @@ class Source:
 
 
 class Reloading(Generic[T]):
-    """A value that follows its files. It has no mutex, which would make renewals wait for the reads of other calls.
+    """A value that follows its files. It has no mutex, which a fork could leave locked.
 
     `parse` raises ValueError for invalid content. Its second argument says whether there is a last good value, which is
     better than one that looks half-written.

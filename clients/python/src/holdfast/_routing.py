@@ -11,7 +11,8 @@ import threading
 
 from ._clock import now
 from ._connections import Pool
-from ._settings import Credentials, Endpoint, parse_endpoints
+from ._credential_reader import CredentialReader
+from ._settings import Endpoint, parse_endpoints
 
 _MEMBERS_MAX = 16
 _REFRESH_INTERVAL = 20.0
@@ -25,7 +26,7 @@ _SKIP_FAILED_LEADER = 300.0
 
 class Router:
     def __init__(
-        self, endpoints: list[Endpoint], credentials: Credentials, *, follow_members: bool, follow_leader: bool
+        self, endpoints: list[Endpoint], credentials: CredentialReader, *, follow_members: bool, follow_leader: bool
     ) -> None:
         self._configured = endpoints
         self._credentials = credentials
@@ -34,7 +35,7 @@ class Router:
         self._follow_members = follow_members and is_direct
         self._follow_leader = follow_leader and is_direct
         # A learned address gets the key only after its certificate has been checked.
-        self._needs_tls = bool(credentials.headers()) or all(each.scheme == "https" for each in endpoints)
+        self._needs_tls = credentials.has_headers or all(each.scheme == "https" for each in endpoints)
         self._mutex = threading.RLock()
         # The cluster that each configured endpoint last reported.
         self._clusters: dict[Endpoint, str] = {}

@@ -7,7 +7,7 @@ import functools
 import os
 import re
 import ssl
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from ._errors import logger
@@ -93,6 +93,8 @@ class Credentials:
     ) -> None:
         self._key = _follow_key(key, key_file)
         self._headers = _follow_headers(headers, has_key=self._key is not None)
+        self.initial_headers = self.headers()
+        self.has_header_files = isinstance(self._key, Reloading) or isinstance(self._headers, Reloading)
         ca_file = ca_file or _variable("HOLDFAST_CA_FILE")
         self._tls = TlsFiles(
             authorities=Source.open("ca_file (HOLDFAST_CA_FILE)", ca_file) if ca_file else None,
@@ -100,23 +102,25 @@ class Credentials:
         )
 
     def headers(self) -> dict[str, str]:
-        return self._headers() | ({"Authorization": f"Bearer {self._key()}"} if self._key else {})
+        headers = self._headers.read() if isinstance(self._headers, Reloading) else self._headers
+        key = self._key.read() if isinstance(self._key, Reloading) else self._key
+        return headers | ({"Authorization": f"Bearer {key}"} if key else {})
 
     def tls_context(self) -> ssl.SSLContext:
         return self._tls.context()
 
 
-def _follow_key(key: str | None, path: FilePath | None) -> Callable[[], str] | None:
+def _follow_key(key: str | None, path: FilePath | None) -> Reloading[str] | str | None:
     if key is None and path is None:
         key = _variable("HOLDFAST_KEY")
         path = _variable("HOLDFAST_KEY_FILE")
     if key and path:
         raise ValueError("give either key (HOLDFAST_KEY) or key_file (HOLDFAST_KEY_FILE), not both")
     if path:
-        return Reloading([Source.open("key_file (HOLDFAST_KEY_FILE)", path)], _parse_key).read
+        return Reloading([Source.open("key_file (HOLDFAST_KEY_FILE)", path)], _parse_key)
     if key and not _KEY.search(key.strip()):
         raise ValueError(f"key (HOLDFAST_KEY) must be {_KEY_DESCRIPTION}")
-    return key.strip if key else None
+    return key.strip() if key else None
 
 
 def _parse_key(sources: list[Source], is_reload: bool) -> str:
@@ -172,20 +176,20 @@ def _open_client_certificate(
     return sources
 
 
-def _follow_headers(given: Mapping[str, str] | None, *, has_key: bool) -> Callable[[], dict[str, str]]:
+def _follow_headers(given: Mapping[str, str] | None, *, has_key: bool) -> Reloading[dict[str, str]] | dict[str, str]:
     if given is not None:
         if not isinstance(given, Mapping) or not all(isinstance(each, str) for pair in given.items() for each in pair):
             raise TypeError("headers must be a mapping from names to strings")
-        return _check_headers(given.items(), "headers", has_key=has_key).copy
+        return _check_headers(given.items(), "headers", has_key=has_key)
     text = _variable("HOLDFAST_HEADERS")
     path = _variable("HOLDFAST_HEADERS_FILE")
     if path is None:
-        return _parse_headers(text or "", "HOLDFAST_HEADERS", has_key=has_key).copy
+        return _parse_headers(text or "", "HOLDFAST_HEADERS", has_key=has_key)
     if text is not None:
         raise ValueError("set either HOLDFAST_HEADERS or HOLDFAST_HEADERS_FILE, not both")
     # The path may be a misplaced header.
     source = Source.open("HOLDFAST_HEADERS_FILE", path, hides_path=True)
-    return Reloading([source], functools.partial(_parse_headers_file, has_key=has_key)).read
+    return Reloading([source], functools.partial(_parse_headers_file, has_key=has_key))
 
 
 def _parse_headers_file(sources: list[Source], is_reload: bool, *, has_key: bool) -> dict[str, str]:

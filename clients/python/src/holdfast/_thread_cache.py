@@ -57,7 +57,7 @@ class ThreadCache:
 
     def _next_function(self, inbox: Inbox) -> Callable[[], None] | None:
         # A greenlet runs only while its native thread yields to it, so a caller in another one could wait forever.
-        if _are_threads_greenlets():
+        if are_threads_greenlets():
             return None
         thread = threading.current_thread()
         self._idle[thread] = inbox
@@ -68,6 +68,6 @@ class ThreadCache:
             return inbox.get() if was_claimed else None
 
 
-def _are_threads_greenlets() -> bool:
+def are_threads_greenlets() -> bool:
     """Whether a library such as gevent has patched `threading`."""
     return not inspect.isbuiltin(threading.get_ident)

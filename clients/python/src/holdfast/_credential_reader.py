@@ -1,0 +1,94 @@
+"""Reads a client's credential files in another thread, because a read on a lost network mount never returns.
+
+A stuck call would miss its deadline, and a stuck worker could not end a drain. So calls wait only briefly, and then use
+the previous result. They share the read that is in progress, which therefore occupies one thread however long it hangs.
+"""
+
+import threading
+from collections.abc import Callable
+from typing import Generic, TypeVar
+
+from ._clock import CLOCK_CHECK_INTERVAL
+from ._errors import logger
+from ._settings import Credentials
+from ._thread_cache import ThreadCache, are_threads_greenlets
+
+T = TypeVar("T")
+
+# How many intervals a call waits, with and without a previous result. A pause of the process uses up only one.
+_WAITS = 2
+_FIRST_WAITS = 10
+
+
+class CredentialReader:
+    """The credentials as the calls of one process use them."""
+
+    def __init__(self, credentials: Credentials, threads: ThreadCache) -> None:
+        initial = credentials.initial_headers
+        self.has_headers = bool(initial)
+        self.headers: Callable[[], dict[str, str]] = initial.copy
+        if credentials.has_header_files:
+            self.headers = _Reader("key or headers file", credentials.headers, threads, previous=initial).read
+        self.tls_context = _Reader("CA or certificate file", credentials.tls_context, threads, previous=None).read
+
+
+class _Read:
+    def __init__(self) -> None:
+        self.ended = threading.Event()
+        self.error: Exception | None = None
+        self.is_overdue = False
+
+
+class _Reader(Generic[T]):
+    """It has no mutex, because a signal handler may use the client. A race only starts an additional read."""
+
+    def __init__(self, description: str, load: Callable[[], T], threads: ThreadCache, *, previous: T | None) -> None:
+        self._description = description
+        self._load = load
+        self._threads = threads
+        self._value = previous
+        self._current: _Read | None = None
+
+    def read(self) -> T:
+        """Raises TimeoutError if the read hangs and there is no previous result."""
+        # A read blocks all greenlets, whichever of them makes it.
+        if are_threads_greenlets():
+            return self._load()
+        read = self._current or self._start()
+        if not read.is_overdue:
+            self._wait(read)
+        if read.error is not None:
+            raise read.error
+        if self._value is None:
+            raise TimeoutError(f"a read of the {self._description} hangs")
+        return self._value
+
+    def _start(self) -> _Read:
+        read = _Read()
+        try:
+            self._current = read
+            self._threads.run(lambda: self._run(read), name="holdfast credentials")
+        except RuntimeError:
+            # The process has run out of threads, or is exiting.
+            self._run(read)
+        except BaseException:
+            # After Ctrl-C, later calls must not wait for a read that has never started.
+            self._current = None
+            raise
+        return read
+
+    def _run(self, read: _Read) -> None:
+        try:
+            self._value = self._load()
+        except Exception as error:
+            read.error = error
+        finally:
+            self._current = None
+            read.ended.set()
+
+    def _wait(self, read: _Read) -> None:
+        for _ in range(_FIRST_WAITS if self._value is None else _WAITS):
+            if read.ended.wait(CLOCK_CHECK_INTERVAL) or read.is_overdue:
+                return
+        read.is_overdue = True
+        logger.warning("a read of the %s is slow or hangs; keep that file on a local disk", self._description)
