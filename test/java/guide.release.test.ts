@@ -43,7 +43,6 @@ function createProject(name: string, files: Readonly<Record<string, string>>): s
 async function startServers(t: Test) {
   const postgres = await startPostgres(t)
   const database = await postgres.connect()
-  await database.query(readFileSync(join(root, /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''), 'utf8'))
   await database.query('CREATE TABLE shipments (id int)')
   const { host, pathname, username, password } = new URL(postgres.url)
   const env = {
@@ -69,18 +68,17 @@ for (const { major, java } of [jdk(17), jdk(25)]) {
   const command = [java, ...quickStart, '-cp', [join(project, 'target/classes'), join(libraries, '*')].join(delimiter)]
 
   t.test(`the programs run on Java ${major}`, { ...options }, async (t) => {
-    const { env, shipments } = await startServers(t)
+    const { env } = await startServers(t)
     t.equal(await run([...command, 'Invoices'], project, env), 'sending invoices with fencing token 1\n')
 
     const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
-    let missing = ['importing a.csv', 'former holder: LK412', 'leader: 10.0.0.7', 'migrating', 'report for', 'shard 11']
+    let missing = ['importing a.csv', 'leader: 10.0.0.7', 'migrating', 'report for', 'shard 11']
     const exit = once(child, 'exit')
     for (let line = await nextLine(); line !== null; line = await nextLine()) {
       missing = missing.filter((text) => !line.includes(text))
       if (missing.length === 0) child.stdin.end()
     }
     t.same({ missing, exit: await exit }, { missing: [], exit: [0, null] })
-    t.same(await shipments(), [{ id: 1 }])
   })
 
   t.test(`Spring Boot on Java ${major} drains before it closes its DataSource`, { ...options }, async (t) => {

@@ -12,7 +12,7 @@ import org.springframework.stereotype.Component;
 
 /** Runs the guide's Spring Boot recipe, which the test inserts. */
 @EnableAutoConfiguration
-@Import({HoldfastConfiguration.class, Workers.class, Reports.class})
+@Import({HoldfastConfiguration.class, Workers.class, Jobs.class})
 public class Application {
   public static void main(String[] args) {
     SpringApplication.run(
@@ -26,8 +26,12 @@ public class Application {
 }
 
 /** A job that first uses the database when stdin ends. */
-record Reports(JdbcTemplate database) {
-  void write(ScheduledRun run) throws IOException {
+record Jobs(JdbcTemplate database) {
+  void consume(Partition partition) throws InterruptedException {
+    partition.awaitStop();
+  }
+
+  void report(ScheduledRun run) throws IOException {
     System.out.println("started");
     System.in.readAllBytes();
     run.ensureActive();
