@@ -46,6 +46,7 @@ export const parts = [
  * in the release tier: those with these prefixes, in which this call occurs directly or in imported test code.
  * @property {Record<string, string>} [env] Environment variables for its processes.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
+ * @property {string} [search] A program that runs instead of its test files if `--minutes` or `--seed` follows its name.
  * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
  * @property {'none'} [tier] The program runs only when it is named.
  * @property {'deadlines'} [phase] The program runs alone, because it has real deadlines or uses all cores.
@@ -187,11 +188,15 @@ export const suites = [
   },
   {
     name: 'drill',
-    about: "deployments of the manual's recipes in all clients, and under FastAPI and Gunicorn",
+    about: "the manual's whole deployment in all clients, judged by their databases; --minutes N draws fresh seeds",
     part: 'faults',
     directory: 'drill/',
-    needs: [linux, oldestPython, go, javaClient, debian('gcc'), optional(debianLibraries(['libc6-dev']))],
-    releaseNeeds: [newestPython, postgresql],
+    search: 'test/drill/main.js',
+    needs: [
+      ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy'), oldestPython, newestPython],
+      ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
+      ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/work/pom.xml')],
+    ],
     hoursMax: 1,
     coverage: false,
   },

@@ -1,64 +1,96 @@
-// Turns the recipe of each client into the commands of a replica. Only its settings are replaced: they come from the
-// variables JOB, CRON, DRAIN (in seconds), GROUP and PARTITIONS, so that Go and Java need only one build.
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+// Turns the recipe and the transaction of each client into the commands of a replica. A recipe changes in only two ways.
+// Its settings come from the variables JOB, CRON, DRAIN (in seconds), GROUP and PARTITIONS, so that Go and Java need only
+// one build. One added call starts a leader, critical sections and a yearly job under the prefix APP, if YEARLY is set.
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
-import { build, moduleDirectory } from '../go/go.ts'
+import { build } from '../go/go.ts'
 import { compile, quickStart } from '../java/java.ts'
 import { pythonEnvironment, pythons } from '../python/python.ts'
 import { root } from '../support/compiled.ts'
-import { pathWithCli } from '../support/docs/pages.ts'
-import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { workDirectory } from './ledger.ts'
-import { recipe } from './recipes.ts'
+import { recipe, transaction } from './recipes.ts'
+
+type Command = readonly string[]
 
 export interface Client {
   readonly name: string
   /** One for each process of a replica. */
-  readonly commands: readonly (readonly string[])[]
+  readonly commands: readonly Command[]
+  /** The processes for the leader and the critical sections, if those need their own. */
+  readonly otherCommands?: readonly Command[]
+  /** Files to add to the working directory. */
+  readonly files?: Readonly<Record<string, string>>
   readonly env?: Readonly<Record<string, string>>
   /** The exit code or signal of an orderly shutdown. */
   readonly exit: number | NodeJS.Signals
+  /** Whether it kills a batch that does not stop, instead of waiting for it. */
+  readonly killsWork?: boolean
 }
 
 export async function prepareClients(t: Test): Promise<readonly Client[]> {
-  return [
-    nodeClient(t),
-    pythonClient('Python'),
-    pythonClient('asyncio'),
-    await goClient(t),
-    await javaClient(t),
-    cliClient(t),
-  ]
+  const [go, java] = await Promise.all([goClient(t), javaClients(t)])
+  return [nodeClient(), pythonClient(), djangoClient(), asyncioClient(), go, ...java, cliClient()]
 }
 
-function nodeClient(t: Test): Client {
-  const source = recipe(
+function readWork(file: string): string {
+  return readFileSync(join(workDirectory, file), 'utf8')
+}
+
+function nodeClient(): Client {
+  const main = recipe(
     { heading: 'Node.js', language: 'js' },
     {
-      './work.js': join(workDirectory, 'work.js'),
       "'report', '30 2 * * *'": 'process.env.JOB, process.env.CRON',
       'drainMs: 600_000': 'drainMs: process.env.DRAIN * 1000',
       "'orders', 12": 'process.env.GROUP, Number(process.env.PARTITIONS)',
+      'await stopped': 'startOtherWork(client)\nawait stopped',
     },
   )
-  const project = temporaryDirectory(t)
-  mkdirSync(join(project, 'node_modules'))
-  symlinkSync(root, join(project, 'node_modules/holdfast'))
-  writeFileSync(join(project, 'main.mjs'), source)
-  return { name: 'Node.js', commands: [[process.execPath, join(project, 'main.mjs')]], exit: 0 }
+  const files = {
+    'package.json': '{ "type": "module" }',
+    'main.js': `import { startOtherWork } from './work.js'\n${main}`,
+    'billing.js': transaction('Node.js', 'js'),
+  }
+  return { name: 'Node.js', commands: [[process.execPath, 'main.js']], files, exit: 0 }
 }
 
-function pythonClient(name: 'Python' | 'asyncio'): Client {
+function pythonRecipe({ heading, workModule }: { heading: string; workModule: string }): string {
   const source = recipe(
-    { heading: name, language: 'python' },
+    { heading, language: 'python' },
     {
       '"report", "30 2 * * *"': 'os.environ["JOB"], os.environ["CRON"]',
       'drain=600': 'drain=int(os.environ["DRAIN"])',
       '"orders", 12': 'os.environ["GROUP"], int(os.environ["PARTITIONS"])',
     },
   )
-  return { name, commands: [[pythons.oldest, '-c', `import os\n${source}`]], env: pythonEnvironment, exit: 0 }
+  const extended = source.replace(/ as client:\n( +)/, '$&start_other_work(client)\n$1')
+  return `import os\nfrom ${workModule} import start_other_work\n${extended}`
+}
+
+function pythonClient(): Client {
+  const files = {
+    'scheduler.py': pythonRecipe({ heading: 'Python', workModule: 'work' }),
+    'billing.py': transaction('SQLAlchemy', 'python'),
+  }
+  return { name: 'Python', commands: [[pythons.oldest, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
+}
+
+export function djangoClient(): Client {
+  const files = {
+    'reports/management/commands/scheduler.py': pythonRecipe({ heading: 'Django', workModule: 'reports.jobs' }),
+    'billing.py': transaction('Django', 'python'),
+  }
+  const env = { ...pythonEnvironment, DJANGO_SETTINGS_MODULE: 'reports.settings' }
+  return { name: 'Django', commands: [[pythons.newest, '-m', 'django', 'scheduler']], files, env, exit: 0 }
+}
+
+export function asyncioClient(): Client {
+  const files = {
+    'scheduler.py': pythonRecipe({ heading: 'asyncio', workModule: 'async_work' }),
+    'billing.py': transaction('asyncio', 'python'),
+  }
+  return { name: 'asyncio', commands: [[pythons.oldest, 'scheduler.py']], files, env: pythonEnvironment, exit: 0 }
 }
 
 async function goClient(t: Test): Promise<Client> {
@@ -68,37 +100,52 @@ async function goClient(t: Test): Promise<Client> {
       '"report", "30 2 * * *"': 'os.Getenv("JOB"), os.Getenv("CRON")',
       '10*time.Minute': 'time.Duration(setting("DRAIN"))*time.Second',
       '"orders", holdfast.Count(12)': 'os.Getenv("GROUP"), holdfast.Count(setting("PARTITIONS"))',
+      'ended :=': 'startOtherWork(client)\nended :=',
     },
   )
-  const imports = ['context', 'errors', 'log', 'os', 'os/signal', 'syscall', 'time', 'holdfast.invalid/holdfast']
-  const directory = join(moduleDirectory, 'internal/adapter')
+  const standard = ['context', 'database/sql', 'errors', 'log', 'os', 'os/signal', 'syscall', 'time']
+  const imports = [...standard, 'holdfast.invalid/holdfast'].map((path) => `import "${path}"`)
+  // This module has the PostgreSQL driver.
+  const directory = join(root, 'test/go/guide')
   const program = await build(t, directory, {
-    [join(directory, 'main.go')]: ['package main', ...imports.map((path) => `import "${path}"`), main].join('\n'),
-    [join(directory, 'work.go')]: readFileSync(join(workDirectory, 'work.go'), 'utf8'),
+    [join(directory, 'main.go')]: ['package main', ...imports, main, transaction('Go', 'go')].join('\n'),
+    [join(directory, 'work.go')]: readWork('work.go'),
   })
   return { name: 'Go', commands: [[program]], env: { GORACE: 'atexit_sleep_ms=0' }, exit: 0 }
 }
 
-async function javaClient(t: Test): Promise<Client> {
-  const main = recipe(
-    { heading: 'Java', language: 'java' },
-    {
-      '"report", "30 2 * * *"': 'System.getenv("JOB"), System.getenv("CRON")',
-      'Duration.ofMinutes(10)': 'Duration.ofSeconds(Long.parseLong(System.getenv("DRAIN")))',
-      '"orders", 12': 'System.getenv("GROUP"), Integer.parseInt(System.getenv("PARTITIONS"))',
-    },
-  )
-  const imports = ['holdfast.*', 'java.time.Duration'].map((name) => `import ${name};`).join('')
-  const classPath = await compile(t, {
-    Main: `${imports} class Main { ${main} }`,
-    Tasks: readFileSync(join(workDirectory, 'Tasks.java'), 'utf8'),
-  })
+async function javaClients(t: Test): Promise<readonly Client[]> {
+  const settings = {
+    '"report", "30 2 * * *"': 'System.getenv("JOB"), System.getenv("CRON")',
+    'Duration.ofMinutes(10)': 'Duration.ofSeconds(Long.parseLong(System.getenv("DRAIN")))',
+    '"orders", 12': 'System.getenv("GROUP"), Integer.parseInt(System.getenv("PARTITIONS"))',
+    'Worker reports =': 'jobs.startOtherWork(client);\nWorker reports =',
+  }
+  const spring = { page: 'docs/guides/java.md', heading: 'Spring Boot', language: 'java' }
+  const sources = {
+    ...Object.fromEntries(['Jobs', 'Ledger', 'Prices'].map((name) => [name, readWork(`${name}.java`)])),
+    Tasks: readWork('Tasks.java')
+      .replace('// THE RECIPE', recipe({ heading: 'Java', language: 'java' }, settings))
+      .replace('// THE TRANSACTION', transaction('JDBC', 'java')),
+    Application: readWork('Application.java')
+      .replace('// THE RECIPE', recipe(spring, settings))
+      .replace('// THE TRANSACTION', transaction('Spring', 'java')),
+  }
+  const classPath = await compile(t, sources, [join(root, 'node_modules/.cache/holdfast-drill/*')])
+  const java = ['java', ...quickStart, '-Xmx128m', '-cp', classPath]
   const oneLineEach = '-Djava.util.logging.SimpleFormatter.format=%5$s%n'
+  const quietPool = [
+    '-Dslf4j.provider=org.slf4j.helpers.NOP_FallbackServiceProvider',
+    '-Dslf4j.internal.verbosity=WARN',
+  ]
   // A JVM exits with 128 plus the number of the signal.
-  return { name: 'Java', commands: [['java', ...quickStart, oneLineEach, '-cp', classPath, 'Main']], exit: 143 }
+  return [
+    { name: 'Java', commands: [[...java, oneLineEach, ...quietPool, 'Tasks']], exit: 143 },
+    { name: 'Spring', commands: [[...java, 'Application']], exit: 143 },
+  ]
 }
 
-function cliClient(t: Test): Client {
+function cliClient(): Client {
   const session = recipe(
     { heading: 'CLI and systemd', language: 'console' },
     {
@@ -107,6 +154,16 @@ function cliClient(t: Test): Client {
       'orders -n 12': '"$GROUP" -n "$PARTITIONS"',
     },
   )
-  const commands = [...session.matchAll(/^\$ (.*)/gm)].map(([, line]) => ['sh', '-c', `exec ${line}`])
-  return { name: 'CLI', commands, env: { PATH: pathWithCli(temporaryDirectory(t)) }, exit: 'SIGTERM' }
+  const inShell = (line: string): Command => ['sh', '-c', `exec ${line}`]
+  return {
+    name: 'CLI',
+    commands: (session.match(/(?<=^\$ ).*/gm) ?? []).map(inShell),
+    otherCommands: [
+      inShell('./repeat.sh holdfast elect "$APP/leader" -- ./consume.sh'),
+      inShell('./repeat.sh holdfast run "$APP/section" -- ./report.sh'),
+    ],
+    files: { 'billing.sh': transaction('psql', 'sh') },
+    exit: 'SIGTERM',
+    killsWork: true,
+  }
 }

@@ -3,17 +3,17 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { spawn } from 'node:child_process'
-import { mkdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
 import { startPostgres } from '../guards-real/postgres-server.ts'
-import { pythonEnvironment, pythons } from '../python/python.ts'
+import { pythons } from '../python/python.ts'
 import { holdfast, RunningProcess } from '../support/processes/command-line.ts'
 import { endWithTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
 import { freePort, ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { asyncioClient, djangoClient } from './clients.ts'
+import type { Client } from './clients.ts'
+import { Database } from './database.ts'
 import { executedOnce, Ledger } from './ledger.ts'
-import { recipe } from './recipes.ts'
 import { signalTwice } from './signals.ts'
 import { dailyAt, inSeconds, minutesAgo, passingOf } from './times.ts'
 
@@ -25,18 +25,23 @@ const { url } = (await ProcessCluster.start(t, 1)).node('n1')
 const run = minutesAgo(1)
 
 /** Creates the directory of an application whose run is due, and lasts until the ledger lets it finish. */
-function createApplication(t: Test, job: string, variables: Readonly<Record<string, string>> = {}) {
-  const ledger = new Ledger(temporaryDirectory(t))
+async function createApplication(t: Test, job: string, client: Client) {
+  const ledger = new Ledger(temporaryDirectory(t), client.files)
+  const postgres = await startPostgres(t)
+  const database = await Database.create(t, postgres, { name: job, ledger })
   ledger.holdRuns()
   const env = {
     ...process.env,
-    ...pythonEnvironment,
-    ...variables,
+    ...client.env,
+    ...database.variablesFor(job),
     HOME: ledger.directory,
     HOLDFAST_ENDPOINTS: url,
     REPLICA: job,
     JOB: job,
     CRON: dailyAt(run),
+    DRAIN: '600',
+    GROUP: `${job}-orders`,
+    PARTITIONS: '2',
   }
   const start = (...command: readonly string[]): RunningProcess => {
     const child = spawn(pythons.newest, ['-m', ...command], { cwd: ledger.directory, env })
@@ -46,19 +51,11 @@ function createApplication(t: Test, job: string, variables: Readonly<Record<stri
     t.teardown(() => child.kill(signal))
     return new RunningProcess(child)
   }
-  const saveRecipe = ({ heading, file }: { heading: string; file: string }): void => {
-    const source = recipe({ heading, language: 'python' }, { '"report", "30 2 * * *"': `"${job}", "${dailyAt(run)}"` })
-    mkdirSync(dirname(join(ledger.directory, file)), { recursive: true })
-    writeFileSync(join(ledger.directory, file), source)
-  }
-  return { ledger, start, saveRecipe }
+  return { ledger, postgres, start }
 }
 
 async function createDjango(t: Test, job: string) {
-  const postgres = await startPostgres(t)
-  const variables = { DJANGO_SETTINGS_MODULE: 'reports.settings', DATABASE_PORT: new URL(postgres.url).port }
-  const { ledger, start, saveRecipe } = createApplication(t, job, variables)
-  saveRecipe({ heading: 'Django', file: 'reports/management/commands/scheduler.py' })
+  const { ledger, postgres, start } = await createApplication(t, job, djangoClient())
   return {
     ledger,
     postgres,
@@ -69,8 +66,7 @@ async function createDjango(t: Test, job: string) {
 }
 
 async function createFastApi(t: Test, job: string) {
-  const { ledger, start, saveRecipe } = createApplication(t, job)
-  saveRecipe({ heading: 'asyncio', file: 'scheduler.py' })
+  const { ledger, start } = await createApplication(t, job, asyncioClient())
   return {
     ledger,
     startScheduler: () => start('scheduler'),
@@ -148,7 +144,7 @@ t.test('a Django job does not fail after its database has restarted', { timeout 
 for (const workers of ['1', '2'])
   t.test(`a run finishes while Uvicorn shuts down with --workers ${workers}`, { timeout }, async (t) => {
     const job = `fastapi-${workers}`
-    const { ledger, start } = createApplication(t, job)
+    const { ledger, start } = await createApplication(t, job, asyncioClient())
     const server = start('uvicorn', '--port', String(await freePort()), '--workers', workers, 'scheduling_lifespan:app')
     await ledger.awaitRun('started', run)
     const allWorkersLog = (text: string) =>

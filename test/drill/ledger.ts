@@ -1,29 +1,31 @@
-// The record of what ran, as the work itself saw it. All replicas append to one file, so its order needs no clock.
+// The working directory of an application: the record of what ran, as the work itself saw it, and the files that control
+// that work. All replicas append to one file, so its order needs no clock, and a rollback removes nothing from it.
 //
-// A line is `REPLICA EVENT SUBJECT`. A run is `started`, and lasts while the file `hold` exists. It is then `finished`,
-// or earlier `interrupted`, and returns normally in both cases. The work of a partition records `took`, and `left` a
-// moment after it was told to stop, so that an early handover shows as an overlap.
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+// A line is `REPLICA EVENT INVOICE LOCK TOKEN TIME`. A piece of work is `started`, and bills one invoice, which for a run
+// has the run's name. It records `waiting` again and again while its transaction waits for the price service, and ends as
+// `finished` or `failed`. Before its transaction, a run lasts while the file `hold` exists. If it is `interrupted` there,
+// it returns normally. Python also records when it has `collected` its garbage.
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { root } from '../support/compiled.ts'
 import { until } from '../support/processes/process-cluster.ts'
 
 export const workDirectory = join(root, 'test/drill/work')
 
-interface Entry {
-  readonly replica: string
-  readonly event: string
-  readonly subject: string
-}
+/** A price normally takes 0.3 s. Work can be interrupted while the service is `slow`, but not while it is `stuck`. */
+export type PriceState = 'normal' | 'slow' | 'stuck' | 'failing'
 
 export class Ledger {
   readonly directory: string
 
-  /** Copies the work into the directory, which must be the replicas' working directory. */
-  constructor(directory: string) {
+  /** Copies the work and these files into the directory, which must be the replicas' working directory. */
+  constructor(directory: string, files: Readonly<Record<string, string>> = {}) {
     this.directory = directory
     cpSync(workDirectory, directory, { recursive: true })
-    writeFileSync(join(directory, 'ledger'), '')
+    for (const [file, text] of Object.entries({ ledger: '', ...files })) {
+      mkdirSync(dirname(join(directory, file)), { recursive: true })
+      writeFileSync(join(directory, file), text)
+    }
   }
 
   holdRuns(): void {
@@ -34,37 +36,29 @@ export class Ledger {
     rmSync(join(this.directory, 'hold'))
   }
 
-  /** The events of all runs, such as `started 2026-12-24T02:30:00Z`. */
+  /** Keeps the price service in a state during an action. */
+  async whilePrices(state: PriceState, action: () => Promise<void>): Promise<void> {
+    writeFileSync(join(this.directory, state), '')
+    try {
+      await action()
+    } finally {
+      rmSync(join(this.directory, state))
+    }
+  }
+
+  lines(): readonly string[] {
+    return readFileSync(join(this.directory, 'ledger'), 'utf8').split('\n').slice(0, -1)
+  }
+
+  /** The starts and ends of all runs, such as `started 2026-12-24T02:30:00Z`. */
   runs(): readonly string[] {
-    return this.#entries()
-      .filter(({ event }) => event !== 'took' && event !== 'left')
-      .map(({ event, subject }) => `${event} ${subject}`)
+    return this.lines().flatMap((line) => /\b(?!waiting)[a-z]+ [\d-]+T[\d:]+Z/.exec(line)?.[0] ?? [])
   }
 
   /** Waits for an event of the run, and returns the name of the replica that recorded it. */
   awaitRun(event: 'started' | 'finished' | 'interrupted', run: string): Promise<string> {
-    const find = () => this.#entries().find((entry) => entry.event === event && entry.subject === run)
-    return until(`run ${run} is ${event}`, async () => find()?.replica ?? null, 100)
-  }
-
-  /** The replica of each running partition, and each case of two replicas on one partition. */
-  partitions(): { readonly owners: ReadonlyMap<string, string>; readonly overlaps: readonly string[] } {
-    const owners = new Map<string, string>()
-    const overlaps: string[] = []
-    for (const { replica, event, subject } of this.#entries()) {
-      const owner = owners.get(subject)
-      if (event === 'left' && owner === replica) owners.delete(subject)
-      if (event !== 'took') continue
-      if (owner !== undefined) overlaps.push(`${replica} took partition ${subject} before ${owner} left it`)
-      owners.set(subject, replica)
-    }
-    return { owners, overlaps }
-  }
-
-  #entries(): readonly Entry[] {
-    const text = readFileSync(join(this.directory, 'ledger'), 'utf8')
-    const lines = [...text.matchAll(/^(\S+) (\S+) (\S+)\n/gm)]
-    return lines.map(([, replica = '', event = '', subject = '']) => ({ replica, event, subject }))
+    const find = () => this.lines().find((line) => line.includes(` ${event} ${run} `))
+    return until(`run ${run} is ${event}`, async () => find()?.split(' ')[0] ?? null, 100)
   }
 }
 

@@ -1,22 +1,32 @@
-// Extracts the recipes from the guide to deployments.
+// Extracts the recipes from the manual.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from '../support/compiled.ts'
-import { deploymentGuide } from '../support/docs/pages.ts'
+import { deploymentGuide, transactionGuide } from '../support/docs/pages.ts'
 
-const sections = readFileSync(join(root, deploymentGuide), 'utf8').split(/^## /m)
+interface Place {
+  /** Default: the guide to deployments. */
+  readonly page?: string
+  readonly heading: string
+  readonly language: string
+}
 
-/** Returns the code block below a heading, with each key of `settings` replaced by its value. */
+/** Returns the first code block below a heading, with each key of `settings` replaced by its value. */
 export function recipe(
-  { heading, language }: { readonly heading: string; readonly language: string },
-  settings: Readonly<Record<string, string>>,
+  { page = deploymentGuide, heading, language }: Place,
+  settings: Readonly<Record<string, string>> = {},
 ): string {
+  const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
   let text = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(section)?.[1]
-  if (text === undefined) throw new Error(`${deploymentGuide} has no ${language} block below "${heading}"`)
+  if (text === undefined) throw new Error(`${page} has no ${language} block below "${heading}"`)
   for (const [printed, value] of Object.entries(settings)) {
     if (!text.includes(printed)) throw new Error(`the recipe for ${heading} does not contain ${printed}`)
     text = text.replace(printed, value)
   }
   return text
+}
+
+export function transaction(heading: string, language: string): string {
+  return recipe({ page: transactionGuide, heading, language })
 }

@@ -1,47 +1,30 @@
 // A service whose replicas share a job and a partition group, and the steps of its deployments.
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
-import { renameSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
+import { delimiter, dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import { deathOf, environmentFor, holdfast, RunningProcess } from '../support/processes/command-line.ts'
+import type { PostgresServer } from '../guards-real/postgres-server.ts'
+import { postgresProgram } from '../guards-real/programs.ts'
+import { root } from '../support/compiled.ts'
+import { deathOf, RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { call } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Client } from './clients.ts'
+import type { Cluster, Route } from './cluster.ts'
+import { Database } from './database.ts'
 import { Ledger } from './ledger.ts'
-import { signalTwice } from './signals.ts'
+import { freeze, signalTwice } from './signals.ts'
+import { abandonedBatches } from './verdict.ts'
 
-const pollMs = 200
+const pollMs = 400
 
-export interface Cluster {
-  readonly url: string
-  /** Calls the API as an administrator: with POST if there is a body, and otherwise with GET. */
-  request<Response>(path: string, body?: object): Promise<Response>
-}
-
-/** Starts a node that requires access keys. */
-export async function startCluster(t: Test): Promise<Cluster> {
-  const cluster = await ProcessCluster.prepare(t, 1)
-  const node = cluster.node('n1')
-  const accessFile = join(cluster.directory, 'access.json')
-  const added = await holdfast(t, ['key', 'add', 'admin', '--administer'], { HOLDFAST_ACCESS_FILE: accessFile })
-  node.start({ 'access-file': accessFile, 'replicate-identities': 'true' })
-  await node.ready()
-  const headers = { authorization: `Bearer ${added.out.trim()}` }
-  await until('the identities are replicated', async () => {
-    const { body } = await call(`${node.url}/v1/identities`, { method: 'GET', headers })
-    return Number(body['revision']) > 0
-  })
-  return {
-    url: node.url,
-    async request<Response>(path: string, body?: object) {
-      const response = await call(`${node.url}/v1/${path}`, { method: body ? 'POST' : 'GET', body, headers })
-      assert.equal(response.status, 200, response.text)
-      return response.body as Response
-    },
-  }
+interface Setup {
+  readonly cluster: Cluster
+  readonly postgres: PostgresServer
+  readonly client: Client
+  readonly route: Route
 }
 
 /** The settings of one version of the service. */
@@ -51,36 +34,56 @@ export interface Release {
   readonly partitions?: number
   /** Default: 600, as in the recipes. */
   readonly drainSeconds?: number
+  /** The schedule of a job that is not due. With it, a replica also campaigns and enters critical sections. */
+  readonly yearly?: string
 }
 
 export interface Replica {
   readonly name: string
-  readonly partitions: number
+  readonly release: Release
   readonly processes: readonly RunningProcess[]
   state: 'running' | 'stopping'
 }
 
 export class Service {
+  readonly title: string
+  readonly client: Client
   readonly ledger: Ledger
-  readonly #t: Test
+  readonly database: Database
+  readonly problems: string[] = []
   readonly #cluster: Cluster
-  readonly #client: Client
-  /** Names its identity and its job, and is the prefix of its group. */
-  readonly #name = `app-${randomUUID().slice(0, 8)}`
+  readonly #route: Route
+  /** Names its identity and its database, and is the prefix of its locks. */
+  readonly #name: string
   readonly #replicas: Replica[] = []
 
-  private constructor(t: Test, cluster: Cluster, client: Client) {
-    this.ledger = new Ledger(temporaryDirectory(t))
-    this.#t = t
+  private constructor({ cluster, client, route }: Setup, name: string, ledger: Ledger, database: Database) {
+    this.title = `${client.name} (${route})`
+    this.client = client
+    this.ledger = ledger
+    this.database = database
     this.#cluster = cluster
-    this.#client = client
+    this.#route = route
+    this.#name = name
   }
 
-  static async create(t: Test, cluster: Cluster, client: Client): Promise<Service> {
-    const service = new Service(t, cluster, client)
-    const { key } = await cluster.request<{ key: string }>(`identities/${service.#name}/keys`, { hold: ['*'] })
+  static async create(t: Test, setup: Setup): Promise<Service> {
+    const { cluster, postgres, client } = setup
+    const name = `app-${randomUUID().slice(0, 8)}`
+    const ledger = new Ledger(temporaryDirectory(t), client.files)
+    const packages = join(ledger.directory, 'node_modules')
+    mkdirSync(packages)
+    symlinkSync(cluster.packageDirectory, join(packages, 'holdfast'))
+    symlinkSync(join(root, 'node_modules/pg'), join(packages, 'pg'))
+    const service = new Service(setup, name, ledger, await Database.create(t, postgres, { name, ledger }))
+    t.teardown(() => service.kill(...service.#replicas))
+    const { key } = await cluster.request<{ key: string }>(`identities/${name}/keys`, { hold: [`${name}/`] })
     service.deliverKey(key)
     return service
+  }
+
+  report(problems: readonly string[]): void {
+    this.problems.push(...problems)
   }
 
   /** The replicas that have not been told to stop, oldest first. */
@@ -89,15 +92,20 @@ export class Service {
   }
 
   get log(): string {
-    return this.#replicas.flatMap(({ processes }) => processes.map(({ err }) => err)).join('')
+    return this.#replicas.flatMap(({ processes }) => processes.map(({ out, err }) => out + err)).join('')
   }
 
   /** Starts replicas, and waits until all partitions run, and every replica has some. */
   async start(release: Release, count = 2): Promise<void> {
-    for (let started = 0; started < count; started++) this.#replicas.push(this.#launch(release))
+    for (let started = 0; started < count; started++) this.launch(release)
+    const since = Date.now()
+    const latestBatches = `SELECT DISTINCT ON (lock) replica FROM ledger
+      WHERE lock LIKE '%/partitions/%' AND time > $1 ORDER BY lock, line DESC`
     const isBalanced = async (): Promise<boolean> => {
-      const owners = [...this.ledger.partitions().owners.values()]
-      const listed = Math.max(...this.running.map(({ partitions }) => partitions))
+      const owners = (await this.database.query<{ replica: string }>(latestBatches, [since])).map(
+        ({ replica }) => replica,
+      )
+      const listed = Math.max(...this.running.map((replica) => replica.release.partitions ?? 2))
       return owners.length === listed && this.running.every(({ name }) => owners.includes(name))
     }
     await until('the replicas share all partitions', isBalanced, pollMs)
@@ -109,17 +117,32 @@ export class Service {
     signalTwice(...replica.processes)
   }
 
-  /** Signals those of the replicas that are not yet stopping, and waits for the orderly exits of all. */
-  async stop(...replicas: readonly Replica[]): Promise<void> {
+  /** Signals those of the replicas that are not yet stopping. */
+  terminate(...replicas: readonly Replica[]): void {
     for (const replica of replicas.filter(({ state }) => state === 'running')) {
       replica.state = 'stopping'
       for (const each of replica.processes) each.signal('SIGTERM')
     }
+  }
+
+  /** Terminates the replicas, and waits for their orderly exits. */
+  async stop(...replicas: readonly Replica[]): Promise<void> {
+    this.terminate(...replicas)
     for (const { pid, ended } of replicas.flatMap(({ processes }) => processes)) {
       await deathOf([pid])
       const { code, signal } = await ended
-      assert.equal(code ?? signal, this.#client.exit, `a replica ended with ${code ?? signal}`)
+      assert.equal(code ?? signal, this.client.exit, `a replica ended with ${code ?? signal}`)
     }
+    if (this.client.killsWork) return
+    for (const { name } of replicas) this.report(await abandonedBatches(this.database, name))
+  }
+
+  /** Ends the replicas with all their child processes, as the loss of their hosts would. */
+  async kill(...replicas: readonly Replica[]): Promise<void> {
+    for (const replica of replicas) replica.state = 'stopping'
+    const processes = replicas.flatMap((replica) => replica.processes)
+    freeze(processes)('SIGKILL')
+    await Promise.all(processes.map(({ ended }) => ended))
   }
 
   async replaceOneByOne(release: Release): Promise<void> {
@@ -137,7 +160,7 @@ export class Service {
   /** Waits until one replica executes the run, and the other is queued for it. */
   async awaitStandby(run: string): Promise<{ readonly holder: Replica; readonly standby: Replica }> {
     const holderName = await this.ledger.awaitRun('started', run)
-    const inspect = () => this.#cluster.request<{ queueLength: number }>(`locks/${this.#name}`)
+    const inspect = () => this.#cluster.request<{ queueLength: number }>(`locks/${this.#name}%2Freport`)
     await until('a replica stands by', async () => (await inspect()).queueLength === 1, pollMs)
     const holder = this.running.find(({ name }) => name === holderName)
     const standby = this.running.find(({ name }) => name !== holderName)
@@ -156,9 +179,13 @@ export class Service {
     await until(`the job is due at ${time}`, isAnnounced, pollMs)
   }
 
-  /** Makes the replicas' key expire, and returns its successor. */
-  async rotateKey(): Promise<string> {
-    const { key } = await this.#cluster.request<{ key: string }>(`identities/${this.#name}/rotate`, { graceMs: 0 })
+  async revoke(lock: string): Promise<void> {
+    await this.#cluster.request(`locks/${encodeURIComponent(`${this.#name}/${lock}`)}/revoke`, { reason: 'drill' })
+  }
+
+  /** Makes the replicas' key expire after a time, and returns its successor. */
+  async rotateKey(graceMs: number): Promise<string> {
+    const { key } = await this.#cluster.request<{ key: string }>(`identities/${this.#name}/rotate`, { graceMs })
     return key
   }
 
@@ -169,31 +196,42 @@ export class Service {
   }
 
   #job(): Promise<{ runs: readonly { name: string; state: string }[]; schedule: { dueAt: string } }> {
-    return this.#cluster.request(`jobs/${this.#name}`)
+    return this.#cluster.request(`jobs/${this.#name}%2Freport`)
   }
 
-  #launch({ cron, partitions = 2, drainSeconds = 600 }: Release): Replica {
+  /** Starts a replica without waiting for it. */
+  launch(release: Release): void {
+    const { cron, partitions = 2, drainSeconds = 600, yearly = '' } = release
     const name = `replica-${this.#replicas.length + 1}`
     const cwd = this.ledger.directory
+    const { PATH, ...connection } = this.#cluster.variablesFor(this.#route)
     const env = {
-      ...process.env,
-      ...environmentFor(this.#cluster.url),
-      ...this.#client.env,
+      ...connection,
+      ...this.database.variablesFor(name),
+      ...this.client.env,
+      PATH: [dirname(postgresProgram('initdb')), PATH].join(delimiter),
       // The CLI warns that it ignores any other zone.
       TZ: 'UTC',
       HOLDFAST_KEY_FILE: join(cwd, 'key'),
       REPLICA: name,
-      JOB: this.#name,
+      APP: this.#name,
+      JOB: `${this.#name}/report`,
       CRON: cron,
+      YEARLY: yearly,
       DRAIN: String(drainSeconds),
-      GROUP: `${this.#name}-orders`,
+      GROUP: `${this.#name}/orders`,
       PARTITIONS: String(partitions),
     }
-    const processes = this.#client.commands.map(([program = '', ...args]) => {
-      const child = spawnForTest(program, args, { cwd, env, stdio: ['ignore', 'ignore', 'pipe'] })
-      this.#t.teardown(() => child.kill('SIGKILL'))
-      return new RunningProcess(child)
+    const { commands, otherCommands = [] } = this.client
+    const processes = (yearly === '' ? commands : [...commands, ...otherCommands]).map(
+      // In production, starting replicas take no CPU time from the nodes, the gateways or the database.
+      (command) => new RunningProcess(spawnForTest('nice', command, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })),
+    )
+    const replica: Replica = { name, release, processes, state: 'running' }
+    this.#replicas.push(replica)
+    void Promise.race(processes.map(({ ended }) => ended)).then(({ code, signal, out, err }) => {
+      if (replica.state === 'running')
+        this.report([`${name} exited with ${code ?? signal}: ${(out + err).slice(-500)}`])
     })
-    return { name, partitions, processes, state: 'running' }
   }
 }

@@ -25,7 +25,13 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
   const initdbArgs = ['-D', data, '-U', 'holdfast', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
   execFileSync(postgresProgram('initdb'), initdbArgs, { stdio: ['ignore', 'ignore', 'inherit'], cwd: folder, ...user })
   const port = await freePort()
-  const settings = [`port=${port}`, 'listen_addresses=127.0.0.1', `unix_socket_directories=${folder}`, 'fsync=off']
+  const settings = [
+    `port=${port}`,
+    'listen_addresses=127.0.0.1',
+    `unix_socket_directories=${folder}`,
+    'fsync=off',
+    'max_connections=400',
+  ]
   const address = { host: '127.0.0.1', port, user: 'holdfast', database: 'postgres' }
   const server = new ServerProcess(t, {
     name: 'postgres',

@@ -42,12 +42,20 @@ export function readProgram(file: string): string {
 }
 
 /** Compiles the sources of classes, by their names, and returns their class path. */
-export async function compile(t: Test, sources: Readonly<Record<string, string>>): Promise<string> {
+export async function compile(
+  t: Test,
+  sources: Readonly<Record<string, string>>,
+  libraries: readonly string[] = [],
+): Promise<string> {
   const directory = temporaryDirectory(t)
   for (const [name, text] of Object.entries(sources)) writeFileSync(join(directory, `${name}.java`), text)
   const files = Object.keys(sources).map((name) => `${name}.java`)
-  await run(['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '17', '-cp', jar, ...files], directory)
-  return [directory, jar].join(delimiter)
+  const classPath = [directory, jar, ...libraries].join(delimiter)
+  await run(
+    ['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '17', '-cp', classPath, ...files],
+    directory,
+  )
+  return classPath
 }
 
 /** Starts a program that the test talks to in lines. `nextLine` resolves with null after the last one. */

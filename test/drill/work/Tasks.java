@@ -1,37 +1,28 @@
-import holdfast.Partition;
-import holdfast.ScheduledRun;
-import java.io.FileWriter;
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
+import com.zaxxer.hikari.HikariDataSource;
+import holdfast.*;
+import java.sql.Connection;
+import java.time.Duration;
+import javax.sql.DataSource;
 
-/** The work of the Java recipe. ../ledger.ts describes what it records. */
+/** The application without a framework. The drill inserts its recipe and its transaction. */
 class Tasks {
-  static void report(ScheduledRun run) throws IOException {
-    record("started", run.runName());
-    try {
-      while (Files.exists(Path.of("hold"))) {
-        Thread.sleep(100);
-      }
-      record("finished", run.runName());
-    } catch (InterruptedException e) {
-      record("interrupted", run.runName());
-    }
+  private static final HikariDataSource POOL = new HikariDataSource();
+  private static final Jobs jobs = new Jobs((grant, invoice) -> bill(POOL, grant, invoice));
+
+  static {
+    POOL.setJdbcUrl(System.getenv("SPRING_DATASOURCE_URL"));
+    POOL.setMinimumIdle(1);
   }
 
-  static void consume(Partition partition) throws IOException, InterruptedException {
-    record("took", partition.partitionName());
-    try {
-      Thread.sleep(Long.MAX_VALUE);
-    } finally {
-      Thread.sleep(200);
-      record("left", partition.partitionName());
-    }
+  // THE RECIPE
+
+  // THE TRANSACTION
+
+  static void report(ScheduledRun run) throws Exception {
+    jobs.report(run);
   }
 
-  private static void record(String event, String subject) throws IOException {
-    try (var ledger = new FileWriter("ledger", true)) {
-      ledger.write(System.getenv("REPLICA") + " " + event + " " + subject + "\n");
-    }
+  static void consume(Partition partition) throws Exception {
+    jobs.consume(partition);
   }
 }

@@ -1,12 +1,18 @@
 #!/usr/bin/env sh
-# The command of `holdfast schedule`. ../ledger.ts describes what it records.
-record() { echo "${REPLICA:-unnamed} $1 $HOLDFAST_ONCE" >>ledger; }
-
+# One piece of work: the command of `holdfast schedule` and `holdfast run`.
 cd "$(dirname "$0")" || exit
+. ./ledger.sh
+invoice=${HOLDFAST_ONCE:-$(cat /proc/sys/kernel/random/uuid)}
+
 trap 'record interrupted; exit 0' TERM
 record started
-while [ -e hold ]; do
+while [ -n "$HOLDFAST_ONCE" ] && [ -e hold ]; do
   sleep 0.3 &
   wait
 done
+# The tests of the installation methods have no database.
+if [ -n "$DATABASE_URL" ] && ! sh billing.sh "$invoice"; then
+  record failed
+  exit 1
+fi
 record finished

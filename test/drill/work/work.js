@@ -1,29 +1,55 @@
 // The work of the Node.js recipe. ../ledger.ts describes what it records.
-import { once } from 'node:events'
-import { appendFileSync, existsSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { currentWork, record } from './app.js'
+import { bill } from './billing.js'
 
-export const pool = {
-  hasEnded: false,
-  async end() {
-    this.hasEnded = true
-  },
+export { pool } from './app.js'
+
+function execute(held, invoice = randomUUID()) {
+  return currentWork.run(`${invoice} ${held.lock.name} ${held.token}`, async () => {
+    record('started')
+    while (held.run && existsSync('hold')) {
+      if (held.signal.aborted) return record('interrupted')
+      await sleep(100)
+    }
+    try {
+      await bill(held, invoice)
+    } catch (error) {
+      record('failed')
+      throw error
+    }
+    return record('finished')
+  })
 }
 
-function record(event, subject) {
-  if (pool.hasEnded) throw new Error('the pool was closed before the work had ended')
-  appendFileSync('ledger', `${process.env.REPLICA} ${event} ${subject}\n`)
+export function report(held) {
+  return execute(held, held.run.name)
 }
 
-export async function report({ run, signal }) {
-  record('started', run.name)
-  while (existsSync('hold') && !signal.aborted) await sleep(100)
-  record(signal.aborted ? 'interrupted' : 'finished', run.name)
+export async function consume(held) {
+  while (!held.signal.aborted) {
+    await execute(held)
+    await sleep(700, null, { signal: held.signal })
+  }
 }
 
-export async function consume({ partition, signal }) {
-  record('took', partition)
-  if (!signal.aborted) await once(signal, 'abort')
-  await sleep(200)
-  record('left', partition)
+async function serveRequests(client) {
+  for (;;) {
+    try {
+      await client.withLock(`${process.env.APP}/section`, (held) => execute(held))
+    } catch (error) {
+      if (error.code === 'closed') return
+      console.error(error.message)
+    }
+    await sleep(700)
+  }
+}
+
+export function startOtherWork(client) {
+  if (!process.env.YEARLY) return
+  client.schedule(`${process.env.APP}/yearly`, process.env.YEARLY, report, { catchUpMs: 3_600_000 })
+  void client.lead(`${process.env.APP}/leader`, consume)
+  void serveRequests(client)
 }

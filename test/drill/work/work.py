@@ -1,25 +1,31 @@
-"""The work of the blocking Python recipe. ../ledger.ts describes what it records."""
+"""The work of the blocking Python recipe."""
 
-import os
-import time
+import gc
 
-import holdfast
+from app import Session
+from billing import bill
+from blocking_work import Work
+from ledger import record
+from sqlalchemy import text
+from sqlalchemy.orm import scoped_session
 
-
-def record(event: str, subject: object) -> None:
-    with open("ledger", "a") as ledger:
-        ledger.write(f"{os.environ['REPLICA']} {event} {subject}\n")
-
-
-def report(lock: holdfast.Lock) -> None:
-    record("started", lock.run)
-    while os.path.exists("hold") and not lock.lost.is_set():
-        time.sleep(0.1)
-    record("interrupted" if lock.lost.is_set() else "finished", lock.run)
+thread_session = scoped_session(Session)
 
 
-def consume(lock: holdfast.Lock) -> None:
-    record("took", lock.partition)
-    lock.lost.wait()
-    time.sleep(0.2)
-    record("left", lock.partition)
+def bill_with_receipt(lock, invoice):
+    """Like much existing code, this does not end its thread-local session after an exception."""
+    thread_session.execute(text("INSERT INTO receipts VALUES (:invoice)"), {"invoice": invoice})
+    bill(lock, invoice)
+    thread_session.commit()
+
+
+def record_full_collection(phase, info):
+    if phase == "start" and info["generation"] == 2:
+        record("collected")
+
+
+gc.callbacks.append(record_full_collection)
+
+report = Work(bill_with_receipt).execute
+consume = Work(bill_with_receipt).consume
+start_other_work = Work(bill).start_other_work

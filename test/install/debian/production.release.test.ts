@@ -138,14 +138,14 @@ t.test('the application runs its job with its own key, and drains when systemd s
   // In the hour after 02:30 UTC, the scheduler catches up on that run by itself.
   const isCatchingUp = (Date.now() - 2.5 * 3_600_000) % 86_400_000 < 3_600_000
   if (!isCatchingUp) await workstation('holdfast run-now billing/report')
-  const run = await until('the run starts', () => app('grep -Po "(?<= started ).*" /opt/app/ledger'), 200)
+  const run = await until('the run starts', () => app('grep -Po "(?<= started )[^ ]*" /opt/app/ledger'), 200)
   t.match(JSON.parse(await workstation('holdfast show billing/report --json')), { holders: [{ identity: 'billing' }] })
 
   const stopped = app('systemctl stop report')
   await logged('draining')
   await app('rm /opt/app/hold')
   await stopped
-  t.equal(await app('cut -d " " -f 2- /opt/app/ledger'), executedOnce(run).join('\n'))
+  t.equal(await app('cut -d " " -f 2,3 /opt/app/ledger'), executedOnce(run).join('\n'))
   t.match(JSON.parse(await workstation('holdfast runs billing/report --json')), {
     runs: [{ state: 'done', attempt: 1 }],
   })

@@ -32,6 +32,10 @@ export class RunningProcess {
     this.ended = exitOf(child).then((exit) => ({ ...exit, out: this.out, err: this.err }))
   }
 
+  get hasEnded(): boolean {
+    return this.#child.exitCode !== null || this.#child.signalCode !== null
+  }
+
   signal(signal: NodeJS.Signals): void {
     this.#child.kill(signal)
   }
@@ -119,17 +123,16 @@ export function watchdogOf(run: number): number | null {
 
 /** Returns the pid of the child of this `run` process that has this title among its arguments, or null. */
 export function helperOf(run: number, title: string): number | null {
-  for (const name of readdirSync('/proc')) {
-    const pid = Number(name)
-    if (!Number.isInteger(pid) || Number(statOf(pid)?.split(' ')[1]) !== run) continue
-    if (
-      commandLineOf(pid)
-        .split('\0')
-        .some((word) => word.startsWith(title))
-    )
-      return pid
-  }
-  return null
+  const hasTitle = (pid: number) =>
+    commandLineOf(pid)
+      .split('\0')
+      .some((word) => word.startsWith(title))
+  return childrenOf([run]).find(hasTitle) ?? null
+}
+
+export function childrenOf(parents: readonly number[]): number[] {
+  const pids = readdirSync('/proc').map(Number).filter(Number.isInteger)
+  return pids.filter((pid) => parents.includes(Number(statOf(pid)?.split(' ')[1])))
 }
 
 function commandLineOf(pid: number): string {

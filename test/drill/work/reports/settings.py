@@ -1,4 +1,7 @@
 import os
+from urllib.parse import urlsplit
+
+url = urlsplit(os.environ["DATABASE_URL"])
 
 ALLOWED_HOSTS = ["127.0.0.1"]
 INSTALLED_APPS = ["reports"]
@@ -7,8 +10,9 @@ DATABASES = {
     "default": {
         "ENGINE": "django.db.backends.postgresql",
         "HOST": "127.0.0.1",
-        "PORT": os.environ["DATABASE_PORT"],
+        "PORT": url.port,
         "USER": "holdfast",
-        "NAME": "postgres",
+        "NAME": url.path[1:],
+        "CONN_MAX_AGE": 60,
     }
 }

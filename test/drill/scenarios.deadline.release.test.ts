@@ -1,8 +1,8 @@
-// The deployment drill: replicas that follow the manual's recipes, with the default TTL, are replaced in every way.
-// Each run is executed once and to its end, and whatever is skipped or repeated is reported, alike in all clients.
+// The deployments that no seed draws: changed settings, a late key, and runs that outlast the TTL. These also compare what
+// the clients report.
 import t from 'tap'
 import { jobCheckMs } from '../../src/scheduling/jobs/decision.ts'
-import { prepareDrill } from './drill.ts'
+import { prepareDrill } from './scenario.ts'
 import { executedOnce } from './ledger.ts'
 import { dailyAt, everyMinuteUntil, inSeconds, minutesAgo, passingOf, secondsAfter } from './times.ts'
 
@@ -33,21 +33,23 @@ t.test('between runs, one by one and then all at once across a due time', { time
   })
 })
 
-t.test('one by one during a run that outlasts the TTL', { timeout }, (t) => {
-  const run = minutesAgo(1)
-  const release = { cron: dailyAt(run) }
+t.test('a deployment during a run lets it finish, and its new schedule loses no run', { timeout }, (t) => {
+  const frequentRun = minutesAgo(10)
+  const dailyRun = minutesAgo(1)
   return drill(t, {
     async play(service) {
       service.ledger.holdRuns()
-      await service.start(release)
-      const { holder } = await service.awaitStandby(run)
+      await service.start({ cron: everyMinuteUntil(frequentRun) })
+      const { holder, standby } = await service.awaitStandby(frequentRun)
       service.signal(holder)
-      await Promise.all([service.replaceOneByOne(release), passingOf(inSeconds(beyondTtlSeconds))])
+      await service.stop(standby)
+      await service.start({ cron: dailyAt(dailyRun) }, 1)
       service.ledger.letRunsFinish()
       await service.stop(holder)
-      await service.awaitDone(run)
+      await service.awaitDone(frequentRun)
+      await service.awaitDone(dailyRun)
     },
-    runs: executedOnce(run),
+    runs: executedOnce(frequentRun, dailyRun),
   })
 })
 
@@ -79,7 +81,7 @@ t.test('a late key stops no run, and the deployment that follows lets it finish'
       service.ledger.holdRuns()
       await service.start(release)
       const { holder } = await service.awaitStandby(run)
-      const key = await service.rotateKey()
+      const key = await service.rotateKey(0)
       // Every scheduler reads its job in this time, and no lease ends.
       await passingOf(inSeconds(jobCheckMs / 1000 + 2))
       service.deliverKey(key)

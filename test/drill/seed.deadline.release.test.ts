@@ -1,0 +1,10 @@
+// The seed of the deployment drill that the release tier plays.
+import t from 'tap'
+import { prepareClients } from './clients.ts'
+import { playSeed } from './seed.ts'
+
+t.setTimeout(1_800_000)
+
+t.test('every application keeps correct data through every kind of event', { timeout: 1_800_000 }, async (t) =>
+  playSeed(t, await prepareClients(t), { seed: 1 }),
+)

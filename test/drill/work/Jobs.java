@@ -1,0 +1,62 @@
+import holdfast.*;
+import java.time.Duration;
+import java.util.UUID;
+
+/** The four uses of the Java client, for any transaction. */
+record Jobs(Jobs.Transaction transaction) {
+  interface Transaction {
+    void bill(Grant grant, String invoice) throws Exception;
+  }
+
+  void report(Grant grant) throws Exception {
+    String invoice = grant instanceof ScheduledRun run ? run.runName() : UUID.randomUUID().toString();
+    Ledger.CURRENT_WORK.set(invoice + " " + grant.lockName() + " " + grant.token());
+    Ledger.record("started");
+    try {
+      while (grant instanceof ScheduledRun && Ledger.isSet("hold")) {
+        Thread.sleep(100);
+      }
+    } catch (InterruptedException e) {
+      Ledger.record("interrupted");
+      return;
+    }
+    try {
+      transaction.bill(grant, invoice);
+    } catch (Exception e) {
+      Ledger.record("failed");
+      throw e;
+    }
+    Ledger.record("finished");
+  }
+
+  void consume(Grant grant) throws Exception {
+    while (grant.isActive()) {
+      report(grant);
+      Thread.sleep(700);
+    }
+  }
+
+  void startOtherWork(HoldfastClient client) {
+    String yearly = System.getenv("YEARLY");
+    if (yearly.isEmpty()) {
+      return;
+    }
+    String app = System.getenv("APP");
+    client.scheduledJob(app + "/yearly", yearly).withCatchUp(Duration.ofHours(1)).start(this::report);
+    client.election(app + "/leader").start(this::consume);
+    var requests = new Thread(() -> serveRequests(client.mutex(app + "/section")));
+    requests.setDaemon(true);
+    requests.start();
+  }
+
+  private void serveRequests(DistributedLock lock) {
+    while (true) {
+      try {
+        Thread.sleep(700);
+        lock.runLocked(this::report);
+      } catch (Exception e) {
+        System.err.println("a request has failed: " + e);
+      }
+    }
+  }
+}

@@ -1,0 +1,19 @@
+import java.io.File;
+import java.io.FileWriter;
+import java.io.IOException;
+
+/** The records of both Java applications, which ../ledger.ts describes. */
+class Ledger {
+  static final ThreadLocal<String> CURRENT_WORK = new ThreadLocal<>();
+
+  static void record(String event) throws IOException {
+    String time = Long.toString(System.currentTimeMillis());
+    try (var ledger = new FileWriter("ledger", true)) {
+      ledger.write(String.join(" ", System.getenv("REPLICA"), event, CURRENT_WORK.get(), time) + "\n");
+    }
+  }
+
+  static boolean isSet(String state) {
+    return new File(state).exists();
+  }
+}
