@@ -93,6 +93,9 @@ func (p *partitioner) runSession(ctx context.Context) (hasJoined bool, err error
 	defer context.AfterFunc(ctx, func() { s.noteChange(ctx) })()
 	err = s.keepAlive(ctx, beats)
 
+	if c.running.Err() != nil && s.working.Load() > 0 {
+		c.log.Warn("holdfast: the client was closed before the work ended, so its partitions are left to expire", "group", s.name)
+	}
 	loss := s.lease.endLease()
 	s.lease.stopWatching()
 	ended := cmp.Or(loss, &LostError{Detail: fmt.Sprint("its worker cannot continue: ", cmp.Or(err, ErrClosed))})

@@ -265,3 +265,24 @@ func TestWorkersRejectInvalidArguments(t *testing.T) {
 		wantEqual(t, "requests", len(f.state().requests), 0)
 	})
 }
+
+func TestCloseThatGivesUpReleasesNoRunningWork(t *testing.T) {
+	forBothWorkers(t, func(t *testing.T, w *scriptedWorker, _ string, start func(*Client, ...Option) <-chan error) {
+		w.offer(firstRun, time.Minute)
+		w.assign(granted(7, "run"))
+		c := w.client(Config{}, "a")
+		start(c)
+		w.wantStarts(1)
+		wantText(t, c.Close().Error(), "left to expire")
+		wantText(t, string(w.state().log), "left to expire")
+
+		advance(time.Second)
+		requests := w.state().requests
+		for _, r := range requests {
+			isRelease := r.action == "release" || r.action == "withdraw" || len(decode[heartbeatBody](r).Stopped) > 0
+			wantEqual(t, r.action+" releases the lock", isRelease, false)
+		}
+		advance(time.Minute)
+		wantEqual(t, "later requests", len(w.state().requests)-len(requests), 0)
+	})
+}
