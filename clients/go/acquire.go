@@ -170,9 +170,10 @@ func (a *acquisition) prepare(ctx context.Context, g *grant, mustConfirm bool) e
 // poll repeats the acquire until it is granted. The request ID keeps its queue
 // position, at any node.
 func (a *acquisition) poll(ctx context.Context) (*response, error) {
-	c, body, path := a.client, a.body, lockPath(a.name)
+	c, body := a.client, a.body
+	path, nameInPath := lockPath(a.name), a.name
 	if a.recipe == recipeMulti {
-		path = "/v1/locks"
+		path, nameInPath = "/v1/locks", ""
 	}
 	matches := func(r *response) bool {
 		return r.RequestID == body.RequestID && (r.isQueued || len(r.Locks) == len(body.Locks))
@@ -181,12 +182,13 @@ func (a *acquisition) poll(ctx context.Context) (*response, error) {
 		acquire := &call{
 			method:   http.MethodPost,
 			path:     path + "/acquire",
+			name:     nameInPath,
 			priority: ordinary,
 			body:     func(isProbe bool) (any, time.Duration) { return a.attemptBody(body, pollMax, isProbe) },
 			matches:  matches,
 		}
 		resp, err := c.transport.do(ctx, acquire)
-		a.mayExist = a.mayExist || acquire.isInDoubt() || err == nil
+		a.mayExist = a.mayExist || acquire.isInDoubt() || err == nil || errors.Is(err, errWrongName)
 		if err != nil || !resp.isQueued {
 			return resp, err
 		}

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -12,6 +13,8 @@ import (
 
 var (
 	errClientCertificate = errors.New("a gateway may require a valid client certificate: check " + clientCertOption)
+
+	errWrongName = errors.New("a gateway or proxy has probably changed the encoding of the path: make it forward paths unchanged")
 
 	// The tls package does not export the type of the alerts that it receives.
 	certificateAlertPattern = regexp.MustCompile(`remote error: tls: (.*certificate|handshake failure)`)
@@ -43,6 +46,17 @@ func explainGateway(status int, content []byte, prefix, path string) error {
 		return fmt.Errorf("%w, and %s", err, suspicion)
 	}
 	return err
+}
+
+// checkResponseName rejects a response about another lock, job or group than the
+// requested one. Nodes before release 1.0.0 do not name the group.
+func checkResponseName(resp *response, requested string) error {
+	name := cmp.Or(resp.Lock, resp.Job, resp.Group)
+	if requested == "" || name == "" || name == requested {
+		return nil
+	}
+	message := fmt.Sprintf("holdfast: the response is about %q instead of %q, so %v", name, requested, errWrongName)
+	return &compoundError{message, []error{errWrongName, ErrUnavailable}}
 }
 
 // suspectPath says what a gateway may have done to a path that was not found, or

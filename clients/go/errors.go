@@ -16,7 +16,8 @@ var (
 	// ErrClosed means that [Client.Close] was called.
 	ErrClosed = errors.New("holdfast: the client is closed")
 	// ErrUnavailable means that no node completed a call within
-	// [Config.Timeout]. The call may have taken effect.
+	// [Config.Timeout], or that a gateway changed the name in it. The call may
+	// have taken effect.
 	ErrUnavailable = errors.New("holdfast: the cluster is unavailable")
 	// ErrDenied means that the key is missing or invalid, or that its identity
 	// lacks a permission.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"path"
@@ -39,8 +40,9 @@ type fakeState struct {
 	fault func(fakeRequest) (status int, body object, isFaulty bool)
 
 	// connect may delay or fail a lookup or a dial.
-	connect    func(ctx context.Context, step string) error
-	retryAfter string
+	connect     func(ctx context.Context, step string) error
+	retryAfter  string
+	extraFields object // are added to every response
 
 	log      []byte
 	requests []fakeRequest
@@ -172,7 +174,10 @@ func (f *fakeCluster) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	w.Header().Set("Holdfast-Leader", s.leader)
 	w.Header().Set("Retry-After", s.retryAfter)
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(response)
+	fields := object{}
+	maps.Copy(fields, response)
+	maps.Copy(fields, s.extraFields)
+	_ = json.NewEncoder(w).Encode(fields)
 }
 
 func (f *fakeCluster) respond(req *http.Request, r fakeRequest) (status int, body object) {

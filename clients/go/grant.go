@@ -67,6 +67,7 @@ func (g *grant) callWith(action string, body any) *call {
 	return &call{
 		method:  http.MethodPost,
 		path:    lockPath(g.name) + "/" + action,
+		name:    g.name,
 		cluster: g.cluster,
 		body:    func(bool) (any, time.Duration) { return body, 0 },
 		matches: func(r *response) bool { return r.Token == g.token },

@@ -149,6 +149,8 @@ func (s *session) keepAlive(ctx, beats context.Context) error {
 			s.pause(beats, max(askIn-s.lease.grant.lease.allowance(s.client.lag.current()), askIn/2))
 		case rejection.Code == "session_ended" || rejection.Code == "session_unknown":
 			_ = s.lease.lose(rejection.endedBy, rejection.Detail)
+		case errors.Is(err, errWrongName):
+			return err // Closing the session gives back the partitions of the other group.
 		case !s.hasJoined || s.isFatal(err):
 			return err
 		default:
@@ -182,7 +184,8 @@ func (s *session) beat(ctx, beats context.Context) (askIn time.Duration, err err
 	}
 	body.Hung, body.Failures = s.health()
 	beat := &call{
-		path: "/v1/partitions/" + url.PathEscape(s.name) + "/heartbeat", cluster: g.cluster, priority: urgent, isForWorker: true,
+		path: "/v1/partitions/" + url.PathEscape(s.name) + "/heartbeat", name: s.name,
+		cluster: g.cluster, priority: urgent, isForWorker: true,
 		body: func(bool) (any, time.Duration) { return body, 0 },
 	}
 	result, resp, err := post(beats, c, g.lease.deadline.Sub(c.now()), beat, func(r heartbeatResponse) bool { return r.Session == s.id })

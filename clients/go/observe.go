@@ -50,7 +50,7 @@ func (c *Client) inspect(ctx context.Context, name string) (LockInfo, error) {
 	if err := checkName(name); err != nil {
 		return LockInfo{}, err
 	}
-	read := &call{method: http.MethodGet, path: lockPath(name), matches: func(r *response) bool { return r.Lock == name }}
+	read := &call{method: http.MethodGet, path: lockPath(name), name: name, matches: func(r *response) bool { return r.Lock != "" }}
 	resp, err := c.transport.do(ctx, read)
 	if err != nil {
 		return LockInfo{}, fmt.Errorf("read lock %q: %w", name, err)

@@ -44,6 +44,8 @@ const (
 // A call is idempotent, so its attempts can be repeated and can overlap.
 type call struct {
 	method, path string
+	// name is the lock, job or group in the path, or "".
+	name string
 	// body returns the body of an attempt, and how long a node may hold it. It may be nil.
 	body func(isProbe bool) (body any, poll time.Duration)
 	// matches recognizes a successful response. Any other comes from a different server.
@@ -73,6 +75,8 @@ func (c *call) accepts(status int, resp *response) bool {
 // A response has the fields of all successful responses that the client reads.
 type response struct {
 	Lock        string        `json:"lock"`
+	Job         string        `json:"job"`
+	Group       string        `json:"group"`
 	RequestID   string        `json:"requestId"`
 	Token       int64         `json:"token"`
 	Fence       int64         `json:"fence"`
@@ -143,7 +147,7 @@ type report struct {
 
 // isDefinite reports whether another attempt would end in the same way.
 func (r report) isDefinite() bool {
-	return r.err == nil || isRejection(r.err) || errors.Is(r.err, errClusterReplaced)
+	return r.err == nil || isRejection(r.err) || errors.Is(r.err, errClusterReplaced) || errors.Is(r.err, errWrongName)
 }
 
 // send makes an attempt. If that is late, it calls onLate and keeps waiting.
@@ -244,6 +248,9 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 	resp.cluster, resp.isQueued = cluster, raw.StatusCode == http.StatusAccepted
 	resp.content = content
 	if a.call.accepts(raw.StatusCode, resp) {
+		if err := checkResponseName(resp, a.call.name); err != nil {
+			return report{err: err}
+		}
 		return report{resp: resp}
 	}
 	problem := parseProblem(raw.StatusCode, content)

@@ -119,11 +119,11 @@ func (w *worker) warn(warnings []string) {
 }
 
 // isFatal reports whether a failed call ends the worker. Nodes that were rolled back
-// under a running worker will probably be upgraded again.
+// under a running worker will probably be upgraded again, and a gateway repaired.
 func (w *worker) isFatal(err error) bool {
 	code := asAPIError(err).Code
-	return code == "invalid_request" || (code == "too_large" || errors.Is(err, errOutdated)) && !w.hasSucceeded ||
-		errors.Is(err, ErrDenied) && !w.retryDenied
+	isMisconfigured := code == "too_large" || errors.Is(err, errOutdated) || errors.Is(err, errWrongName)
+	return code == "invalid_request" || isMisconfigured && !w.hasSucceeded || errors.Is(err, ErrDenied) && !w.retryDenied
 }
 
 // notify makes the next call come early.
