@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 )
 
 const (
@@ -83,11 +84,13 @@ func followClientCertificate(config Config, endpoints []string) (func() *tls.Cer
 // than these variables may use them for its own purposes.
 func certificateVariables(log *slog.Logger) (certFile, keyFile string) {
 	certFile, keyFile = env("HOLDFAST_CLIENT_CERT_FILE"), env("HOLDFAST_CLIENT_KEY_FILE")
-	optIn := env("HOLDFAST_PRESENT_CLIENT_CERT")
-	if optIn == "true" {
+	switch strings.ToLower(env("HOLDFAST_PRESENT_CLIENT_CERT")) {
+	case "true", "yes", "1":
 		return certFile, keyFile
+	case "false", "no", "0":
+		return "", ""
 	}
-	if (certFile != "" || keyFile != "") && optIn != "false" {
+	if certFile != "" || keyFile != "" {
 		log.Warn("holdfast: HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: " +
 			"set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning")
 	}
