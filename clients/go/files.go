@@ -18,6 +18,10 @@ import (
 // secretPattern matches an access key, a JWT, or PEM as text or in base64.
 var secretPattern = regexp.MustCompile(`hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT`)
 
+// possibleSecretPattern matches DER or PKCS #12, raw or in base64, and any long text.
+// A file can have such a name too.
+var possibleSecretPattern = regexp.MustCompile(`^M[A-Za-z0-9+/= ]{63,}$|[[:cntrl:]]|.{256}`)
+
 // A source is the content of a credential's file at one moment.
 type source struct {
 	option, path string
@@ -33,6 +37,7 @@ func (s *source) open() error {
 			return s.invalid("it must be the name of a file, not its content")
 		}
 	}
+	s.isPathSecret = s.isPathSecret || possibleSecretPattern.MatchString(s.path)
 	if absolute, err := filepath.Abs(s.path); err == nil {
 		s.path = absolute
 	}
