@@ -183,7 +183,7 @@ func loadKey(running context.Context, config Config) (keySource, error) {
 		return func(context.Context, time.Duration) (string, error) { return "", nil }, nil
 	case config.Key == "":
 		current, err := followFiles(parseKeyFile, config.Logger, source{option: "KeyFile (HOLDFAST_KEY_FILE)", path: config.KeyFile})
-		return func(context.Context, time.Duration) (string, error) { return current(), nil }, err
+		return func(ctx context.Context, patience time.Duration) (string, error) { return current(ctx, patience), nil }, err
 	case config.KeyFile != "":
 		return nil, errors.New("set either Key (HOLDFAST_KEY) or KeyFile (HOLDFAST_KEY_FILE), not both")
 	}

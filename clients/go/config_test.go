@@ -30,7 +30,7 @@ func TestEnvironment(t *testing.T) {
 	wantEqual(t, "endpoints", strings.Join(c.transport.router.configured, " "), "https://a:443 https://b:7100 https://[::1]:7100")
 	key, _ := c.transport.key(t.Context(), time.Second)
 	wantEqual(t, "key", key, "hf_key")
-	wantEqual(t, "headers", c.transport.headers(), "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
+	wantEqual(t, "headers", c.transport.headers(t.Context(), time.Minute), "User-Agent: holdfast-go\r\nX-Id: a:b\r\nX-Token: secret\r\n")
 	config := Config{KeyFile: "file"}.withDefaults()
 	wantEqual(t, "key beside a configured file", config.Key, "")
 

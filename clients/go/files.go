@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 	"unicode/utf16"
 )
 
@@ -94,17 +96,27 @@ type loaded[T any] struct {
 	value   T
 }
 
-// A follower has no mutex, which would make renewals wait for the reads of other calls.
+// readsMax limits the concurrent reloads of a follower. A read of a hung file system
+// cannot be canceled, and keeps a thread.
+const readsMax = 8
+
+// A reloader returns the current value of files. If that takes longer than patience,
+// or ctx ends, it returns the last good value.
+type reloader[T any] func(ctx context.Context, patience time.Duration) T
+
+// A follower has no mutex, which would make renewals wait for the hung read of another call.
 type follower[T any] struct {
-	parse    parser[T]
-	log      *slog.Logger
-	lastGood atomic.Pointer[loaded[T]]
-	problem  atomic.Value // why the last reload failed, or ""
+	reads        chan struct{} // has an element for each reload in progress
+	slowWarnings rateLimit
+	parse        parser[T]
+	log          *slog.Logger
+	lastGood     atomic.Pointer[loaded[T]]
+	problem      atomic.Value // why the last reload failed, or ""
 }
 
 // followFiles returns a function that reads the current value of the files. While
 // one is missing or invalid, the last good value stays in use, with one warning.
-func followFiles[T any](parse parser[T], log *slog.Logger, sources ...source) (func() T, error) {
+func followFiles[T any](parse parser[T], log *slog.Logger, sources ...source) (reloader[T], error) {
 	for i := range sources {
 		if err := sources[i].open(); err != nil {
 			return nil, err
@@ -114,12 +126,37 @@ func followFiles[T any](parse parser[T], log *slog.Logger, sources ...source) (f
 	if err != nil {
 		return nil, err
 	}
-	f := &follower[T]{parse: parse, log: log}
+	f := &follower[T]{parse: parse, log: log, reads: make(chan struct{}, readsMax)}
 	f.lastGood.Store(&loaded[T]{sources, value})
 	return f.current, nil
 }
 
-func (f *follower[T]) current() T {
+// current is a reloader.
+func (f *follower[T]) current(ctx context.Context, patience time.Duration) T {
+	result, late := make(chan T, 1), time.After(patience)
+	for reads := f.reads; ; reads = nil {
+		select {
+		case reads <- struct{}{}:
+			go func() {
+				value := f.reloadOrKeep()
+				<-f.reads
+				result <- value
+			}()
+		case value := <-result:
+			return value
+		case <-ctx.Done():
+			return f.lastGood.Load().value
+		case <-late:
+			last := f.lastGood.Load()
+			if f.slowWarnings.allow() {
+				f.log.Warn("holdfast: a file was not read in time, so its previous content is used: keep it on a local disk", "file", last.sources[0].path)
+			}
+			return last.value
+		}
+	}
+}
+
+func (f *follower[T]) reloadOrKeep() T {
 	value, err := f.reload()
 	if err == nil {
 		f.problem.Store("")

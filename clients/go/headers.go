@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Headers are extra HTTP headers, by name. Their values are treated as secrets: they
@@ -41,7 +43,7 @@ var (
 
 // A headerSource provides the header lines that all requests have.
 type headerSource struct {
-	lines     func() string
+	lines     reloader[string]
 	hasSecret bool // whether any comes from the user
 }
 
@@ -71,7 +73,7 @@ func fixedHeaders(headers Headers, hasKey bool) (headerSource, error) {
 	if err != nil {
 		return headerSource{}, fmt.Errorf("invalid Headers (HOLDFAST_HEADERS): %w", err)
 	}
-	return headerSource{lines: func() string { return lines }, hasSecret: len(headers) > 0}, nil
+	return headerSource{lines: func(context.Context, time.Duration) string { return lines }, hasSecret: len(headers) > 0}, nil
 }
 
 func parseHeadersFile(file source, isReload bool, config Config) (string, error) {

@@ -2,6 +2,7 @@ package holdfast
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"time"
 )
 
 const (
@@ -16,6 +18,9 @@ const (
 	clientKeyOption  = "ClientKeyFile (HOLDFAST_CLIENT_KEY_FILE)"
 	caOption         = "CAFile (HOLDFAST_CA_FILE)"
 )
+
+// tlsFilePatience is how long a handshake waits for the CA file or the client certificate.
+const tlsFilePatience = time.Second
 
 // loadTLS returns a function that returns the configuration for a new connection.
 func loadTLS(config Config, endpoints []string) (func() *tls.Config, error) {
@@ -25,20 +30,22 @@ func loadTLS(config Config, endpoints []string) (func() *tls.Config, error) {
 	certificate, certificateErr := followClientCertificate(config, endpoints)
 	if certificate != nil {
 		// Unlike Certificates, this also presents a certificate whose CA the server has not listed.
-		base.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate(), nil }
+		base.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return certificate(context.Background(), tlsFilePatience), nil
+		}
 		base.ClientSessionCache = nil // A resumed session would keep a replaced certificate.
 	}
 	return func() *tls.Config {
 		current := base.Clone()
 		if rootCAs != nil {
-			current.RootCAs = rootCAs()
+			current.RootCAs = rootCAs(context.Background(), tlsFilePatience)
 		}
 		return current
 	}, cmp.Or(caErr, certificateErr)
 }
 
 // followCAs returns nil if there is no file.
-func followCAs(config Config) (func() *x509.CertPool, error) {
+func followCAs(config Config) (reloader[*x509.CertPool], error) {
 	if config.CAFile == "" {
 		return nil, nil
 	}
@@ -52,7 +59,7 @@ func followCAs(config Config) (func() *x509.CertPool, error) {
 }
 
 // followClientCertificate returns nil if there is no file.
-func followClientCertificate(config Config, endpoints []string) (func() *tls.Certificate, error) {
+func followClientCertificate(config Config, endpoints []string) (reloader[*tls.Certificate], error) {
 	hasOption := config.ClientCertFile != "" || config.ClientKeyFile != ""
 	if hasCertificate(config.TLS) {
 		if hasOption {

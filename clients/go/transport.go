@@ -116,7 +116,7 @@ type transport struct {
 	stalls      stallMeter
 	lag         *lagMeter
 	key         keySource
-	headers     func() string // encoded
+	headers     reloader[string] // encoded
 	now         clock
 	log         *slog.Logger
 	warnings    rateLimit
@@ -214,7 +214,8 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 // newRequest returns a request for a node of the cluster, or of the one in use if that is "".
 func (t *transport) newRequest(ctx context.Context, method, path, cluster string, patience time.Duration) (request, error) {
 	key, err := t.key(ctx, patience/2)
-	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: t.headers()}, err
+	headers := t.headers(ctx, patience/2)
+	return request{method: method, path: path, cluster: cmp.Or(cluster, t.router.clusterID()), key: key, headers: headers}, err
 }
 
 // exchange sends a request, and interprets its response.
@@ -272,7 +273,7 @@ func (t *transport) explain(ctx context.Context, req request, prefix string, pro
 	case "wrong_cluster":
 		return errForeign
 	case "unauthenticated":
-		if t.headers() != req.headers {
+		if t.headers(ctx, attemptTimeout) != req.headers {
 			return errKeyRotated
 		}
 		// The previous key is of no use now, so a slow one is worth the wait.
