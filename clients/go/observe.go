@@ -127,7 +127,7 @@ func (t *transport) events(ctx context.Context, path string) iter.Seq[string] {
 			return
 		}
 		e, _ := t.router.pick(nil)
-		conn, err := e.get(streaming, claim{patience: patienceMax})
+		conn, err := e.get(streaming, claim{patience: patienceMax, callBegan: time.Now()})
 		if err != nil {
 			return
 		}

@@ -97,7 +97,7 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 	a.endpoint, r.endpoints = r.router.pick(r.tried)
 	// Old and new connections take turns, because either kind may be the one that fails.
 	failure, hasFailed := r.failures[a.endpoint.origin]
-	a.claim = claim{isUrgent: r.call.priority == urgent, acceptsSuspect: failure.wasNew, patience: r.patience}
+	a.claim = claim{isUrgent: r.call.priority == urgent, acceptsSuspect: failure.wasNew, patience: r.patience, callBegan: r.began}
 	if !hasFailed && r.lag.current() >= starvedLag {
 		// Starvation makes attempts late on healthy connections, and a dial would cost the whole lag.
 		a.claim.acceptsSuspect = true

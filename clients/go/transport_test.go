@@ -178,17 +178,6 @@ func TestSlowHandshakeIsNotAbandoned(t *testing.T) {
 	})
 }
 
-func TestBurstSharesItsConnections(t *testing.T) {
-	simulate(t, func(t *testing.T, f *fakeCluster) {
-		f.failToConnect("dial", func(ctx context.Context) error { sleep(ctx, 100*time.Millisecond); return ctx.Err() })
-		f.fail(http.StatusLocked, "lock_held", always)
-		f.startWaiters(f.client(Config{}, "a"), 3*dialsMax)
-		time.Sleep(time.Second)
-		wantEqual(t, "calls", len(f.received("acquire")), 3*dialsMax)
-		wantEqual(t, "fewer connections than calls", len(f.state().conns) < 3*dialsMax, true)
-	})
-}
-
 func TestOneSilentRequestReplacesOneConnection(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		defer acquire(t, f.client(Config{}, "a"), TTL(time.Hour)).Release() //nolint:errcheck // The lock only makes the others wait.

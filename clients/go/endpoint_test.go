@@ -1,0 +1,114 @@
+package holdfast
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// delayDials makes each dial take this long, and counts them.
+func (f *fakeCluster) delayDials(d time.Duration) (dials *atomic.Int32) {
+	dials = new(atomic.Int32)
+	f.failToConnect("dial", func(ctx context.Context) error {
+		dials.Add(1)
+		sleep(ctx, d)
+		return ctx.Err()
+	})
+	return dials
+}
+
+func TestBurstSharesItsConnections(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		dials := f.delayDials(100 * time.Millisecond)
+		f.fail(http.StatusLocked, "lock_held", always)
+		f.startWaiters(f.client(Config{}, "a"), 200)
+		time.Sleep(time.Second)
+		wantEqual(t, "calls", len(f.received("acquire")), 200)
+		wantEqual(t, "at most two rounds of dials", dials.Load() <= 4+8, true)
+	})
+}
+
+func TestBusyNodeGetsFewHandshakesAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var inProgress atomic.Int32
+		var counts list[int32]
+		cpu := make(chan struct{}, 1)
+		f.failToConnect("dial", func(ctx context.Context) error {
+			counts.add(inProgress.Add(1))
+			defer inProgress.Add(-1)
+			cpu <- struct{}{}
+			sleep(ctx, 50*time.Millisecond)
+			<-cpu
+			return ctx.Err()
+		})
+		f.change(func(s *fakeState) { s.holder, s.expiry = "another", time.Now().Add(time.Hour) })
+		f.startWaiters(f.client(Config{}, "a", "b"), 100)
+		advance(6 * time.Second)
+		wantEqual(t, "most handshakes at once", slices.Max(counts.all()), 6)
+		wantEqual(t, "calls that left a moving queue", strings.Count(f.nodesOf("acquire"), "b"), 0)
+	})
+}
+
+func TestOverdueDialsAttractFewOthers(t *testing.T) {
+	for calls, want := range map[int]int32{1: 1, 100: 8} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			dials := f.delayDials(time.Hour)
+			f.startWaiters(f.client(Config{}, "a"), calls)
+			advance(patienceMax - time.Millisecond)
+			wantEqual(t, "dials", dials.Load(), want)
+		})
+	}
+}
+
+// A waiter whose connection has closed keeps its queue position for two seconds.
+func TestThousandDistantWaitersLeaveADeadNodeInTime(t *testing.T) {
+	const roundTrip = 100 * time.Millisecond
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a", "b")
+		c.transport.router.endpoints[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) {
+			sleep(ctx, roundTrip)
+			return []string{"down"}, nil
+		}
+		f.delayDials(2 * roundTrip)
+		f.fail(0, "", always)
+		f.startWaiters(c, 1000)
+		advance(2*time.Second - roundTrip/2)
+		wantEqual(t, "waiters at the other node", len(f.received("acquire")), 1000)
+		f.heal()
+	})
+}
+
+func TestAllCallsLeaveANodeWhoseDialsHang(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a", "b")
+		c.transport.router.endpoints[0].network.lookup = func(ctx context.Context, _ string) ([]string, error) { return nil, hang(ctx) }
+		f.fail(http.StatusLocked, "lock_held", always)
+		f.startWaiters(c, 100)
+		advance(patienceMax)
+		wantEqual(t, "calls at the other node", len(f.received("acquire")), 100)
+	})
+}
+
+func TestHungDialsDelayNeitherARenewalNorACancellation(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		lock := acquire(t, c, TTL(time.Second))
+		f.delayDials(time.Hour)
+		f.startWaiters(c, 100)
+		ctx, cancel := context.WithCancel(t.Context())
+		ended := inBackground(func() error { return c.WithLock(ctx, "lock", succeed) })
+		cancel()
+		advance(0)
+		wantEqual(t, "canceled calls that have ended", len(ended), 1)
+
+		f.delayDials(0)
+		f.state().conns[0].Close()
+		advance(250 * time.Millisecond)
+		wantEqual(t, "renewals", len(f.received("renew")), 1)
+		wantErr(t, lock.Release(), nil)
+	})
+}

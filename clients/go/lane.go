@@ -1,0 +1,102 @@
+package holdfast
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	dialLimitMin = 4
+	dialLimitMax = 256
+	// dialJitter is a delay that does not yet show that handshakes queue up at a node.
+	dialJitter = 20 * time.Millisecond
+	// After dialOverdue, a dial continues outside the limit, so that hung ones block no others.
+	dialOverdue = time.Second
+)
+
+// A lane queues the calls of one priority that wait for a connection to an endpoint,
+// and decides how many dials they get. The endpoint's mutex guards it.
+//
+// Handshakes make a slow node slower, so few run at once. But each waiter for a lock
+// needs its own connection, and at a round trip of 100 ms, four dials at a time would
+// reconnect a thousand in 50 seconds. The limit therefore grows for as long as more
+// dials do not make each of them slower.
+type lane struct {
+	queue    []*queuedClaim // the oldest call is first
+	servedAt time.Time      // when a claim last got a connection
+	undialed int            // how many claims have not caused a dial yet
+	dials    int            // those that count toward the limit
+	limit    int
+	fastest  time.Duration // the shortest dial since the lane was last idle
+}
+
+type queuedClaim struct {
+	claim
+	result chan dialResult // gets one element when the lane removes the claim
+}
+
+type dialResult struct {
+	conn *conn
+	err  error
+}
+
+func (l *lane) join(claim claim) *queuedClaim {
+	if len(l.queue) == 0 && l.dials == 0 {
+		l.limit, l.fastest = dialLimitMin, dialOverdue
+	}
+	position := len(l.queue)
+	for position > 0 && l.queue[position-1].callBegan.After(claim.callBegan) {
+		position--
+	}
+	queued := &queuedClaim{claim, make(chan dialResult, 1)}
+	l.queue = slices.Insert(l.queue, position, queued)
+	l.undialed = min(l.undialed+1, len(l.queue))
+	return queued
+}
+
+// leave fails a claim, unless it already has its result.
+func (l *lane) leave(queued *queuedClaim) {
+	if i := slices.Index(l.queue, queued); i >= 0 {
+		l.queue = slices.Delete(l.queue, i, i+1)
+		queued.result <- dialResult{err: errSilent}
+	}
+}
+
+// serve gives the connection to the first claim, and reports whether there was one.
+func (l *lane) serve(c *conn) bool {
+	if len(l.queue) == 0 {
+		return false
+	}
+	l.queue[0].result <- dialResult{conn: c}
+	l.queue = l.queue[1:]
+	l.servedAt = time.Now()
+	return true
+}
+
+// failAll ends all claims, which would otherwise learn only a few at a time that a node is down.
+func (l *lane) failAll(err error) {
+	for _, queued := range l.queue {
+		queued.result <- dialResult{err: err}
+	}
+	l.queue = nil
+}
+
+// beginDial reports whether another dial is due, and counts it until endDial.
+func (l *lane) beginDial() bool {
+	if l.undialed == 0 || l.dials >= min(l.limit, len(l.queue)) {
+		return false
+	}
+	l.undialed--
+	l.dials++
+	return true
+}
+
+func (l *lane) endDial(took time.Duration, hasConnected bool) {
+	l.dials--
+	if hasConnected && took <= 2*l.fastest+dialJitter {
+		l.fastest = min(l.fastest, took)
+		l.limit = min(l.limit+1, dialLimitMax)
+	} else {
+		l.limit = max(l.limit-1, dialLimitMin)
+	}
+}
