@@ -112,3 +112,58 @@ func TestHungDialsDelayNeitherARenewalNorACancellation(t *testing.T) {
 		wantErr(t, lock.Release(), nil)
 	})
 }
+
+func (f *fakeCluster) delayResponses(d time.Duration, matches func(fakeRequest) bool) {
+	f.fail(0, "", func(r fakeRequest) bool {
+		if matches(r) {
+			time.Sleep(d)
+		}
+		return false
+	})
+}
+
+func TestSlowResponsesCostNoConnection(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a")
+		f.delayResponses(3*time.Second, always)
+		for range 10 {
+			wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
+		}
+		advance(10 * time.Second)
+		opened := len(f.state().conns)
+		wantEqual(t, "open connections", f.openConnections(), opened)
+		wantEqual(t, "fewer than 10 connections for 20 calls", opened < 10, true)
+
+		f.fail(0, "", always)
+		f.startWaiters(c, opened)
+		wantEqual(t, "connections after a call for each", len(f.state().conns), opened)
+	})
+}
+
+func TestOvertakenConnectionIsNotUsedAgain(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		c := f.client(Config{}, "a-b")
+		c.transport.router.endpoints[0].first.Store(0)
+		f.delayResponses(3*time.Second, at("a"))
+		for range 3 {
+			wantErr(t, c.WithLock(t.Context(), "lock", succeed, TTL(time.Second)), nil)
+			advance(5 * time.Second)
+		}
+		wantEqual(t, "nodes", f.nodesOf("acquire"), "abbb")
+	})
+}
+
+func TestLeaseSurvivesANodeThatIsSlowAndThenFreezes(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		lock := acquire(t, f.client(Config{}, "a"), TTL(10*time.Second))
+		f.delayResponses(2*time.Second, always)
+		advance(time.Minute)
+		frozen := map[*nodeAddr]bool{}
+		for _, r := range f.state().requests {
+			frozen[r.conn] = true
+		}
+		f.fail(0, "", func(r fakeRequest) bool { return frozen[r.conn] })
+		advance(time.Minute)
+		wantErr(t, lock.Release(), nil)
+	})
+}

@@ -46,6 +46,9 @@ func (t *transport) do(ctx context.Context, c *call) (*response, error) {
 			if !errors.Is(report.err, errClusterReplaced) {
 				c.unresolved.Add(-1)
 			}
+			if report.err == nil {
+				r.markSpares(report.attempt)
+			}
 			t.stalls.end()
 			t.router.replace(first.endpoint, report.endpoint)
 			return report.resp, report.err
@@ -130,6 +133,15 @@ func (r *retrier) start(ctx context.Context, delay time.Duration) *attempt {
 		}
 	}()
 	return a
+}
+
+// markSpares lets the attempts that began after the successful one run to their end, because
+// abandoning them would close working connections to a slow cluster. An earlier attempt was
+// overtaken, so its connection may lead to a worse node, and is not worth keeping.
+func (r *retrier) markSpares(successful *attempt) {
+	for _, a := range r.open[slices.Index(r.open, successful)+1:] {
+		a.isSpare.Store(true)
+	}
 }
 
 // record notes that an attempt is late or has failed. It returns a denial, or the lack of

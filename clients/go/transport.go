@@ -129,6 +129,8 @@ type attempt struct {
 	claim    claim
 	isProbe  bool // it follows a failure, so a node should respond soon
 	cancel   context.CancelFunc
+	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
+	isSpare atomic.Bool
 
 	isSettled *atomic.Bool // the retrier's
 }
@@ -188,11 +190,16 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 
 	route := conn.route
 	late := time.AfterFunc(poll+a.claim.patience, func() {
-		e.doubt(route, false)
+		if a.isSpare.Load() {
+			return
+		}
+		if !e.isMerelySlow(a.claim.patience) {
+			e.doubt(route, false)
+		}
 		onLate(report{attempt: a, err: errSilent, isOpen: true, wasNew: !route.isPooled})
 	})
 	r := t.exchange(ctx, a, conn, req, poll+attemptTimeout)
-	late.Stop()
+	wasLate := !late.Stop()
 	r.attempt, r.wasNew = a, !route.isPooled
 
 	// A gateway that limits its clients would reject a new connection too. Only a
@@ -202,7 +209,10 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		e.doubt(route, !errors.Is(r.err, errStale))
 	}
 	if r.isDefinite() {
-		a.isSettled.Store(true)
+		wasOvertaken := a.isSettled.Swap(true)
+		if wasLate && !wasOvertaken {
+			e.trustAgain(route)
+		}
 	}
 	e.put(conn, r.isDefinite())
 	if hadNoEffect(r.err) {
@@ -223,6 +233,9 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 	exchanging, cancel := context.WithTimeout(a.endpoint.open, timeout)
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
+		if a.isSpare.Load() {
+			return
+		}
 		// Abandoning a request closes its connection, which may be the only one that renewals have.
 		if a.claim.isUrgent {
 			sleep(exchanging, a.claim.patience)
