@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { AccessFileError } from './access/access-file.ts'
+import { loadJose } from './access/issuer-keys.ts'
 import { ReloadingAccess } from './access/reloading-access.ts'
 import { formatAddress } from './base/address.ts'
 import { asError } from './base/assert.ts'
@@ -254,6 +255,8 @@ async function openAccess(
   const report = (level: 'info' | 'warn', message: string): void => log[level](message)
   const accessFile =
     config.access === null ? null : await ReloadingAccess.open({ ...config.access, isUpgrading, now: Date.now, report })
+  // The first token issuer may be added after an installation has replaced this package.
+  if (accessFile !== null) await loadJose()
   accessFile?.start()
   return { accessFile, audit: auditSink(config.auditFile, (message) => log.warn(message)) }
 }

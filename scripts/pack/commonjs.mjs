@@ -9,8 +9,6 @@ import { writeWorkerText } from './worker-text.mjs'
 const source = 'build/src'
 const copy = 'build/cjs'
 export const libraries = ['client', 'guard', 'otel', 'testing']
-/** The renewal worker is started as a thread and never imported, so it needs its own entry point. */
-const renewalWorker = 'client/renewal/renewal-worker.js'
 
 /** Options of esbuild. */
 export const asCommonJs = {
@@ -28,7 +26,7 @@ export async function makeCommonJs() {
   mkdirSync(copy, { recursive: true })
   writeFileSync(join(copy, 'package.json'), '{ "type": "commonjs" }\n')
   const { metafile } = await build({
-    entryPoints: [...libraries.map((name) => `${name}/index.js`), renewalWorker].map((file) => join(source, file)),
+    entryPoints: libraries.map((name) => join(source, name, 'index.js')),
     bundle: true,
     packages: 'external',
     platform: 'node',

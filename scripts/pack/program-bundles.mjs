@@ -5,8 +5,9 @@
 //
 // Packages that a node needs only a few files of are bundled or copied here too, so that users do not install them.
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import { asCommonJs, libraries } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { workerTextModule, workerTextOf } from './worker-text.mjs'
@@ -34,7 +35,7 @@ export const bundling = {
 }
 
 export async function bundlePrograms() {
-  await Promise.all([bundleNode(), bundleCli(), bundleLibraries(), bundleConsolePackages()])
+  await Promise.all([bundleNode(), bundleCronWorker(), bundleCli(), bundleLibraries(), bundleConsolePackages()])
   writeCodeCaches('.')
   copySwaggerUi()
   copyLua()
@@ -42,7 +43,7 @@ export async function bundlePrograms() {
 
 /** Returns the input files. */
 export async function bundleCli() {
-  // The code finds the watchdog by this name, beside its own file.
+  // Running workers of earlier releases also find the watchdog by this name.
   const entryPoints = {
     ...cachedBundles,
     main: 'src/cli/main.ts',
@@ -73,7 +74,7 @@ export function writeCodeCaches(root, node = process.execPath) {
  * an application's bundler may omit its file.
  */
 async function bundleLibraries() {
-  const worker = await workerTextOf('src/client/renewal/renewal-worker.ts')
+  const worker = await workerTextOf('src/client/renewal/renewal-program.ts')
   const embedWorker = (bundler) =>
     bundler.onLoad({ filter: /renewal.worker-text\.ts$/ }, () => ({ contents: workerTextModule(worker) }))
   const { outputs } = await bundle(librariesDirectory, {
@@ -87,8 +88,8 @@ async function bundleLibraries() {
     plugins: [{ name: embedWorker.name, setup: embedWorker }],
     rewrite: restoreClassNames,
   })
-  update(join(librariesDirectory, 'renewal-worker.js'), worker)
-  markAsCommonJs(librariesDirectory)
+  // A checkout that has built an earlier release still has these files, which must not be packed.
+  for (const name of ['renewal-worker.js', 'package.json']) rmSync(join(librariesDirectory, name), { force: true })
   // The name of a chunk changes with its content.
   for (const name of readdirSync(librariesDirectory))
     if (name.startsWith('chunk-') && !outputs.includes(name)) rmSync(join(librariesDirectory, name))
@@ -107,10 +108,15 @@ function bundleNode() {
   const entryPoints = {
     start: 'src/start.ts',
     'preload-worker': 'src/storage/preload-worker.ts',
-    'cron-worker': 'src/service/workers/cron-worker.ts',
   }
   const options = { entryPoints, sourcemap: true, sourcesContent: false }
   return bundleProgram('build/bundled/node', options, leaveOutPackages)
+}
+
+/** A node starts this thread from text that it has read earlier, so the bundle includes its packages. */
+function bundleCronWorker() {
+  const options = { entryPoints: ['src/service/workers/cron-worker.ts'], format: 'iife' }
+  return bundle('build/bundled/node', { ...options, licenseFile: 'cron-worker.LICENSES.txt' })
 }
 
 /** The console runs in a browser, so this bundle is an ES module. */
@@ -127,7 +133,16 @@ function copySwaggerUi() {
     ...['swagger-ui.css', 'index.css', 'swagger-ui.js', 'oauth2-redirect.html', 'oauth2-redirect.js'],
     ...['favicon-16x16.png', 'favicon-32x32.png'],
   ]
-  copy('build/bundled/swagger-ui', { from: 'swagger-ui-dist', files })
+  const outdir = 'build/bundled/swagger-ui'
+  copy(outdir, { from: 'swagger-ui-dist', files })
+  // A node keeps the compressed files in memory. Running nodes of earlier releases read the others.
+  for (const name of [...files, 'LICENSES.txt']) compress(join(outdir, name))
+}
+
+/** Writes `file.gz`, unless it is newer than the file. */
+function compress(file) {
+  const compressedAt = statSync(`${file}.gz`, { throwIfNoEntry: false })?.mtimeMs ?? 0
+  if (compressedAt <= statSync(file).mtimeMs) writeFileSync(`${file}.gz`, gzipSync(readFileSync(file)))
 }
 
 function copyLua() {
@@ -150,16 +165,12 @@ async function bundleProgram(outdir, options, plugin) {
     ...options,
     plugins: [{ name: plugin.name, setup: plugin }],
   })
-  markAsCommonJs(outdir)
+  update(join(outdir, 'package.json'), '{ "type": "commonjs" }\n')
   return inputs
 }
 
-function markAsCommonJs(directory) {
-  update(join(directory, 'package.json'), '{ "type": "commonjs" }\n')
-}
-
 /** Returns the paths of the inputs and the names of the outputs. */
-async function bundle(outdir, { rewrite = (text) => text, ...options }) {
+async function bundle(outdir, { rewrite = (text) => text, licenseFile = 'LICENSES.txt', ...options }) {
   const { build } = await import('esbuild')
   const { outputFiles, metafile } = await build({
     ...bundling,
@@ -172,7 +183,7 @@ async function bundle(outdir, { rewrite = (text) => text, ...options }) {
   for (const { path, text } of outputFiles) update(path, rewrite(text))
   const inputs = Object.keys(metafile.inputs)
   const licenses = licensesOf(inputs)
-  if (licenses !== '') update(join(outdir, 'LICENSES.txt'), licenses)
+  if (licenses !== '') update(join(outdir, licenseFile), licenses)
   return { inputs, outputs: outputFiles.map(({ path }) => basename(path)) }
 }
 
@@ -193,13 +204,16 @@ function loadOnDemand(bundler) {
 }
 
 /**
- * An esbuild plugin that leaves the node's dependencies to npm, where users can audit and override them. The exception
- * is msgpackr, because `require` would load it with the native extractor that src/codec/msgpack.ts avoids.
+ * An esbuild plugin that leaves the node's dependencies to npm, where users can audit and override them. There are
+ * two exceptions. `require` would load msgpackr with the native extractor that src/codec/msgpack.ts avoids. The Swagger
+ * plugin is too slow to load at startup, and an installation may have replaced its files by the time that it is needed.
  */
 function leaveOutPackages(bundler) {
-  bundler.onResolve({ filter: /^[^.]/ }, ({ kind, path }) =>
-    kind === 'entry-point' || path === 'msgpackr/pack' ? undefined : { path, external: true },
-  )
+  const bundled = ['msgpackr/pack', '@fastify/swagger']
+  bundler.onResolve({ filter: /^[^.]/ }, ({ kind, path, importer }) => {
+    const isFromSource = kind !== 'entry-point' && importer.endsWith('.ts')
+    return isFromSource && !bundled.includes(path) ? { path, external: true } : undefined
+  })
 }
 
 /** Leaves an unchanged file alone, because another process may be loading it. */

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 
 /** `client` is the compiled directory of src/client. */
 export async function writeWorkerText(client) {
-  const text = await workerTextOf(join(client, 'renewal/renewal-worker.js'))
+  const text = await workerTextOf(join(client, 'renewal/renewal-program.js'))
   writeFileSync(join(client, 'renewal/worker-text.js'), workerTextModule(text))
 }
 

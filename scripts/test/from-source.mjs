@@ -17,7 +17,7 @@ export function initialize(url) {
 /** @type {import('node:module').LoadHook} */
 export function load(url, context, nextLoad) {
   if (!url.endsWith('/src/client/renewal/worker-text.ts')) return nextLoad(url, context)
-  const [api, worker] = [tsxApi, new URL('renewal-worker.ts', url)].map((text) => JSON.stringify(text))
+  const [api, worker] = [tsxApi, new URL('renewal-program.ts', url)].map((text) => JSON.stringify(text))
   const program = `import(${api}).then(({ register }) => (register(), import(${worker})))`
   return { format: 'module', source: `export const workerText = ${JSON.stringify(program)}`, shortCircuit: true }
 }

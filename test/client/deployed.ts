@@ -14,6 +14,7 @@ export const clientDependencies = [
   'base/real-timers.js',
   'base/run-names.js',
   'base/schedule-expression.js',
+  'base/thread-source.js',
   'base/timeouts.js',
   'base/line-reader.js',
   'base/transient.js',

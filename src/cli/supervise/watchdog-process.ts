@@ -2,15 +2,22 @@
 // the rest of the CLI.
 import { spawn } from 'node:child_process'
 import type { ChildProcessByStdio } from 'node:child_process'
+import { readFileSync } from 'node:fs'
 import type { Readable, Writable } from 'node:stream'
-import { fileURLToPath } from 'node:url'
+import { packageFile } from '../../base/package-files.ts'
 // This module must list the open file descriptors before the watchdog's pipes exist, or the command would inherit them.
 import './inheritance.ts'
 import { environmentWithoutKey, markVariable } from './process-tree.ts'
 
 type Watchdog = ChildProcessByStdio<Writable, Readable, null>
 
-const program = fileURLToPath(new URL('watchdog.js', import.meta.url))
+/**
+ * The text of the watchdog's program. Every command spawns a watchdog at its start, and all later ones run the same text,
+ * whatever has been installed since.
+ */
+let program: string | null = null
+/** The text is passed in the environment, because an argument would appear in process lists and audit logs. */
+const launcher = "require('node:vm').compileFunction(process.env.WATCHDOG_PROGRAM)()"
 /**
  * Keeps the watchdog small: it needs about 8 MB of private memory, and shares the Node.js binary's pages with `run`.
  * A V8 flag, such as a heap limit, would invalidate the code cache of Node.js and slow the start by a quarter.
@@ -44,10 +51,11 @@ function isRunning(watchdog: Watchdog | null): watchdog is Watchdog {
 function spawnWatchdog(): Watchdog {
   // Node.js 20 parses the extra CA certificates at startup, which can take longer than the rest of the start.
   const { NODE_OPTIONS: _ours, NODE_EXTRA_CA_CERTS: _unused, [markVariable]: _outer, ...env } = environmentWithoutKey()
-  return spawn(process.execPath, [...flags, program], {
+  program ??= readFileSync(packageFile('build/bundled/cli/watchdog.js'), 'utf8')
+  return spawn(process.execPath, [...flags, '--eval', launcher], {
     stdio: ['pipe', 'pipe', 'ignore'],
     detached: true,
     cwd: '/',
-    env,
+    env: { ...env, WATCHDOG_PROGRAM: program },
   })
 }

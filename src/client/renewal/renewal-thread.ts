@@ -2,10 +2,11 @@
 // renewals. The thread starts with the first lease and does not depend on this thread's event loop to start. If it
 // crashes (for example, out of memory) or stops reading its messages, a new one takes over all leases. If no thread can
 // be started (its file is gone, or Node.js may not create threads), the current thread renews the leases.
-import { existsSync, realpathSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
+import { prepareThreadSource } from '../../base/thread-source.ts'
 import { setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
 import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'
@@ -36,10 +37,9 @@ export interface WorkerData extends RenewalOptions {
 }
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = new Credentials()): LeaseManager {
-  const sources = threadPrograms()
+  let source: URL | string | null = threadProgram()
   const failedToStart = (error: unknown): void => {
-    sources.shift()
-    if (sources.length > 0) return
+    source = null
     const why = error instanceof Error ? error.message : String(error)
     warn(
       `no thread could be started to renew locks (${why}): the current thread renews them, and loses them if it is blocked`,
@@ -49,7 +49,7 @@ export function workerLeaseManager(renewal: RenewalOptions, credentials = new Cr
   const connect = (events: LinkEvents): RenewerLink => {
     const options = { credentials, ...renewal }
     replacements++
-    for (let [source] = sources; source !== undefined; [source] = sources) {
+    if (source !== null) {
       try {
         return connectToThread({ source, replacements }, options, { ...events, failedToStart })
       } catch (error) {
@@ -81,21 +81,19 @@ function leaseManagerOf(connect: (events: LinkEvents) => RenewerLink): LeaseMana
 }
 
 /**
- * Lists the sources of the worker's code, a file and an embedded string, in the order in which they are tried. A
- * bundler may have omitted or broken the file. If neither exists, this throws, because the client would otherwise lose
- * its locks whenever its event loop is blocked.
+ * Returns the thread's code. The packages embed it, because a bundler may omit its file, and an installation may replace the
+ * file before the thread starts. Without either, this throws, because the client would lose its locks whenever its event
+ * loop is blocked.
  */
-function threadPrograms(): (URL | string)[] {
+function threadProgram(): URL | string {
+  if (workerText !== null) return workerText
   // Some bundlers leave `import.meta.url` undefined.
   const here: unknown = import.meta.url
-  const hasFile = typeof here === 'string' && existsSync(new URL('./renewal-worker.js', import.meta.url))
-  const sources = [
-    ...(hasFile ? [new URL('./renewal-worker.js', import.meta.url)] : []),
-    ...(workerText === null ? [] : [workerText]),
-  ]
-  if (sources.length > 0) return sources
+  // Running clients of 0.2.0 to 0.9.0 would load a file named renewal-worker.js. Without one, they use their embedded code.
+  const file = typeof here === 'string' ? new URL('./renewal-program.js', here) : null
+  if (file !== null && existsSync(file)) return file
   throw new Error(
-    'holdfast/client renews locks in a worker thread, and the file of that thread, renewal-worker.js, is missing: tell your ' +
+    'holdfast/client renews locks in a worker thread, and the file of that thread, renewal-program.js, is missing: tell your ' +
       'bundler not to bundle holdfast (esbuild: --external:holdfast, webpack: externals, Next.js: serverExternalPackages)',
   )
 }
@@ -119,14 +117,12 @@ interface ThreadEvents extends LinkEvents {
 }
 
 function startThread(source: URL | string, workerData: WorkerData): Worker {
-  const { code, execArgv } = hasWorkingDirectory() ? { code: source, execArgv: [] } : withoutWorkingDirectory(source)
+  const { code, options } = prepareThreadSource(source)
   const worker = new Worker(code, {
-    eval: typeof code === 'string',
+    ...options,
     name: 'holdfast renewals',
     workerData,
     transferList: [workerData.port],
-    // Do not pass this process's flags, such as loaders or the inspector, to the thread.
-    execArgv,
     env: { ...process.env, NODE_OPTIONS: '' },
     // The thread prints nothing. Without these options Node.js would open this process's stdout for it, which makes a
     // pipe non-blocking for every process that shares it.
@@ -135,26 +131,6 @@ function startThread(source: URL | string, workerData: WorkerData): Worker {
   })
   worker.unref()
   return worker
-}
-
-/** `process.cwd` cannot tell, because it caches the path. */
-function hasWorkingDirectory(): boolean {
-  try {
-    return realpathSync.native('.') !== ''
-  } catch {
-    return false
-  }
-}
-
-/**
- * Adapts a thread to a working directory that has been deleted, for example by a deployment. Node.js reads that directory
- * when a thread starts, and only its first read throws. Preloading a module makes that read, and ignores the error. Code
- * in a string would still need the directory for its URL, so it gets a URL of its own.
- */
-function withoutWorkingDirectory(source: URL | string): { readonly code: URL; readonly execArgv: string[] } {
-  const prelude = "import { createRequire } from 'node:module'; const require = createRequire(process.execPath);"
-  const code = source instanceof URL ? source : new URL(`data:text/javascript,${encodeURIComponent(prelude + source)}`)
-  return { code, execArgv: ['--require', 'node:os'] }
 }
 
 function connectToThread(

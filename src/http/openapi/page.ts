@@ -1,9 +1,11 @@
 // Serves Swagger UI at /docs. The build copies its files from npm into build/bundled/swagger-ui. The page refers to them
 // and to the OpenAPI document by relative URLs, so it also works under a path prefix of a proxy.
 import { readdirSync, readFileSync } from 'node:fs'
+import { basename } from 'node:path'
+import { gunzipSync } from 'node:zlib'
 import type { FastifyInstance } from 'fastify'
 import { packageFile } from '../../base/package-files.ts'
-import { hasStaticType, sendFile, staticFile } from '../static-files.ts'
+import { sendFile, staticFile } from '../static-files.ts'
 import type { StaticFile } from '../static-files.ts'
 
 /** The page shares its origin with the console, and so could read the stored key. It may run only its own scripts. */
@@ -27,28 +29,36 @@ const initializer = `SwaggerUIBundle({
 })
 `
 
-/** Read by the first request, because they take 2.5 MB and most nodes never serve them. */
-let files: ReadonlyMap<string, StaticFile> | null = null
+/** Read at startup, so that a node keeps serving the files of its own release while another release is installed. */
+let files: ReadonlyMap<string, () => StaticFile> | null = null
 
 export function addPageRoutes(app: FastifyInstance): void {
+  files ??= readFiles()
   for (const [path, base] of Object.entries(pages))
     app.get(path, (_request, reply) => sendFile(reply, staticFile('index.html', pageHtml(base)), policy))
   app.get('/docs/static/index.html', (_request, reply) => reply.redirect('/docs/'))
   app.get<{ Params: { name: string } }>('/docs/static/:name', ({ params }, reply) => {
-    const file = (files ??= readFiles()).get(params.name)
+    const file = files?.get(params.name)?.()
     return file === undefined ? reply.callNotFound() : sendFile(reply, file, policy)
   })
 }
 
-function readFiles(): ReadonlyMap<string, StaticFile> {
+/** The files stay compressed until their first request, because they take 2.7 MB and most nodes never serve them. */
+function readFiles(): ReadonlyMap<string, () => StaticFile> {
+  const found = new Map<string, () => StaticFile>()
+  const add = (name: string, contentOf: () => Buffer | string): void => {
+    let file: StaticFile | null = null
+    found.set(name, () => (file ??= staticFile(name, contentOf())))
+  }
   const directory = packageFile('build/bundled/swagger-ui/')
-  const copied = readdirSync(directory).filter(hasStaticType)
-  const contents = [
-    ...copied.map((name) => [name, readFileSync(new URL(name, directory))] as const),
-    ['swagger-initializer.js', initializer],
-    ['logo.svg', readFileSync(packageFile('src/console/icon.svg'))],
-  ] as const
-  return new Map(contents.map(([name, content]) => [name, staticFile(name, content)]))
+  for (const name of readdirSync(directory).filter((each) => each.endsWith('.gz'))) {
+    const compressed = readFileSync(new URL(name, directory))
+    add(basename(name, '.gz'), () => gunzipSync(compressed))
+  }
+  const logo = readFileSync(packageFile('src/console/icon.svg'))
+  add('logo.svg', () => logo)
+  add('swagger-initializer.js', () => initializer)
+  return found
 }
 
 function pageHtml(base: string): string {

@@ -7,7 +7,10 @@
 // A question that exceeds its time (cron-time-limit.ts) ends the thread. The timeout of `node:vm` would keep it, but
 // starts another thread for each call, and aborts the process if it cannot. The thread's cache is backed up here, because
 // computing thousands of schedules again would delay all schedulers.
+import { readFileSync } from 'node:fs'
 import { Worker } from 'node:worker_threads'
+import { packageFile } from '../../base/package-files.ts'
+import { prepareThreadSource } from '../../base/thread-source.ts'
 import { noLeaderAfterMs } from '../../base/timeouts.ts'
 import { Fifo } from '../../lockfsm/collections/fifo.ts'
 import type { Log } from '../../telemetry/log.ts'
@@ -43,8 +46,14 @@ export interface CronThreadDeps {
 /** A full cache takes about a third of this heap. With the default limits, garbage would take several times as much. */
 const resourceLimits = { maxYoungGenerationSizeMb: 8, maxOldGenerationSizeMb: 80 }
 
-/** The file is beside this module, and beside the node's bundle. */
-const startWorker = (): Worker => new Worker(new URL('cron-worker.js', import.meta.url), { resourceLimits })
+/** Returns a function that starts the thread. The program is read now, because an installation may replace it later. */
+function loadWorker(): () => Worker {
+  const program = readFileSync(packageFile('build/bundled/node/cron-worker.js'), 'utf8')
+  return () => {
+    const { code, options } = prepareThreadSource(program)
+    return new Worker(code, { ...options, resourceLimits })
+  }
+}
 
 export class CronThread implements CronEvaluator {
   readonly #deps: Required<CronThreadDeps>
@@ -59,7 +68,7 @@ export class CronThread implements CronEvaluator {
   #ticker: NodeJS.Timeout | undefined
   #isClosed = false
 
-  constructor({ log, start = startWorker, now = () => performance.now() }: CronThreadDeps) {
+  constructor({ log, start = loadWorker(), now = () => performance.now() }: CronThreadDeps) {
     this.#deps = { log, start, now }
     this.#cooldowns = new Cooldowns(now)
   }
