@@ -342,6 +342,17 @@ t.test('responses match their documented schemas', async (t) => {
   for (const [schema, { text, body }] of answers) t.ok(Value.Check(schema, body), text)
 })
 
+t.test('the API page sends its requests under the path prefix of a proxy', async (t) => {
+  const prefix = 'https://gateway.example/locks'
+  const script = '/docs/static/swagger-initializer.js'
+  const [, relative = ''] = /new URL\('(.*?)'/.exec((await get(app, script)).text) ?? []
+  const address = new URL(relative, prefix + script).href
+  const { servers, paths } = JSON.parse((await get(app, address.slice(prefix.length))).text)
+  t.equal(new URL(servers[0].url, address).href, `${prefix}/`)
+  t.strictSame(Object.keys(paths), Object.keys(document.paths))
+  t.match((await get(app, '/openapi.json')).body, { servers: [{ url: '/' }] }, 'generators get the root')
+})
+
 t.test('the document can be read at /docs', async (t) => {
   const { status, text, headers } = await get(app, '/docs/')
   t.equal(status, 200)
@@ -364,7 +375,7 @@ t.test('the page finds its files from each of its paths', async (t) => {
     for (const [, link = ''] of links)
       t.equal((await app.inject(new URL(link, `http://node${path}`).pathname)).statusCode, 200, `${link} in ${path}`)
   }
-  t.has(await app.inject('/docs/static/index.html'), { statusCode: 302, headers: { location: '/docs/' } })
+  t.has(await app.inject('/docs/static/index.html'), { statusCode: 302, headers: { location: '../' } })
 })
 
 t.test('/docs/static has the files that it had in 0.5.0, and nothing of the directories above it', async (t) => {

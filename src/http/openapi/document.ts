@@ -22,6 +22,11 @@ export function addOpenApi(app: FastifyInstance): Route {
   let docs: Promise<FastifyInstance> | null = null
   const loadDocs = (): Promise<FastifyInstance> => (docs ??= buildDocs())
   app.get('/docs/json', async () => (await loadDocs()).swagger())
+  // The page's requests must stay under the path prefix of a proxy. Generators cannot resolve such a relative address.
+  app.get('/docs/page.json', async () => ({
+    ...(await loadDocs()).swagger(),
+    servers: [{ url: '..', description: 'the node that served this page' }],
+  }))
   app.get('/docs/yaml', async (_request, reply) => {
     const text = (await loadDocs()).swagger({ yaml: true })
     return reply.type('application/x-yaml').send(text)

@@ -20,7 +20,7 @@ const pages = { '/docs': 'docs/static', '/docs/': 'static', '/docs/static/': '.'
 
 /** By default, Swagger UI would send the address of the document to a public validator. */
 const initializer = `SwaggerUIBundle({
-  url: new URL('../json', document.currentScript.src).href,
+  url: new URL('../page.json', document.currentScript.src).href,
   dom_id: '#swagger-ui',
   deepLinking: true,
   presets: [SwaggerUIBundle.presets.apis, SwaggerUIStandalonePreset],
@@ -36,7 +36,7 @@ export function addPageRoutes(app: FastifyInstance): void {
   files ??= readFiles()
   for (const [path, base] of Object.entries(pages))
     app.get(path, (_request, reply) => sendFile(reply, staticFile('index.html', pageHtml(base)), policy))
-  app.get('/docs/static/index.html', (_request, reply) => reply.redirect('/docs/'))
+  app.get('/docs/static/index.html', (_request, reply) => reply.redirect('../'))
   app.get<{ Params: { name: string } }>('/docs/static/:name', ({ params }, reply) => {
     const file = files?.get(params.name)?.()
     return file === undefined ? reply.callNotFound() : sendFile(reply, file, policy)
