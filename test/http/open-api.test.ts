@@ -342,6 +342,14 @@ t.test('responses match their documented schemas', async (t) => {
   for (const [schema, { text, body }] of answers) t.ok(Value.Check(schema, body), text)
 })
 
+t.test('a response without a body declares no content', async (t) => {
+  const bodiless = operations.flatMap(({ operation: { responses } }) => responses['204'] ?? responses['101'] ?? [])
+  t.same(
+    bodiless.map((response) => Object.keys(response).sort().join()),
+    Array(4).fill('description,headers'),
+  )
+})
+
 t.test('the API page sends its requests under the path prefix of a proxy', async (t) => {
   const prefix = 'https://gateway.example/locks'
   const script = '/docs/static/swagger-initializer.js'

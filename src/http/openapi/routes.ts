@@ -84,7 +84,8 @@ function successResponses(schemas: Readonly<Record<number, TSchema>>): object {
     const text = 'format' in schema && schema['format'] === 'binary' ? 'application/octet-stream' : 'text/plain'
     const named = 'contentMediaType' in schema ? String(schema['contentMediaType']) : text
     const media = type === 'string' ? named : 'application/json'
-    const content = type === 'null' ? {} : { content: { [media]: { schema } } }
+    // Without this type, the Swagger plugin would give an empty response JSON content.
+    const content = type === 'null' ? { type } : { content: { [media]: { schema } } }
     return [status, { description, headers: responseHeaders, ...content }]
   })
   return Object.fromEntries(described)
