@@ -7,9 +7,20 @@ import { InvalidRequest } from '../service/core/rejections.ts'
 import type { Input } from '../service/core/responder.ts'
 import type { Service } from '../service/service.ts'
 
-/** Accepts only JSON bodies. Any other content type gets status 415. */
+/** Accepts only JSON bodies. Any other content type gets status 415, unless the body is empty. */
 export function readJsonBodies(app: FastifyInstance): void {
   app.removeAllContentTypeParsers()
+  app.addHook('preParsing', ({ raw }, _reply, _payload, done) => {
+    if (raw.method === 'GET' || /^application\/json\s*(;|$)/i.test(raw.headers['content-type'] ?? '')) return done()
+    detectEmptyBody(raw, (isEmpty) => {
+      // Ruby, PowerShell and wget label an empty body as a form.
+      if (isEmpty) {
+        delete raw.headers['content-type']
+        delete raw.headers['transfer-encoding']
+      }
+      done()
+    })
+  })
   app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
     try {
       done(null, parse(Buffer.isBuffer(body) ? body : Buffer.from(body)))
@@ -17,6 +28,14 @@ export function readJsonBodies(app: FastifyInstance): void {
       done(error instanceof InvalidRequest ? error : new InvalidRequest('body', 'is not valid JSON'))
     }
   })
+}
+
+/** Waits for the first chunk if the body has no declared length, but does not consume it. */
+function detectEmptyBody(request: IncomingMessage, done: (isEmpty: boolean) => void): void {
+  const { 'content-length': length = '0', 'transfer-encoding': encoding } = request.headers
+  if (encoding === undefined) done(length === '0')
+  else if (request.complete) done(request.readableLength === 0)
+  else request.once('readable', () => done(request.readableLength === 0))
 }
 
 function parse(bytes: Buffer): unknown {
