@@ -56,6 +56,7 @@ import type {
   ReadOperation,
   VersionGate,
 } from './operations/operation.ts'
+import { isOperatorCommand, OperatorGate } from './operator-gate.ts'
 import { GroupCache } from './workers/group-cache.ts'
 import { inlineEvaluator } from './workers/next-run.ts'
 import type { CronEvaluator } from './workers/next-run.ts'
@@ -110,6 +111,8 @@ export class Service implements Backend {
   readonly wallClock: () => number
   readonly randomBytes: RandomBytes | undefined
   readonly #keys: KeyContext
+  /** Null where calls take no time, and so cannot be late. */
+  readonly #operatorGate: OperatorGate | null
   #isClosed = false
 
   constructor(node: ServedNode, options: ServiceOptions) {
@@ -130,6 +133,7 @@ export class Service implements Backend {
     this.connections = new Connections(this.authorizer, this.quotas)
     this.metrics = new Metrics(node)
     this.slice = new TimeSlice(options.loop ?? timelessLoop)
+    this.#operatorGate = options.loop === undefined ? null : new OperatorGate(options.loop, this.after)
     this.metrics.addOverloadWaits(node, this.slice.waits)
     this.limits = new LimitMonitor(() => this.#limitSources(), log)
     this.limits.addMetrics(this.metrics)
@@ -159,6 +163,15 @@ export class Service implements Backend {
 
   /** Runs a call. The responder receives exactly one response, unless the client disconnects first. Never throws. */
   run(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
+    if (this.#operatorGate === null || !isOperatorCommand(operation))
+      return this.#start(operation, caller, input, responder)
+    this.#operatorGate.admit(responder, (rejection) => {
+      if (rejection === null) this.#start(operation, caller, input, responder)
+      else this.reject(responder, rejection)
+    })
+  }
+
+  #start(operation: Operation, caller: Caller, input: Input, responder: Responder): void {
     try {
       const { params, query, apiVersion, idempotencyKey, lastEventId } = input
       // This comes first, because another cluster may also have other access keys, and a denial would hide the cause.
@@ -168,7 +181,7 @@ export class Service implements Backend {
         meter: this.#unstarted(),
         user: new AuthContext(this.authorizer, caller, operation, input),
       })
-      const restart = (): void => this.run(operation, caller, input, responder)
+      const restart = (): void => this.#start(operation, caller, input, responder)
       this.reads.withBarrier(responder, chargeTo, () => {
         const auth = this.authorizer.authorize(caller, operation, input)
         if (this.authorizer.needsBarrier(auth, operation))
@@ -237,6 +250,7 @@ export class Service implements Backend {
     this.reauthorizer?.close()
     this.limits.close()
     this.cron.close()
+    this.#operatorGate?.close()
     this.authorizer.audit.flush()
   }
 
