@@ -2,15 +2,12 @@
 // connections alone, so the clients must replace them.
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { connect } from 'node:net'
-import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import t from 'tap'
 import type { Test } from 'tap'
 import { LockClient } from '../../src/client/index.ts'
 import { startPython } from '../python/python.ts'
 import { until } from '../support/processes/process-cluster.ts'
-import { startProxy } from './proxy.ts'
+import { readStatistic, startProxy } from './proxy.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 const { cluster, upstream } = await startTlsCluster(t, 3)
@@ -26,14 +23,7 @@ function openClient(t: Test, ttlMs: number, endpoint = proxy.url): LockClient {
   return client
 }
 
-/** Reads a value from HAProxy's statistics. */
-async function readStatistic(row: string, column: 'scur' | 'stot' | 'status', { directory } = proxy): Promise<string> {
-  const lines = (await text(connect(join(directory, 'stats')).end('show stat\n'))).split('\n')
-  const [names = [], ...rows] = lines.map((line) => line.split(','))
-  return rows.find((cells) => cells[1] === row)?.[names.indexOf(column)] ?? assert.fail(`no ${column} of ${row}`)
-}
-
-const countConnections = async (at = proxy): Promise<number> => Number(await readStatistic('FRONTEND', 'stot', at))
+const countConnections = async (at = proxy): Promise<number> => Number(await readStatistic(at, 'FRONTEND', 'stot'))
 
 /** Each client holds one lock and waits for another. After `resume`, the program prints how many of each it holds. */
 const pythonClients = `
@@ -70,7 +60,7 @@ t.test('with one hung node, locks with a TTL of 10 s survive, and standbys take 
   for (const { name } of leaders)
     await until('the standby is queued', async () => (await direct.inspect(name)).queueLength === 1)
   for (const each of [proxy, pythonProxy])
-    t.ok(Number(await readStatistic(hung.id, 'scur', each)) > 0, 'some connections lead to the node')
+    t.ok(Number(await readStatistic(each, hung.id, 'scur')) > 0, 'some connections lead to the node')
 
   const [before, pythonBefore] = [await countConnections(), await countConnections(pythonProxy)]
   const pausedAtMs = await clusterMs()
@@ -90,7 +80,7 @@ t.test('with one hung node, locks with a TTL of 10 s survive, and standbys take 
     standbys.map(({ office }) => office !== null),
     clients.map(() => true),
   )
-  t.match(await readStatistic(hung.id, 'status'), /^DOWN/)
+  t.match(await readStatistic(proxy, hung.id, 'status'), /^DOWN/)
   const opened = (await countConnections()) - before
   t.ok(opened <= 6 * clients.length, `${opened} new connections`)
 

@@ -1,8 +1,11 @@
 // Starts real nginx and HAProxy with the configurations in docs/operations/proxies.md.
+import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { request } from 'node:https'
+import type { Agent } from 'node:https'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
 import type { Test } from 'tap'
 import { ServerProcess } from '../support/processes/server-process.ts'
 import { freePort } from '../support/processes/process-cluster.ts'
@@ -128,7 +131,20 @@ export async function startProxy(t: Pick<Test, 'teardown'>, name: ProxyName, ups
   return { directory, url, files, variables, restart: () => server.kill().then(() => server.start()) }
 }
 
+/** Reads a value from HAProxy's statistics. */
+export async function readStatistic(
+  { directory }: Proxy,
+  row: string,
+  column: 'scur' | 'stot' | 'status',
+): Promise<string> {
+  const lines = (await readText(connect(join(directory, 'stats')).end('show stat\n'))).split('\n')
+  const [names = [], ...rows] = lines.map((line) => line.split(','))
+  return rows.find((cells) => cells[1] === row)?.[names.indexOf(column)] ?? assert.fail(`no ${column} of ${row}`)
+}
+
 interface RequestOptions {
+  /** By default, the request has a connection of its own. */
+  readonly agent?: Agent
   readonly path: string
   readonly headers?: Readonly<Record<string, string>>
   readonly body?: unknown
@@ -137,7 +153,7 @@ interface RequestOptions {
 /** A request through the proxy, as `curl` sends it. */
 export function sendRequest(
   { url, files }: Pick<Proxy, 'url' | 'files'>,
-  { path, headers = {}, body }: RequestOptions,
+  { agent, path, headers = {}, body }: RequestOptions,
 ): Promise<{ status: number; text: string }> {
   return new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'POST'
@@ -147,7 +163,7 @@ export function sendRequest(
       cert: readFileSync(files.clientCertificate),
       key: readFileSync(files.clientKey),
     }
-    const sent = request(url + path, { ...tls, agent: false, method, headers: { ...headers, ...type } })
+    const sent = request(url + path, { ...tls, agent: agent ?? false, method, headers: { ...headers, ...type } })
     sent.on('error', reject)
     sent.on('upgrade', ({ statusCode: status = 0 }, socket) => {
       socket.destroy()

@@ -1,15 +1,13 @@
-// Checks which certificates a documented proxy accepts. HTTPS servers stand in for the nodes, and record the keys that reach them.
+// Checks which certificates a documented proxy accepts. Mock nodes record the keys that reach them.
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { createServer } from 'node:https'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
 import { commandsBelow, pathWithCli, productionGuide } from '../support/docs/pages.ts'
-import { freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate, days } from '../support/tls/test-certificates.ts'
+import { startMockNode } from './mock-node.ts'
 import { sendRequest, startProxy } from './proxy.ts'
 import type { ProxyName } from './proxy.ts'
 import { hosts } from './tls-cluster.ts'
@@ -27,10 +25,17 @@ export async function checkVerification(t: Test, name: ProxyName): Promise<void>
 
   const countNodesReached = async (certificates: readonly CertificateWithKey[]): Promise<number> => {
     const reached = new Set<CertificateWithKey>()
-    const ports = await Promise.all(certificates.map((each) => startNode(t, each, () => reached.add(each))))
+    const ports: number[] = []
+    for (const each of certificates) {
+      const { port } = await startMockNode(t, each, ({ headers }, response) => {
+        if (headers.authorization !== undefined) reached.add(each)
+        response.end()
+      })
+      ports.push(port)
+    }
     const proxy = await startProxy(t, name, { ports, caFile: join(directory, 'tls/ca.pem') })
     const request = { path: '/v1/cluster', headers: { authorization: 'Bearer key' } }
-    await Promise.all(ids.map(() => sendRequest(proxy, request)))
+    await Promise.allSettled(ids.map(() => sendRequest(proxy, request)))
     return reached.size
   }
 
@@ -40,15 +45,4 @@ export async function checkVerification(t: Test, name: ProxyName): Promise<void>
   t.equal(await countNodesReached([await certificate(read('ca'), hosts, days(-2, -1))]), 0, 'an expired certificate')
   const ownNames = await Promise.all([1, 2, 3].map((n) => certificate(read('ca'), [`locks${n}.example`])))
   t.equal(await countNodesReached(ownNames), name === 'nginx' ? 0 : 3, 'only nginx needs the shared name')
-}
-
-async function startNode(t: Test, { certificate: cert, key }: CertificateWithKey, onKey: () => void): Promise<number> {
-  const server = createServer({ cert, key }, (request, response) => {
-    if (request.headers.authorization !== undefined) onKey()
-    response.end()
-  })
-  t.teardown(() => server.close().closeAllConnections())
-  const port = await freePort()
-  await once(server.listen(port, '127.0.0.1'), 'listening')
-  return port
 }

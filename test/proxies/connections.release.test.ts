@@ -1,0 +1,70 @@
+// Tests how the documented proxies map the connections of clients to connections with the nodes.
+import { writeFileSync } from 'node:fs'
+import type { RequestListener, ServerResponse } from 'node:http'
+import { Agent } from 'node:https'
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { authority, certificate } from '../support/tls/test-certificates.ts'
+import { startMockNode } from './mock-node.ts'
+import { readStatistic, sendRequest, startProxy } from './proxy.ts'
+import type { ProxyName } from './proxy.ts'
+import { hosts } from './tls-cluster.ts'
+
+const ca = await authority()
+const issued = await certificate(ca, hosts)
+const caFile = join(temporaryDirectory(t), 'ca.pem')
+writeFileSync(caFile, ca.certificate)
+
+const renewal = { path: '/v1/locks/a/renew', body: {} }
+const respondWithPort: RequestListener = (request, response) => response.end(String(request.socket.localPort))
+
+async function start(t: Test, name: ProxyName, respond = respondWithPort) {
+  const nodes = await Promise.all([1, 2, 3].map(() => startMockNode(t, issued, respond)))
+  const proxy = await startProxy(t, name, { caFile, ports: nodes.map(({ port }) => port) })
+  const agent = new Agent({ keepAlive: true })
+  t.teardown(() => agent.destroy())
+  return { nodes, proxy, agent }
+}
+
+for (const name of ['haproxy', 'nginx'] as const)
+  t.test(`behind ${name}, a connection stays with its node, and a client leaves it by reconnecting`, async (t) => {
+    const { proxy, agent } = await start(t, name)
+    const reached = new Set<string>()
+    for (let sent = 0; sent < 9; sent++) reached.add((await sendRequest(proxy, { agent, ...renewal })).text)
+    t.equal(reached.size, 1)
+    await until('new connections have reached all nodes', async () => {
+      reached.add((await sendRequest(proxy, renewal)).text)
+      return reached.size === 3
+    })
+  })
+
+t.test(
+  'L5: behind HAProxy, a renewal on an open connection needs neither a handshake nor a health check',
+  async (t) => {
+    const { nodes, proxy, agent } = await start(t, 'haproxy')
+    const renew = async (): Promise<number> => (await sendRequest(proxy, { agent, ...renewal })).status
+    t.equal(await renew(), 200)
+    for (const node of nodes) node.stallHandshakes()
+    t.equal(await renew(), 200, 'while the nodes complete no handshake')
+    await until('all nodes are excluded', async () => (await readStatistic(proxy, 'BACKEND', 'status')) === 'DOWN', 200)
+    t.equal(await renew(), 200, 'after their health checks have timed out')
+  },
+)
+
+t.test('nginx keeps the connections of a burst for the next one', async (t) => {
+  const callers = 100
+  const sockets = new Set<Socket>()
+  const waiting: ServerResponse[] = []
+  const { proxy, agent } = await start(t, 'nginx', (request, response) => {
+    sockets.add(request.socket)
+    waiting.push(response)
+    if (waiting.length === callers) for (const each of waiting.splice(0)) each.end()
+  })
+  for (let burst = 0; burst < 3; burst++)
+    await Promise.all(Array.from({ length: callers }, () => sendRequest(proxy, { agent, ...renewal })))
+  t.equal(sockets.size, callers)
+})
