@@ -61,7 +61,9 @@ export class Deployment {
       deployment.#startNode(node)
     }
     await deployment.byRole()
-    await until('the identities of the guide exist', () => deployment.run(identities.join('\n')), 500)
+    // Every alert must also work if Prometheus may read only an unused lock name.
+    const restricted = identities.join('\n').replace("prometheus --read '*'", 'prometheus --read monitoring')
+    await until('the identities of the guide exist', () => deployment.run(restricted), 500)
     return { deployment, prometheus: await Prometheus.start(t, cluster.directory, deployment.nodes.map(instanceOf)) }
   }
 
