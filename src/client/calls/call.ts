@@ -15,6 +15,7 @@ import type { Endpoints, Route } from './endpoints.ts'
 import { aborted, HoldfastError } from '../shared/errors.ts'
 import type { CommonDetails } from '../shared/errors.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
+import { findNameMismatch } from './name-check.ts'
 import type { Platform } from './platform.ts'
 import { sleep } from '../shared/stop-signal.ts'
 import type { Check } from './shapes.ts'
@@ -114,6 +115,8 @@ export class RetryingCall {
   mayBeDone = false
   /** Whether the last response said that the request is still queued. */
   isPending = false
+  /** The endpoint that has changed the name in the request's path. Only the same route can undo that request. */
+  renamingEndpoint: string | undefined
   readonly #deps: CallDeps
   readonly #settings: CallSettings
   readonly #route: Route = { hops: 0, last: null, avoid: null }
@@ -194,6 +197,7 @@ export class RetryingCall {
       if (this.#denials !== null && isServed && !reportsDenial(response.body)) this.#overrule(this.#denials)
       this.#route.avoid = null
       if (response.status >= 300) return this.#onProblem(endpoint, response)
+      this.#checkName(endpoint, attempt, response)
       return { kind: 'answered', response, sentAt, cluster: response.cluster ?? cluster }
     } catch (error) {
       if (!(error instanceof ExchangeError)) throw error
@@ -269,6 +273,14 @@ export class RetryingCall {
       `unreachable: nothing was done, because no endpoint responded: ${why}`,
       options,
     )
+  }
+
+  #checkName(endpoint: string, { path }: CallAttempt, { body }: ExchangeResponse): void {
+    const mismatch = findNameMismatch(path, body)
+    if (mismatch === null) return
+    this.mayBeDone = true
+    this.renamingEndpoint = endpoint
+    throw mismatch
   }
 
   /** Monitors the node during the attempt. This applies only to writes that can be retried at another node. */

@@ -22,6 +22,7 @@ import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf } from '../../scheduling/jobs/periods.ts'
 import type { Plan } from '../../scheduling/jobs/plan.ts'
 import { describeWarning } from '../../scheduling/jobs/warnings.ts'
+import { isNameMismatch } from '../calls/name-check.ts'
 import { hasOutcome, whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -388,7 +389,8 @@ export class RunningSchedule implements Schedule {
       return this.#history
     } catch (error) {
       const isUnsupported = isPermanent(error) || (isHoldfastError(error) && error.code === 'not_found')
-      if (this.#isStopped() || (categoryOf(error) !== 'denied' && !isUnsupported)) return 'unavailable'
+      const isLasting = categoryOf(error) === 'denied' || isUnsupported || isNameMismatch(error)
+      if (this.#isStopped() || !isLasting) return 'unavailable'
       this.#reportOnce('read', error)
       return 'denied'
     }

@@ -6,7 +6,7 @@ import type { ErrorCode as ApiErrorCode } from '../../api/errors.ts'
 export type ClientErrorCode =
   /** No endpoint could be reached, or none gave a usable response in time. Nothing was done. */
   | 'unreachable'
-  /** The response did not come from Holdfast but, for example, from a proxy. Nothing was done. */
+  /** The response did not come from Holdfast, or a proxy changed the name in the request. Nothing was done to that name. */
   | 'bad_answer'
   /** The caller's `AbortSignal` fired. */
   | 'aborted'

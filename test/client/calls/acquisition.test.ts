@@ -121,8 +121,8 @@ t.test('if a grant ended before its response arrived, the client retries with a 
   t.not(ids[1], ids[2])
 })
 
-t.test('a response with another request ID, another lock or a malformed token is not accepted', async (t) => {
-  for (const more of [{ requestId: 'somebody-elses-request' }, { lock: 'y' }, { token: '5' }]) {
+t.test('a response with another request ID or a malformed token is not accepted', async (t) => {
+  for (const more of [{ requestId: 'somebody-elses-request' }, { token: '5' }]) {
     const { world, operations, acquires } = start((request, count) => {
       const { status, body } = granted(request)
       return count === 0 ? { status, body: { ...Object(body), ...more } } : granted(request)

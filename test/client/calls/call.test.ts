@@ -164,10 +164,9 @@ t.test('a call that is not idempotent is not retried once it may have taken effe
   t.equal(world.sent.length, 3)
 })
 
-t.test('a response with wrong types, or about another lock or token, counts as a failure', async (t) => {
+t.test('a response with wrong types, or about another token, counts as a failure', async (t) => {
   const wrong = [
     { lock: 'x', token: 6, ttlMs: 1000, validForMs: 900 },
-    { lock: 'y', token: 5, ttlMs: 1000, validForMs: 900 },
     { lock: 'x', token: '5', ttlMs: 1000, validForMs: 900 },
     { lock: 'x', token: 5, ttlMs: 1000, validForMs: -1 },
     { lock: 'x', token: 5, ttlMs: 1000, validForMs: 1e300 },
