@@ -21,7 +21,10 @@ import type { AcquireRequest } from '../calls/acquisition.ts'
 export const waitDefaultMs = 60_000
 
 /** The options of `acquire`, plus the other locks of `acquireAll`. */
-export type InternalAcquireOptions = AcquireOptions & Pick<AcquireRequest, 'others'>
+export interface InternalAcquireOptions extends AcquireOptions, Pick<AcquireRequest, 'others'> {
+  /** The caller's `waitMs`, if `waitMs` is only what remains of it. */
+  readonly totalWaitMs?: number | undefined
+}
 
 /** Tracks how much of `waitMs` remains across the retries of one acquire. */
 export class WaitBudget {
@@ -156,8 +159,9 @@ export async function sendAcquire(
   } catch (error) {
     if (!isHoldfastError(error) || (error.code !== 'lock_held' && error.code !== 'wait_timeout')) throw error
     const { code, details } = error
+    const waitMs = options.totalWaitMs ?? options.waitMs ?? waitDefaultMs
     // State the wait with its unit, which helps a caller who passed seconds instead of milliseconds.
-    const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${request.waitMs} ms` : error.message
+    const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${waitMs} ms` : error.message
     const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
     if (code === 'lock_held' && !isOwn) throw error
     throw new HoldfastError(code, isOwn ? `${message}: ${selfDeadlock}` : message, { details })

@@ -43,7 +43,8 @@ export function acquireInDedicatedSession(
         signal,
       } as const
       const session = await HeldSession.open(context, settings, onOpened)
-      return session.take(name, { ...options, waitMs: wait.attemptMs, signal }).catch((error: unknown) => {
+      const remainder = { ...options, waitMs: wait.attemptMs, totalWaitMs: options.waitMs, signal }
+      return session.take(name, remainder).catch((error: unknown) => {
         session.closeInBackground()
         throw error
       })

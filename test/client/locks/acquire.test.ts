@@ -50,3 +50,14 @@ t.test('a long wait that is over before its session is open does not become 0 ei
   })
   t.strictSame(await waitsSent(environment, waitMs), [1])
 })
+
+t.test("wait_timeout states the caller's wait, and not what was left for the last request", async (t) => {
+  const opened = { status: 201, body: { session: 's', ttlMs: 15_000, validForMs: 15_000 } }
+  for (const waitMs of [20, 300_000]) {
+    const environment = new VirtualEnvironment(({ path }) => (path.endsWith('/acquire') ? busy : opened))
+    environment.clock.now = () => ({ monotonicMs: environment.nowMs++, sinceBootMs: null })
+    environment.createLeaseManager = () => new ManualLeaseManager()
+    const client = new LockClient({ endpoints: ['http://node:1'], onTrouble: () => {} }, environment)
+    await t.rejects(environment.run(client.acquire('busy', { waitMs })), { message: `after a wait of ${waitMs} ms` })
+  }
+})
