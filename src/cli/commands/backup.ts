@@ -11,6 +11,7 @@ import { verifiedChecksum } from '../../storage/backup-checksum.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
+import { renameTargetOf } from '../common/files.ts'
 import { withExamples } from '../common/flags.ts'
 import type { ConnectionFlags } from '../common/flags.ts'
 import { requireOneCluster } from '../common/nodes.ts'
@@ -34,7 +35,7 @@ export function addBackup(program: Command): void {
     .description(
       'Save all committed state to a file, from which `holdfast serve --restore` can bootstrap a new cluster. The nodes keep serving. The backup fails if no data arrives for --timeout.',
     )
-    .argument('<file>', 'destination file or directory')
+    .argument('<file>', 'destination file or directory; a symbolic link is followed')
     .option('--stale', 'back up one node without requiring quorum; recent changes may be missing', false)
     .option('--data <dir>', 'back up the data directory of a stopped node instead; recent changes may be missing')
   withCluster(command, async (cluster, target: string, flags: BackupFlags) => {
@@ -60,7 +61,10 @@ async function save(
   flags: BackupFlags,
 ): Promise<{ file: string; bytes: number; sha256: string }> {
   const file = await fileFor(target)
-  const unfinished = `${file}.${process.pid}.unfinished`
+  const destination = file === '' || file === '-' ? null : renameTargetOf(file)
+  if (destination === null)
+    throw new Failure('usage', `cannot save a backup to "${printable(target)}". Specify a regular file or a directory`)
+  const unfinished = `${destination}.${process.pid}.unfinished`
   // Only the owner may read a backup, because it contains the metadata and tokens of all locks.
   await using handle = await open(unfinished, 'wx+', 0o600)
   removeOnSignal(unfinished)
@@ -74,7 +78,7 @@ async function save(
         `the backup was interrupted after ${bytesText(bytes)}. Nothing was saved; retry the command`,
       )
     await handle.sync()
-    await rename(unfinished, file)
+    await rename(unfinished, destination)
     return { file, bytes, sha256 }
   } finally {
     await rm(unfinished, { force: true })
@@ -114,9 +118,6 @@ async function fileFor(target: string): Promise<string> {
   const found = await stat(target).catch(() => null)
   if (found?.isDirectory() === true)
     return join(target, `holdfast-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}.backup`)
-  // Reject devices and pipes: the final rename would replace them with a regular file.
-  if (target === '' || target === '-' || found?.isFile() === false)
-    throw new Failure('usage', `cannot save a backup to "${printable(target)}". Specify a regular file or a directory`)
   if ((await stat(dirname(target)).catch(codeOf)) === 'ENOENT')
     throw new Failure('bad_file', `directory ${printable(dirname(target))} does not exist`)
   return target

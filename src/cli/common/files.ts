@@ -1,6 +1,7 @@
-// Reads and atomically replaces the access file and the TLS files, so that a running node never reads a partial file.
+// Reads and atomically replaces the access file and the TLS files, so that a running node never reads a partial file. It
+// also finds the file behind a symbolic link, for every command that writes by renaming.
 import * as fs from 'node:fs'
-import { dirname } from 'node:path'
+import { dirname, isAbsolute } from 'node:path'
 import { Failure } from './failures.ts'
 
 /** Returns null if the file does not exist. */
@@ -21,13 +22,30 @@ export function readText(file: string): string | null {
 export function replaceFile(path: string, mode: number, make: () => string): void {
   try {
     fs.mkdirSync(dirname(path), { recursive: true })
-    replace(fs.existsSync(path) ? fs.realpathSync(path) : path, mode, make)
+    const file = renameTargetOf(path)
+    if (file === null) throw new Failure('usage', `cannot write ${path}, because it is not a regular file`)
+    replace(file, mode, make)
   } catch (error) {
     if (error instanceof Failure) throw error
     const why =
       codeOf(error) === 'EEXIST' ? `another command is changing it; if not, delete ${path}.new` : codeOf(error)
     throw new Failure('usage', `cannot write ${path} (${why})`, { cause: error })
   }
+}
+
+/**
+ * Follows symbolic links to a file that may not exist yet, because a rename would replace the link itself. Returns null if
+ * a rename cannot write there: to a device, a pipe, or a file descriptor such as /dev/stdout. Throws system errors.
+ */
+export function renameTargetOf(path: string): string | null {
+  // This also throws for a loop of links, and for a link that the kernel forbids this user to follow.
+  if (fs.statSync(path, { throwIfNoEntry: false })?.isFile() === false) return null
+  const directory = fs.realpathSync.native(dirname(path))
+  if (/^\/(?:dev|proc\/.+)\/fd$/.test(directory)) return null
+  if (fs.lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path
+  const target = fs.readlinkSync(path)
+  // `join` would resolve a `..` in the target without following the link before it.
+  return renameTargetOf(isAbsolute(target) ? target : `${directory}/${target}`)
 }
 
 function replace(file: string, mode: number, make: () => string): void {
