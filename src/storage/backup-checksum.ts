@@ -5,6 +5,26 @@ import type { FileHandle } from 'node:fs/promises'
 
 export const backupHashBytes = 32
 
+/** The first bytes of a compressed file in hexadecimal, by format. */
+const compressionMarks = {
+  gzip: '1f8b',
+  bzip2: '425a68',
+  xz: 'fd377a58',
+  zstd: '28b52ffd',
+  lz4: '04224d18',
+  zip: '504b0304',
+}
+
+/** Says what to do with a compressed file. Returns null for any other file. */
+export async function describeCompression(file: FileHandle): Promise<string | null> {
+  // A pipe cannot be read at a position.
+  if (!(await file.stat()).isFile()) return null
+  const { buffer } = await file.read(Buffer.alloc(4), 0, 4, 0)
+  const start = buffer.toString('hex')
+  const [format] = Object.entries(compressionMarks).find(([, mark]) => start.startsWith(mark)) ?? []
+  return format === undefined ? null : `it is compressed with ${format}; decompress it first`
+}
+
 /** Returns the hexadecimal SHA-256 of the content; null if it does not match the stored checksum. */
 export async function verifiedChecksum(file: FileHandle): Promise<string | null> {
   const end = (await file.stat()).size - backupHashBytes

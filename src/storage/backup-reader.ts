@@ -8,7 +8,7 @@ import { FormatError } from '../codec/msgpack.ts'
 import { hashRecord } from '../codec/record.ts'
 import { asClusterTime, asDigest, asIndex, asTerm } from '../base/ids.ts'
 import type { Entry } from '../raft/entry.ts'
-import { backupHashBytes, verifiedChecksum } from './backup-checksum.ts'
+import { backupHashBytes, describeCompression, verifiedChecksum } from './backup-checksum.ts'
 import {
   BackupError,
   backupMagic,
@@ -29,7 +29,8 @@ export async function hashBackup(path: string): Promise<string> {
   await using file = await openFile(path)
   const { size } = await file.stat()
   const title = await readExactly(file, 0, Math.min(size, backupPreambleBytes))
-  if (!title.subarray(0, backupMagic.length).equals(backupMagic)) throw new BackupError(path, 'it is not a backup')
+  if (!title.subarray(0, backupMagic.length).equals(backupMagic))
+    throw new BackupError(path, (await describeCompression(file)) ?? 'it is not a backup')
   const version = title[backupMagic.length]
   if (version === undefined || size < backupPreambleBytes + backupHashBytes)
     throw new BackupError(path, 'it is truncated')

@@ -1,7 +1,8 @@
-// Tests the commands that write files with symbolic links. Every link is private, so that a fault cannot damage /dev.
+// Tests the commands that write and verify files. Every symbolic link is private, so that a fault cannot damage /dev.
 import { execFileSync } from 'node:child_process'
 import * as fs from 'node:fs'
 import { join } from 'node:path'
+import { gzipSync } from 'node:zlib'
 import t from 'tap'
 import { replaceFile } from '../../src/cli/common/files.ts'
 import { hashBackup } from '../../src/storage/backup-reader.ts'
@@ -49,4 +50,10 @@ t.test('a link to a pipe or a file descriptor is rejected', async (t) => {
     t.match(await holdfast(t, ['backup', linkTo(target)], env), { code: 112, err: /Specify a regular file/ })
     t.throws(() => replaceFile(linkTo(target), 0o600, () => 'text'), /not a regular file/)
   }
+})
+
+t.test('verify-backup recognizes a compressed file', async (t) => {
+  const file = join(directory, 'compressed.backup')
+  fs.writeFileSync(file, gzipSync('a backup'))
+  t.match(await holdfast(t, ['verify-backup', file], env), { code: 118, err: /compressed with gzip; decompress it/ })
 })

@@ -7,7 +7,7 @@ import { dirname, join } from 'node:path'
 import type { Command } from 'commander'
 import { isHoldfastError } from '../../client/internal.ts'
 import type { ByteStream } from '../../client/internal.ts'
-import { verifiedChecksum } from '../../storage/backup-checksum.ts'
+import { describeCompression, verifiedChecksum } from '../../storage/backup-checksum.ts'
 import { withCluster } from '../common/connection.ts'
 import type { Cluster } from '../common/connection.ts'
 import { Failure, failureOf } from '../common/failures.ts'
@@ -145,6 +145,8 @@ async function verify(file: string, output: Output): Promise<void> {
 
 async function verifyChecksum(file: string, output: Output): Promise<void> {
   await using handle = await open(file)
+  const compression = await describeCompression(handle)
+  if (compression !== null) throw new Failure('bad_file', `${printable(file)} cannot be verified: ${compression}`)
   const sha256 = await verifiedChecksum(handle)
   if (sha256 === null) throw new Failure('bad_file', `${printable(file)} is not a backup, or is truncated or corrupt`)
   output.result({ file, sha256 }, () => [`${printable(file)} is complete and unchanged`])
