@@ -1,6 +1,7 @@
 // Reads and validates a node's configuration from flags or, where a flag is absent, from environment variables. Also
 // builds the startup warning about insecure settings.
 import { parseArgs } from 'node:util'
+import { offSpellings, onSpellings } from '../base/switches.ts'
 import { readAccessFlags } from '../access/flags.ts'
 import type { AccessFlags } from '../access/flags.ts'
 import { formatAddress, isWildcard, readAddress } from '../base/address.ts'
@@ -348,8 +349,7 @@ function readReplicatesIdentities(given: (flag: string) => string | null): boole
 }
 
 function parseSwitch(flag: string, text: string): boolean {
-  const on = ['true', 'yes', '1']
-  return on.includes(parseEnum(flag, text, [...on, 'false', 'no', '0']))
+  return onSpellings.includes(parseEnum(flag, text, [...onSpellings, ...offSpellings]))
 }
 
 export function isLoopback({ host }: Address): boolean {

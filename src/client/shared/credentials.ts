@@ -1,6 +1,7 @@
 // The client's access key, extra headers, trusted CAs and client certificate. All may come from files that are rotated
 // while the process runs, as Kubernetes does with tokens, so each thread rereads them itself. No message contains a secret.
 import type { ConnectionOptions } from 'node:tls'
+import { switchOf } from '../../base/switches.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
 import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
@@ -206,9 +207,9 @@ function clientCertificateSources(
     ? [given('clientCertFile', options.clientCertFile), given('clientKeyFile', options.clientKeyFile)]
     : [variable(variables, 'HOLDFAST_CLIENT_CERT_FILE'), variable(variables, 'HOLDFAST_CLIENT_KEY_FILE')]
   // An application that is older than these variables may use them for its own purposes, so they need an opt-in.
-  const optIn = variable(variables, 'HOLDFAST_PRESENT_CLIENT_CERT')?.value
-  if (!hasOption && optIn !== 'true') {
-    const shouldWarn = (certificate !== null || key !== null) && optIn !== 'false'
+  const optIn = switchOf(variables['HOLDFAST_PRESENT_CLIENT_CERT'])
+  if (!hasOption && optIn !== true) {
+    const shouldWarn = (certificate !== null || key !== null) && optIn === null
     return { clientCertificate: null, ...(shouldWarn && { warning: missingOptIn }) }
   }
   const withoutEffect = ({ name }: Setting, reason: string): { clientCertificate: null; warning: string } => {
