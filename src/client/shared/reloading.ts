@@ -2,12 +2,10 @@
 // good value stays in use, with one warning.
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { isKeyMaterial, mayBeKeyMaterial } from '../../base/key-material.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
-
-/** Matches an access key, a JWT, or PEM as text or in base64. */
-const secretForm = /hf_\w{40}|eyJ[\w-]+\.eyJ|-----BEGIN|LS0tLS1CRUdJT/
 
 /** A text and its origin, as plain data that can be passed to another thread. */
 export interface Source {
@@ -44,11 +42,11 @@ export function inlineSource(setting: string, text: string): Source {
 /** Throws `invalid_option` if the file cannot be read. */
 export function fileSource(setting: string, path: unknown, { isPathSecret = false } = {}): Source {
   // A file may have a name that resembles a secret, as long as no message quotes it.
-  if (typeof path !== 'string' || (secretForm.test(path) && !(isPathSecret && existsSync(path))))
+  if (typeof path !== 'string' || (isKeyMaterial(path) && !(isPathSecret && existsSync(path))))
     throw invalid(setting, 'must be the name of a file, not its content')
   // Resolve the path now, because the process may change its working directory.
   const file = resolve(path)
-  const source = reread({ setting, label: isPathSecret ? 'the file' : path, text: '', file })
+  const source = reread({ setting, label: isPathSecret || mayBeKeyMaterial(path) ? 'the file' : path, text: '', file })
   // Do not reload a pipe, such as `<(command)`, which can be read only once.
   return statSync(file, { throwIfNoEntry: false })?.isFile() === false ? { ...source, file: null } : source
 }

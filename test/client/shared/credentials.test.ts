@@ -1,6 +1,7 @@
 // Tests the real client, including its renewal thread, against nodes that require keys and TLS.
 import t from 'tap'
 import type { Test } from 'tap'
+import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
@@ -47,6 +48,15 @@ t.test('the key comes from an option or a variable, and errors never contain the
     [{ HOLDFAST_CA_FILE: join(directory, 'empty') }, /must contain certificates/],
   ]
   for (const [variables, message] of mistakes) t.throws(() => keyFrom(variables), { code: 'invalid_option', message })
+})
+
+t.test('no error quotes key material that is given as a file name', async (t) => {
+  const der = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'der' })
+  for (const text of [der.toString('base64'), der.toString('latin1'), der.toString('hex').repeat(3), btoa(key)])
+    for (const option of ['keyFile', 'caFile', 'clientCertFile'])
+      t.throws(() => resolveCredentials({ endpoints: ['https://a:1'], [option]: text }, {}), {
+        message: new RegExp(`^${option}: the file cannot be read \\(\\w+\\)$`),
+      })
 })
 
 t.test('a client certificate that cannot be presented is an error if it comes from an option', async (t) => {
