@@ -286,7 +286,7 @@ async function openService(cluster: Cluster, name: string, words: readonly strin
   const client = cluster.openClient({ ttlMs, owner: flags.owner, onTrouble })
   printWarningsAsRemarks(output)
   warnOfJoinedHeaders(cluster)
-  const probeKey = process.env['HOLDFAST_KEY_FILE']?.trim() ? () => client.inspect(name) : null
+  const probeKey = cluster.hasKeyFile ? () => client.inspect(name) : null
   const runner = new CommandRunner({ prepared, drainMs: flags.drain ?? 0, probeKey, signals, output })
   return { client, runner, options: { ...holdLimitsOf(flags), retryMs: flags.retryDelay, signal: runner.interrupted } }
 }

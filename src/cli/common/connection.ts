@@ -88,6 +88,11 @@ export class Cluster implements AsyncDisposable {
     return (this.#environment ??= processEnvironment(this.#loadCredentials()))
   }
 
+  /** Whether a rejected key may still be replaced. */
+  get hasKeyFile(): boolean {
+    return this.#loadCredentials().hasKeyFile
+  }
+
   /** The calls of the API, with retries and failover. They renew no lock. */
   get operations(): Operations {
     return (this.#operations ??= new Operations({

@@ -40,13 +40,13 @@ export class KeyRotation {
   async #wait(): Promise<boolean> {
     const { hasRunningCommands, time, warn } = this.#options
     if (!(await this.#wasValidAtStart)) return false
-    warn(`the key in HOLDFAST_KEY_FILE is no longer valid; waiting up to ${durationText(lateKeyMaxMs)} for a new one`)
+    warn(`the access key is no longer valid; waiting up to ${durationText(lateKeyMaxMs)} for a new one in its file`)
     const from = time.clock.now()
     while (!(await this.#isValid())) {
       if (elapsedMs({ from, to: time.clock.now() }) >= lateKeyMaxMs && !hasRunningCommands()) return false
       await this.#pause()
     }
-    warn('the key in HOLDFAST_KEY_FILE is valid again')
+    warn('the access key is valid again')
     return true
   }
 

@@ -70,7 +70,7 @@ export class Transport {
     // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
-    this.#send(request, credentials.hasIdentityFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
+    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
   }
 
   #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {

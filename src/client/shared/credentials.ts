@@ -63,8 +63,10 @@ export function resolveCredentials(options: CredentialOptions, variables: Variab
   }
 }
 
-export function hasKeyFile({ key }: Pick<CredentialSources, 'key'>): boolean {
-  return key !== null && key[0].file !== null
+/** Whether the key comes from a file: the key file, or without a key, the `Authorization` line of the headers file. */
+export function hasKeyFile({ key, headersFile, headers }: CredentialSources): boolean {
+  const source = key ?? ('authorization' in headers ? null : headersFile)
+  return source !== null && source[0].file !== null
 }
 
 export class Credentials {
@@ -76,7 +78,7 @@ export class Credentials {
   readonly #headers: Reloading<ExtraHeaders> | null
   readonly #hasSecret: boolean
   /** Whether `identity` may come from a file, and may therefore change. */
-  readonly hasIdentityFile: boolean
+  readonly hasKeyFile: boolean
   readonly hasTlsFiles: boolean
 
   /** Throws `invalid_option` if a text is invalid. */
@@ -91,7 +93,7 @@ export class Credentials {
     this.#fixedHeaders = headers
     this.#headers = headersFile && new Reloading(headersFile, this.#parseHeadersFile.bind(this), listener)
     this.#hasSecret = key !== null || headersFile !== null || Object.keys(headers).length > 0
-    this.hasIdentityFile = hasKeyFile(sources) || headersFile !== null
+    this.hasKeyFile = hasKeyFile(sources)
     this.hasTlsFiles = authorities !== null || clientCertificate !== null
   }
 

@@ -52,7 +52,10 @@ export function subscribe(context: ClientContext, options: SubscriptionOptions):
       context.options.onTrouble(
         error === null
           ? { kind: 'recovered', message: 'the cluster accepts the key again' }
-          : { kind: 'unreachable', message: `a watch is waiting for a valid key in the key file: ${error.message}` },
+          : {
+              kind: 'unreachable',
+              message: `a watch is waiting for a valid key in the key file or headers file: ${error.message}`,
+            },
       ),
   })
 }

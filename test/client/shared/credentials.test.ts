@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { createKey } from '../../../src/access/access-keys.ts'
 import { adviceOnForeignResponse } from '../../../src/client/calls/gateway-advice.ts'
+import { processEnvironment } from '../../../src/client/environment.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { Credentials, resolveCredentials } from '../../../src/client/shared/credentials.ts'
 import type { CredentialOptions } from '../../../src/client/shared/credentials.ts'
@@ -180,4 +181,24 @@ t.test('a new Authorization in the headers file replaces the connection that the
   writeFileSync(file, `Authorization: Bearer ${keys.ann}`)
   credentials.reload()
   t.equal((await transports.exchange(request)).status, 200)
+})
+
+t.test('a watch waits for a new Authorization in the headers file, but not if its key is fixed', async (t) => {
+  const { app, keys, as, addKey, revoke } = await startGuarded(t, { ann: { read: ['*'] }, bob: { hold: ['*'] } })
+  const endpoints = [`http://127.0.0.1:${await listen(app)}`]
+  const directory = t.testdir({ rotated: `Authorization: Bearer ${keys.ann}`, other: 'X-Team: billing' })
+  const onTrouble = () => writeFileSync(join(directory, 'rotated'), `Authorization: Bearer ${addKey('ann')}`)
+  const observe = (file: string, key?: string) => {
+    const sources = resolveCredentials({ endpoints, key }, { HOLDFAST_HEADERS_FILE: join(directory, file) })
+    const client = new LockClient({ endpoints, onTrouble }, processEnvironment(new Credentials(sources)))
+    t.teardown(() => client.close())
+    return client.observe('db')
+  }
+  const rotated = observe('rotated')
+  const fixed = observe('other', keys.ann)
+  await Promise.all([rotated.next(), fixed.next()])
+  revoke('ann')
+  await t.rejects(fixed.next(), { code: 'unauthenticated' })
+  const token = tokenOf(await as('bob').lock('acquire', 'db'))
+  t.match(await rotated.next(), { value: { token } })
 })
