@@ -62,9 +62,24 @@ export class Transport {
     this.#time = time
   }
 
-  exchange(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+  /** Rejects with an ExchangeError. */
+  exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
     const { credentials } = this.#address
-    if (!credentials.maySendTo(request.endpoint)) return callbacks.fail(keyWithheld())
+    if (!credentials.maySendTo(request.endpoint)) return Promise.reject(keyWithheld())
+    return new Promise((response, fail) =>
+      credentials.beforeRequest(() => {
+        // After a wait for a file, the promise no longer catches an exception, such as that for an invalid body.
+        try {
+          this.#sendWithKey(request, { response, fail })
+        } catch (error) {
+          fail(error)
+        }
+      }),
+    )
+  }
+
+  #sendWithKey(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
+    const { credentials } = this.#address
     const key = credentials.identity()
     // A connection is authenticated by the key that opened it, so a new key needs a new one. Pending calls still
     // finish.
@@ -282,11 +297,21 @@ export function keyWithheld(): ExchangeError {
  * retry.
  */
 export function retryOnKeyRotation(callbacks: ExchangeCallbacks, credentials: Credentials): ExchangeCallbacks {
-  const sent = credentials.identity(Infinity)
+  const sent = credentials.identity()
   return {
     response: (response) => {
-      if (response.status !== 401 || credentials.identity(0) === sent) callbacks.response(response)
-      else callbacks.fail(new ExchangeError('lost', 'the key has changed', { mayBeDone: false, wasStale: true }))
+      if (response.status !== 401) return callbacks.response(response)
+      void credentials.reload().then((isCurrent) => {
+        if (credentials.identity() !== sent)
+          callbacks.fail(new ExchangeError('lost', 'the key has changed', { mayBeDone: false, wasStale: true }))
+        else if (isCurrent) callbacks.response(response)
+        else
+          callbacks.fail(
+            new ExchangeError('refused', 'the key was rejected, and its file takes too long to read', {
+              mayBeDone: false,
+            }),
+          )
+      })
     },
     fail: (error) => callbacks.fail(error),
   }
@@ -314,8 +339,7 @@ export class Transports {
 
   /** Sends the request through its endpoint's transport. Rejects with an ExchangeError. */
   exchange(request: ExchangeRequest): Promise<ExchangeResponse> {
-    const transport = this.#transportTo(request.endpoint)
-    return new Promise((response, fail) => transport.exchange(request, { response, fail }))
+    return this.#transportTo(request.endpoint).exchange(request)
   }
 
   /** Closes all connections. */

@@ -184,7 +184,7 @@ function connectToThread(
   worker.once('message', () => (hasStarted = true))
   // The thread cannot print, so this one rereads a changed file and warns if it is invalid.
   worker.on('message', (message) => {
-    if (message === 'file changed') options.credentials.reload()
+    if (message === 'file changed') void options.credentials.reload()
   })
   // A listener for messages keeps the process alive again.
   worker.unref()

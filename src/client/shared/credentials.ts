@@ -8,6 +8,8 @@ import { checkHeadersOption, parseHeaderText } from './extra-headers.ts'
 import type { ExtraHeaders } from './extra-headers.ts'
 import { parseAuthorities, parseClientCertificate } from './pem.ts'
 import type { ClientCertificate } from './pem.ts'
+import { Reloader } from './reloader.ts'
+import type { Reloadable } from './reloader.ts'
 import { fileSource, inlineSource, invalidSource, Reloading } from './reloading.ts'
 import type { ParseContext, ReloadListener, Sources } from './reloading.ts'
 import { warn } from './report.ts'
@@ -77,6 +79,9 @@ export class Credentials {
   readonly #fixedHeaders: ExtraHeaders
   readonly #headers: Reloading<ExtraHeaders> | null
   readonly #hasSecret: boolean
+  readonly #reloader = new Reloader()
+  readonly #perRequest: readonly Reloadable[]
+  readonly #perConnection: readonly Reloadable[]
   /** Whether `identity` may come from a file, and may therefore change. */
   readonly hasKeyFile: boolean
   readonly hasTlsFiles: boolean
@@ -92,6 +97,8 @@ export class Credentials {
     this.#checkAuthorization('headers', headers)
     this.#fixedHeaders = headers
     this.#headers = headersFile && new Reloading(headersFile, this.#parseHeadersFile.bind(this), listener)
+    this.#perRequest = [this.#key, this.#headers].filter((value) => value !== null)
+    this.#perConnection = [this.#authorities, this.#clientCertificate].filter((value) => value !== null)
     this.#hasSecret = key !== null || headersFile !== null || Object.keys(headers).length > 0
     this.hasKeyFile = hasKeyFile(sources)
     this.hasTlsFiles = authorities !== null || clientCertificate !== null
@@ -109,22 +116,40 @@ export class Credentials {
     }
   }
 
-  reload(): void {
-    for (const value of [this.#key, this.#authorities, this.#clientCertificate, this.#headers]) value?.read(0)
+  /** Rereads all files. Resolves to false if that takes too long. */
+  reload(): Promise<boolean> {
+    return new Promise((resolve) =>
+      this.#reloader.whenCurrent([...this.#perRequest, ...this.#perConnection], 0, resolve),
+    )
   }
 
-  /** Returns the key, or null if there is none. The key file is reread if the last read is older than `ageMaxMs`. */
-  key(ageMaxMs = rereadMs): string | null {
-    return this.#key?.read(ageMaxMs) ?? null
+  /** Only for the testing kit, whose virtual time cannot wait for a file. */
+  rereadKeySync(): string | null {
+    this.#key?.reloadSync()
+    return this.key()
   }
 
-  extraHeaders(ageMaxMs = rereadMs): ExtraHeaders {
-    return this.#headers?.read(ageMaxMs) ?? this.#fixedHeaders
+  /** Calls `proceed` when the key and the extra headers are current, or their files take too long to read. */
+  beforeRequest(proceed: () => void): void {
+    this.#reloader.whenCurrent(this.#perRequest, rereadMs, proceed)
+  }
+
+  /** The same for `tlsOptions`. */
+  beforeConnection(proceed: () => void): void {
+    this.#reloader.whenCurrent(this.#perConnection, 0, proceed)
+  }
+
+  key(): string | null {
+    return this.#key?.value ?? null
+  }
+
+  extraHeaders(): ExtraHeaders {
+    return this.#headers?.value ?? this.#fixedHeaders
   }
 
   /** What identifies the client to a node: its key, or else an extra `Authorization` header. */
-  identity(ageMaxMs = rereadMs): string | null {
-    return this.key(ageMaxMs) ?? this.extraHeaders(ageMaxMs)['authorization'] ?? null
+  identity(): string | null {
+    return this.key() ?? this.extraHeaders()['authorization'] ?? null
   }
 
   /**
@@ -139,11 +164,11 @@ export class Credentials {
    * The TLS options for a new connection. With a secret, certificates are verified even if the process has disabled that.
    */
   tlsOptions(): Pick<ConnectionOptions, 'ca' | 'allowPartialTrustChain' | 'cert' | 'key' | 'rejectUnauthorized'> {
-    const ca = this.#authorities?.read(0)
+    const ca = this.#authorities?.value
     return {
       // An intermediate CA in the file is trusted without its root, as it is by the nodes.
       ...(ca !== undefined && { ca, allowPartialTrustChain: true }),
-      ...this.#clientCertificate?.read(0),
+      ...this.#clientCertificate?.value,
       ...(this.#hasSecret && { rejectUnauthorized: true }),
     }
   }

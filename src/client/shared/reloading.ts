@@ -1,6 +1,7 @@
 // Reads the files of a client's credentials, and reloads them by one rule: while a file is missing or invalid, the last
 // good value stays in use, with one warning.
 import { existsSync, readFileSync, statSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isKeyMaterial, mayBeKeyMaterial } from '../../base/key-material.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
@@ -46,7 +47,12 @@ export function fileSource(setting: string, path: unknown, { isPathSecret = fals
     throw invalid(setting, 'must be the name of a file, not its content')
   // Resolve the path now, because the process may change its working directory.
   const file = resolve(path)
-  const source = reread({ setting, label: isPathSecret || mayBeKeyMaterial(path) ? 'the file' : path, text: '', file })
+  const source = readSync({
+    setting,
+    label: isPathSecret || mayBeKeyMaterial(path) ? 'the file' : path,
+    text: '',
+    file,
+  })
   // Do not reload a pipe, such as `<(command)`, which can be read only once.
   return statSync(file, { throwIfNoEntry: false })?.isFile() === false ? { ...source, file: null } : source
 }
@@ -59,10 +65,9 @@ export function invalidSource({ setting, label }: Source, why: string): Holdfast
 export class Reloading<Value> {
   readonly #parse: Parse<Value>
   readonly #listener: ReloadListener
-  readonly #hasFile: boolean
   #sources: Sources
   #value: Value
-  #readAtMs = -Infinity
+  #readAtMs: number
   /** Why the last reload failed; null if it succeeded. */
   #problem: string | null = null
 
@@ -70,7 +75,7 @@ export class Reloading<Value> {
   constructor(sources: Sources, parse: Parse<Value>, listener: ReloadListener) {
     this.#parse = parse
     this.#listener = listener
-    this.#hasFile = sources.some(({ file }) => file !== null)
+    this.#readAtMs = sources.some(({ file }) => file !== null) ? -Infinity : Infinity
     this.#sources = sources
     this.#value = parse(sources, { isReload: false, warn: listener.warn })
   }
@@ -80,44 +85,83 @@ export class Reloading<Value> {
     return this.#sources
   }
 
-  /** Rereads the files first, unless the last read is younger than `ageMaxMs`. */
-  read(ageMaxMs: number): Value {
-    if (!this.#hasFile || monotonicMs() - this.#readAtMs < ageMaxMs) return this.#value
-    this.#readAtMs = monotonicMs()
-    const sources = this.#sources
-    const problem = this.#reload()
-    if (problem === this.#problem && sources === this.#sources) return this.#value
-    this.#problem = problem
-    if (problem !== null) this.#listener.warn(`${problem}; its previous content stays in use`)
-    this.#listener.onChange?.()
+  get value(): Value {
     return this.#value
   }
 
-  /** Returns why the files cannot be used, or null. */
-  #reload(): string | null {
+  /** When the last completed reload began. Infinity for a value without a file, which is always current. */
+  get readAtMs(): number {
+    return this.#readAtMs
+  }
+
+  /** Calls must not overlap. */
+  async reload(): Promise<void> {
+    const startedAtMs = monotonicMs()
+    const [first, ...others] = this.#sources
     try {
-      const [first, ...others] = this.#sources
-      const current: Sources = [reread(first), ...others.map(reread)]
-      if (current.every(({ text }, n) => text === this.#sources[n]?.text)) return null
-      this.#value = this.#parse(current, { isReload: true, warn: this.#listener.warn })
-      this.#sources = current
-      return null
+      const current: [Source, ...Source[]] = [await read(first)]
+      for (const other of others) current.push(await read(other))
+      this.#adopt(current)
     } catch (error) {
-      if (!isHoldfastError(error)) throw error
-      return error.message
+      this.#keepAfter(error)
     }
+    this.#readAtMs = startedAtMs
+  }
+
+  reloadSync(): void {
+    const [first, ...others] = this.#sources
+    try {
+      this.#adopt([readSync(first), ...others.map(readSync)])
+    } catch (error) {
+      this.#keepAfter(error)
+    }
+  }
+
+  reportHungRead(): void {
+    this.#keepAfter(invalidSource(this.#sources[0], 'takes too long to read, and should be on a local disk'))
+  }
+
+  /** Throws `invalid_option` if the texts are invalid. */
+  #adopt(current: Sources): void {
+    const hasChanged = current.some(({ text }, n) => text !== this.#sources[n]?.text)
+    if (!hasChanged && this.#problem === null) return
+    if (hasChanged) this.#value = this.#parse(current, { isReload: true, warn: this.#listener.warn })
+    this.#sources = current
+    this.#problem = null
+    this.#listener.onChange?.()
+  }
+
+  #keepAfter(error: unknown): void {
+    if (!isHoldfastError(error)) throw error
+    if (error.message === this.#problem) return
+    this.#problem = error.message
+    this.#listener.warn(`${error.message}; its previous content stays in use`)
+    this.#listener.onChange?.()
   }
 }
 
-function reread(source: Source): Source {
+async function read(source: Source): Promise<Source> {
+  if (source.file === null) return source
+  try {
+    return { ...source, text: decode(await readFile(source.file)) }
+  } catch (error) {
+    throw unreadable(source, error)
+  }
+}
+
+function readSync(source: Source): Source {
   if (source.file === null) return source
   try {
     return { ...source, text: decode(readFileSync(source.file)) }
   } catch (error) {
-    // The error's own message quotes the path.
-    const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error'
-    throw invalidSource(source, `cannot be read (${code})`)
+    throw unreadable(source, error)
   }
+}
+
+/** Omits the error's own message, which quotes the path. */
+function unreadable(source: Source, error: unknown): HoldfastError {
+  const code = error instanceof Error && 'code' in error ? String(error.code) : 'unknown error'
+  return invalidSource(source, `cannot be read (${code})`)
 }
 
 /** PowerShell writes UTF-16, and files that were joined have byte order marks in the middle. */

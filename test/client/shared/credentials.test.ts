@@ -24,6 +24,8 @@ import { createServer as createTlsServer } from 'node:https'
 const { key } = createKey()
 const endpoints: readonly string[] = []
 
+const reload = (credentials: Credentials) => eventually(async () => (await credentials.reload()) || null)
+
 function getWith(t: Test, options: CredentialOptions) {
   const { transports } = startTransports(t, new Credentials(resolveCredentials(options, {})))
   return (endpoint: string) => transports.exchange({ endpoint, method: 'GET', path: '/', timeoutMs: 30_000 })
@@ -93,13 +95,15 @@ t.test('another thread starts with the last good value, and each new failure of 
   })
   for (const failures of [1, 2]) {
     writeFileSync(keyFile, key)
-    credentials.reload()
+    await reload(credentials)
     rmSync(keyFile)
-    credentials.reload()
-    credentials.reload()
+    await reload(credentials)
+    await reload(credentials)
     t.equal(warnings.length, failures)
   }
-  t.equal(new Credentials(credentials.sources(), { warn: () => {} }).key(0), key)
+  const ofThread = new Credentials(credentials.sources(), { warn: () => {} })
+  await reload(ofThread)
+  t.equal(ofThread.key(), key)
 })
 
 t.test('the key goes to endpoints, and to other addresses only if their certificate is valid', async (t) => {
@@ -179,7 +183,7 @@ t.test('a new Authorization in the headers file replaces the connection that the
   const request = { endpoint, method: 'POST', path: '/v1/locks/a/acquire', body: {}, timeoutMs: 30_000 } as const
   t.equal((await transports.exchange(request)).status, 403)
   writeFileSync(file, `Authorization: Bearer ${keys.ann}`)
-  credentials.reload()
+  await reload(credentials)
   t.equal((await transports.exchange(request)).status, 200)
 })
 
