@@ -1,4 +1,6 @@
 // TLS flags for a node's two ports: `--http-*` for clients and `--peer-*` for the other members.
+import { existsSync } from 'node:fs'
+import { mayBeKeyMaterial } from '../base/key-material.ts'
 
 /** Paths of PEM files. */
 export interface CredentialFiles {
@@ -88,6 +90,8 @@ export function readPortTls(
   if ([certificate, key, authorities, mode].every((value) => value === null)) return null
   const need = (flag: string, value: string | null): string => {
     if (value === null) throw usageError(`--${flag} is missing; it is required for TLS`)
+    if (mayBeKeyMaterial(value) && !existsSync(value))
+      throw usageError(`--${flag}: must be the name of an existing file, not its content`)
     return value
   }
   return {

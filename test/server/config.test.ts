@@ -181,6 +181,10 @@ t.test('a certificate turns on TLS for a port, and TLS is required unless config
   const wrong: [string[], string][] = [
     [['--http-cert', 'web.pem'], '--http-key is missing; it is required for TLS'],
     [['--peer-cert', 'a', '--peer-key', 'b'], '--peer-ca is missing; it is required for TLS'],
+    [
+      ['--http-cert', 'a', '--http-key=-----BEGIN PRIVATE KEY-----'],
+      '--http-key: must be the name of an existing file, not its content',
+    ],
     [['--http-tls', 'accept'], '--http-cert is missing; it is required for TLS'],
     [[...web, '--http-tls', 'yes'], '--http-tls: "yes" is not accept or require'],
   ]
