@@ -34,7 +34,7 @@ export function addStatus(program: Command): void {
   const command = withExamples(program.command('status'), 'holdfast status', 'holdfast status --json')
     .summary('show the status of every node and the current leader')
     .description(
-      'Show the status that each node reports. Exits with 0 if all nodes that respond belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration.',
+      'Show the status that each node reports. Exits with 0 if all nodes that respond belong to one cluster, its leader has a quorum, no access file or certificate has failed to reload, and all nodes have the same access configuration. Through an endpoint with a path prefix, a node that the gateway did not choose is shown as `behind gateway`, or as `not connected` if only followers responded and none reaches it.',
     )
     .option('--strict', 'also fail during a migration, while only some nodes have --access report', false)
   withCluster(command, async (cluster, flags: ConnectionFlags & { strict: boolean }) => {
