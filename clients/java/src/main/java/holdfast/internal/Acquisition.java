@@ -91,10 +91,15 @@ final class Acquisition {
     }
     List<GrantedLock> locks = new ArrayList<>();
     for (Json entry : entries) {
+      String name = entry.has("lock") ? entry.text("lock") : names.get(locks.size());
+      if (!names.contains(name)) {
+        throw new HoldfastException(
+            "bad_answer", "the grant of %s lists lock \"%s\"".formatted(names, name));
+      }
 
       var lock =
           new GrantedLock(
-              entry.text("lock"),
+              name,
               entry.number("token"),
               Mode.requestedBy(body),
               response,
@@ -137,6 +142,9 @@ final class Acquisition {
                 isProbe -> attemptBody(requestId, isProbe ? PROBE_POLL_MS : pollMs))
             .priority(priority)
             .expecting(response -> response.text("requestId").equals(requestId));
+    if (!body.has("locks")) {
+      request.about("lock", names.get(0));
+    }
     Call call = send(request);
     try {
       return call.await(waiting);

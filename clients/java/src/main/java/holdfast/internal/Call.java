@@ -203,9 +203,19 @@ final class Call {
     if (result instanceof Failure rejection) {
       error = rejection.error();
     } else {
-      response = (Response) result;
+      accept((Response) result);
     }
     finish();
+  }
+
+  private void accept(Response received) {
+    error = request.checkName(received.body());
+    if (error == null) {
+      response = received;
+    } else {
+      // The request has taken effect under another name, and its caller must undo that.
+      isInDoubt = true;
+    }
   }
 
   private void retry(Attempt attempt, Failure failure) {

@@ -13,6 +13,7 @@ record GrantedLock(String name, long token, Mode mode, Response response, Validi
   Request request(String action, Json fields) {
     return Request.post(Names.lockPath(name) + "/" + action, fields.copy().put("token", token))
         .inCluster(response.cluster())
+        .about("lock", name)
         .expecting(body -> body.number("token") == token);
   }
 

@@ -39,7 +39,9 @@ final class LeaderObserver {
   }
 
   static Request read(String name) {
-    return Request.get(Names.lockPath(name)).expecting(body -> body.text("lock").equals(name));
+    return Request.get(Names.lockPath(name))
+        .about("lock", name)
+        .expecting(body -> body.has("holders"));
   }
 
   static Optional<Leader> leaderIn(Response response) {

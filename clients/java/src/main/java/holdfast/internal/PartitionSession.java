@@ -124,6 +124,7 @@ final class PartitionSession {
             .inCluster(cluster)
             .priority(Priority.RENEWAL)
             .forWorker()
+            .about("group", worker.group)
             .expecting(response -> response.text("session").equals(id));
     Response response = engine.transport.send(request, lease.remainingMs()).await(lease.end);
     lease.extend(lease.validity().renewedBy(response));

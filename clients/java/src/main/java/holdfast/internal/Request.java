@@ -1,5 +1,6 @@
 package holdfast.internal;
 
+import holdfast.HoldfastException;
 import java.security.SecureRandom;
 import java.util.HexFormat;
 import java.util.function.Predicate;
@@ -27,6 +28,9 @@ final class Request {
   boolean isForWorker;
 
   private @Nullable Predicate<Json> expectation;
+
+  private String nameField = "";
+  private String name = "";
 
   private Request(String method, String path, @Nullable Body body) {
     this.method = method;
@@ -80,6 +84,25 @@ final class Request {
   Request expecting(Predicate<Json> expectation) {
     this.expectation = expectation;
     return this;
+  }
+
+  /** Says which field of the response repeats the name in the path. Older nodes may omit it. */
+  Request about(String field, String name) {
+    nameField = field;
+    this.name = name;
+    return this;
+  }
+
+  /** Returns the error for a response about another lock, job or group. */
+  @Nullable HoldfastException checkName(Json response) {
+    if (!response.has(nameField) || response.text(nameField).equals(name)) {
+      return null;
+    }
+    return new HoldfastException(
+        "bad_answer",
+        "the request was for %s \"%s\", but the response is for \"%s\": "
+                .formatted(nameField, name, response.text(nameField))
+            + "a gateway or proxy probably changed the encoding of the path");
   }
 
   boolean isSuccess(int status, Json response) {

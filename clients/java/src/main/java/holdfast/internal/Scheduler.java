@@ -93,6 +93,7 @@ final class Scheduler {
     Request request =
         Request.post("/v1/jobs/" + Names.encode(job) + "/next", body)
             .forWorker()
+            .about("job", job)
             .expecting(response -> response.has("cursor"));
     Response next = engine.transport.send(request, timeoutMs).await(cancellation);
     supervisor.noteResponse(next);

@@ -229,7 +229,7 @@ final class Supervisor implements Worker {
   void throwIfFatal(HoldfastException failure) {
     boolean isFatal =
         switch (failure.code()) {
-          case "invalid_request" -> true;
+          case "invalid_request", "bad_answer" -> true;
           case "too_large", "not_found" -> !wasAccepted;
           default -> false;
         };
