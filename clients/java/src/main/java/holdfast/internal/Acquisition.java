@@ -124,7 +124,8 @@ final class Acquisition {
       // Cluster time stops during an outage, so the cluster may consider the wait far from over.
       if (engine.clock.now() > waitUntil + 1000) {
         throw new LockHeldException(
-            "wait_timeout", "lock \"%s\" was not free in time".formatted(names.get(0)));
+            "wait_timeout",
+            "lock \"%s\" was not free within %s ms".formatted(names.get(0), maxWaitMs));
       }
       // A node that is shutting down ends a poll at once.
       waiting.sleep(response.sentAt() + PROBE_POLL_MS - engine.clock.now());
@@ -148,6 +149,13 @@ final class Acquisition {
     Call call = send(request);
     try {
       return call.await(waiting);
+    } catch (LockHeldException busy) {
+      // The node knows only the wait of the last attempt.
+      throw maxWaitMs == 0 || !options.has(Option.MAX_WAIT)
+          ? busy
+          : new LockHeldException(
+              busy.code(),
+              "%s (the maximum wait was %s ms)".formatted(busy.getMessage(), maxWaitMs));
     } finally {
       mayExist |= call.isInDoubt() || call.hasSucceeded();
     }

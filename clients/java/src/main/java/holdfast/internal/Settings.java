@@ -7,11 +7,13 @@ import holdfast.HoldfastClient;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.file.Files;
+import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.function.LongSupplier;
@@ -192,9 +194,9 @@ public final class Settings implements HoldfastClient.Builder {
     boolean hasKey =
         hasOption ? clientKeyFile != null : !variable("HOLDFAST_CLIENT_KEY_FILE").isEmpty();
     // The variables need an opt-in, because they may be meant for another program.
-    String optIn = variable("HOLDFAST_PRESENT_CLIENT_CERT");
-    if (!hasOption && !optIn.equals("true")) {
-      if ((hasCertificate || hasKey) && !optIn.equals("false")) {
+    String optIn = variable("HOLDFAST_PRESENT_CLIENT_CERT").toLowerCase(Locale.ROOT);
+    if (!hasOption && !List.of("true", "yes", "1").contains(optIn)) {
+      if ((hasCertificate || hasKey) && !List.of("false", "no", "0").contains(optIn)) {
         log.warn(
             "HOLDFAST_CLIENT_CERT_FILE and HOLDFAST_CLIENT_KEY_FILE are ignored: "
                 + "set HOLDFAST_PRESENT_CLIENT_CERT to true to use them, or to false to silence this warning");
@@ -228,8 +230,12 @@ public final class Settings implements HoldfastClient.Builder {
     if (given == null && variable(variable).isEmpty()) {
       return null;
     }
-    return new SettingFile(
-        option + " (" + variable + ")", given != null ? given : Path.of(variable(variable)));
+    String setting = option + " (" + variable + ")";
+    try {
+      return new SettingFile(setting, given != null ? given : Path.of(variable(variable)));
+    } catch (InvalidPathException quotesTheValue) {
+      throw new IllegalArgumentException("invalid " + setting + ": it is not a valid file name");
+    }
   }
 
   private String variable(String name) {

@@ -60,7 +60,9 @@ class LockTest extends NodeFixture {
     try (HeldLock lock = mutex.tryAcquire().orElseThrow()) {
       assertEquals(Optional.empty(), mutex.tryAcquire());
       assertFalse(mutex.tryRunLocked(grant -> {}));
-      assertThrows(LockHeldException.class, mutex.withMaxWait(Duration.ofMillis(10))::acquire);
+      var timeout =
+          assertThrows(LockHeldException.class, mutex.withMaxWait(Duration.ofMillis(10))::acquire);
+      assertTrue(timeout.getMessage().contains(" 10 ms"), timeout.getMessage());
     }
     assertTrue(mutex.tryRunLocked(grant -> {}));
   }

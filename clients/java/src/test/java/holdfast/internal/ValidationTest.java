@@ -6,9 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import holdfast.HoldfastClient;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
@@ -56,5 +58,43 @@ class ValidationTest {
     assertEquals(
         "[https://a/Locks, https://[::1]:7100]",
         Address.parseAll(" HTTPS://A:443/Locks/;\n[::1]:7100,").toString());
+  }
+
+  private static Settings withCertificate(String file, String optIn) {
+    return new Settings(
+        Map.of(
+            "HOLDFAST_ENDPOINTS",
+            "https://127.0.0.1",
+            "HOLDFAST_CLIENT_CERT_FILE",
+            file,
+            "HOLDFAST_PRESENT_CLIENT_CERT",
+            optIn));
+  }
+
+  @Test
+  void optInForAClientCertificateHasTheUsualSpellings() {
+    for (String on : List.of("TRUE", "yes", "1")) {
+      assertRejected("no such file", withCertificate("missing.pem", on)::build);
+    }
+    try (var log = new LogCapture()) {
+      for (String off : List.of("False", "no", "0", "ture")) {
+        withCertificate("missing.pem", off).build().close();
+      }
+      assertEquals(1, log.count("are ignored"));
+    }
+  }
+
+  @Test
+  void demandForACertificateNamesTheOptIn() {
+    var alert = new IOException("Received fatal alert: certificate_required");
+    assertTrue(Tls.explain(alert, true).contains("HOLDFAST_PRESENT_CLIENT_CERT"));
+  }
+
+  @Test
+  void keyThatIsGivenAsAFileNameIsNotQuoted() {
+    for (String key :
+        List.of("-----BEGIN secret", "MIIsecret", "secret".repeat(999), "0\0secret")) {
+      assertRejected("HOLDFAST_CLIENT_CERT_FILE", withCertificate(key, "true")::build);
+    }
   }
 }
