@@ -1,36 +1,15 @@
 // Checks that the Java client keeps its locks in a process that is short of everything, and leaves a frozen node.
 import t from 'tap'
-import type { Test } from 'tap'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { root } from '../support/compiled.ts'
-import { holdfast } from '../support/processes/command-line.ts'
-import { call } from '../support/processes/http-client.ts'
-import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { compile, jdk, quickStart, readProgram, run, startProgram } from './java.ts'
+import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)
 const options = { timeout: 900_000 }
 
 const classPath = await compile(t, { ManyLocks: readProgram('ManyLocks.java'), Pairs: readProgram('Pairs.java') })
-
-async function startTlsCluster(t: Test) {
-  const cluster = await ProcessCluster.prepare(t, 3)
-  const file = (name: string) => join(cluster.directory, name)
-  await holdfast(t, ['tls', 'ca', '--dir', cluster.directory])
-  await holdfast(t, ['tls', 'cert', 'node', '--host', '127.0.0.1', '--dir', cluster.directory])
-  for (const node of cluster.nodes) node.start({ 'http-cert': file('node.pem'), 'http-key': file('node.key') })
-  const urls = cluster.nodes.map(({ url }) => url.replace('http:', 'https:'))
-  const ca = readFileSync(file('ca.pem'), 'utf8')
-  const leader = () =>
-    until('a leader is known', async () => {
-      const { body } = await call(`${urls[0]}/v1/cluster`, { method: 'GET', ca })
-      return cluster.nodes.find(({ id }) => id === body['leader']) ?? null
-    })
-  await leader()
-  return { leader, env: { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_CA_FILE: file('ca.pem') } }
-}
 
 t.test('128 MiB keep 2,000 locks for five minutes over TLS, through a leader kill', { ...options }, async (t) => {
   const { leader, env } = await startTlsCluster(t)

@@ -11,7 +11,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 export const { version }: { version: string } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
 const clientDirectory = join(root, 'clients/java')
-const jar = join(clientDirectory, `target/holdfast-client-${version}.jar`)
+export const jar = join(clientDirectory, `target/holdfast-client-${version}.jar`)
 
 export const adapter = { name: 'Java', command: [join(clientDirectory, 'conformance-adapter')] }
 /** These flags halve the cost of a short-lived JVM. */

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.net.Socket;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
+import java.security.Security;
 import java.security.cert.CertificateExpiredException;
 import java.security.cert.CertificateNotYetValidException;
 import java.security.cert.X509Certificate;
@@ -118,6 +119,9 @@ final class Tls {
       return "the server's certificate is not trusted: set caFile (HOLDFAST_CA_FILE) to its CA ("
           + message
           + ")";
+    } else if (message.contains("handshake_failure")
+        && Security.getProviders("KeyAgreement.ECDH") == null) {
+      return message + "; this Java runtime has no elliptic curves: add the module jdk.crypto.ec";
     } else if (REJECTED.matcher(message).find()
         || (isFirstUseOfTls && RESET.matcher(message).find())) {
       return message + "; " + CLIENT_CERTIFICATE_ADVICE;
