@@ -1,8 +1,9 @@
 // Checks that the Java client keeps its locks in a process that is short of everything, and leaves a frozen node.
 import t from 'tap'
+import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { root } from '../support/compiled.ts'
-import { ProcessCluster } from '../support/processes/process-cluster.ts'
+import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { compile, jdk, quickStart, readProgram, run, startProgram } from './java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
@@ -24,6 +25,21 @@ t.test('128 MiB keep 2,000 locks for five minutes over TLS, through a leader kil
   t.comment(await nextLine())
   t.equal(await nextLine(), 'released 2000 locks; the common pool is still saturated: true')
   t.equal(await nextLine(), 'threads left: 0')
+})
+
+t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t) => {
+  const { read, env } = await startTlsCluster(t)
+  const flags = ['-Xmx128m', '-XX:+ExitOnOutOfMemoryError', '-cp', classPath]
+  const program = join(root, 'test/java/programs/ManyWaiters.java')
+  const { child, nextLine } = startProgram(t, [jdk(17).java, ...flags, program], env)
+  // Waiters take turns on fewer connections at first, so the heap is fullest after several polls.
+  const haveWaited = async (): Promise<boolean> => {
+    const { queueLength, queue } = await read('locks/hot')
+    return queueLength === 1500 && (queue as { waitedMs: number }[]).some(({ waitedMs }) => waitedMs > 15_000)
+  }
+  await until('all waiters are queued', async () => child.exitCode !== null || (await haveWaited()), 1000)
+  child.stdin.end()
+  t.equal(await nextLine(), 'served 1500 waiters')
 })
 
 t.test('virtual threads keep their locks while their carriers are busy', { ...options }, async (t) => {

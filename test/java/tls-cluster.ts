@@ -14,11 +14,12 @@ export async function startTlsCluster(t: Test) {
   for (const node of cluster.nodes) node.start({ 'http-cert': file('node.pem'), 'http-key': file('node.key') })
   const urls = cluster.nodes.map(({ url }) => url.replace('http:', 'https:'))
   const ca = readFileSync(file('ca.pem'), 'utf8')
+  const read = async (path: string) => (await call(`${urls[0]}/v1/${path}`, { method: 'GET', ca })).body
   const leader = () =>
     until('a leader is known', async () => {
-      const { body } = await call(`${urls[0]}/v1/cluster`, { method: 'GET', ca })
+      const body = await read('cluster')
       return cluster.nodes.find(({ id }) => id === body['leader']) ?? null
     })
   await leader()
-  return { leader, env: { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_CA_FILE: file('ca.pem') } }
+  return { leader, read, env: { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_CA_FILE: file('ca.pem') } }
 }

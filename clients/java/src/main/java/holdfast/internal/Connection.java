@@ -38,8 +38,14 @@ import org.jspecify.annotations.Nullable;
 final class Connection implements AutoCloseable {
   private static final int CONNECT_TIMEOUT_MS = 20_000;
   private static final int BODY_BYTES_MAX = 16 << 20;
+
+  /** Each waiter has a connection with three buffers, whose default size would cost it 96 KiB. */
   private static final Http1Config LIMITS =
-      Http1Config.custom().setMaxLineLength(65_536).setMaxHeaderCount(200).build();
+      Http1Config.custom()
+          .setBufferSize(2048)
+          .setMaxLineLength(65_536)
+          .setMaxHeaderCount(200)
+          .build();
 
   private final Address address;
   private final Resolver resolver;
