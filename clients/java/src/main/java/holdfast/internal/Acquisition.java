@@ -54,6 +54,8 @@ final class Acquisition {
 
   /**
    * Waits for the locks, and starts to renew them. Their work must stop when {@code working} fires.
+   * If the caller fails before the release, it must {@linkplain Holding#abandon abandon} the
+   * result.
    */
   Holding acquire(Cancellation working) throws InterruptedException {
 
@@ -67,8 +69,9 @@ final class Acquisition {
           List<GrantedLock> locks = request(requestId);
           waiting.throwIfCanceled();
           if (locks.stream().allMatch(lock -> engine.clock.now() < lock.validity().stopAt())) {
+            var holding = new Holding(engine, locks, working);
             mayExist = false;
-            return new Holding(engine, locks, working);
+            return holding;
           }
         } catch (HoldfastException e) {
           if (!GRANT_HAS_ENDED.contains(e.code())) {

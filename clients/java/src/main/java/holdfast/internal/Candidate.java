@@ -72,6 +72,14 @@ final class Candidate {
       backOff(e);
       return;
     }
+    try {
+      lead(holding);
+    } finally {
+      holding.abandon();
+    }
+  }
+
+  private void lead(Holding holding) {
     long electedAt = engine.clock.now();
     var term = new Term(holding);
     WorkResult<?> result = holding.run(Execution.bind(work, term));

@@ -20,11 +20,20 @@ final class Holding {
   final LeaseSignal signal;
 
   private final AtomicBoolean isClosed = new AtomicBoolean();
+  private volatile boolean isAbandoned;
 
   Holding(Engine engine, List<GrantedLock> locks, Cancellation working) {
     this.engine = engine;
-    keepers = locks.stream().map(lock -> new LockKeeper(engine, lock, working)).toList();
-    signal = new LeaseSignal(engine, keepers.stream().map(keeper -> keeper.lease).toList());
+    try {
+      keepers =
+          locks.stream()
+              .map(lock -> new LockKeeper(engine, lock, working, () -> isAbandoned))
+              .toList();
+      signal = new LeaseSignal(engine, keepers.stream().map(keeper -> keeper.lease).toList());
+    } catch (RuntimeException | Error e) {
+      abandon();
+      throw e;
+    }
   }
 
   LockKeeper first() {
@@ -33,23 +42,16 @@ final class Holding {
 
   /** Calls the work, and then releases the locks. */
   <T extends @Nullable Object> WorkResult<T> run(Callable<T> work) {
-    try {
-      WorkResult<T> result = Execution.run(signal, this, work);
-      return result.afterRelease(release(RunOutcome.NONE));
-    } finally {
-      abandon();
-    }
+    WorkResult<T> result = Execution.run(signal, this, work);
+    return result.afterRelease(release(RunOutcome.NONE));
   }
 
   /**
-   * Lets any lock expire that was not released. Work that has filled the heap can make the release
-   * fail before it begins, and the lock would then be renewed forever.
+   * Lets any lock expire that was not released. A full heap can fail any step between the grant and
+   * the release, and the lock would then be renewed forever. This needs no memory.
    */
   void abandon() {
-    // An iterator would need memory.
-    for (int i = 0; i < keepers.size(); i++) {
-      keepers.get(i).abandon();
-    }
+    isAbandoned = true;
   }
 
   /** Releases locks whose work the client did not call. */

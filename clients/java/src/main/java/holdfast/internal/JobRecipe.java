@@ -68,10 +68,14 @@ final class JobRecipe extends Recipe<RunOnceJob> implements RunOnceJob {
       }
       throw e;
     }
-    RunAttempt.Report report = new RunAttempt(holding, run).execute(work);
-    report.result().<X>get();
-    throwUnlessDone(report);
-    return true;
+    try {
+      RunAttempt.Report report = new RunAttempt(holding, run).execute(work);
+      report.result().<X>get();
+      throwUnlessDone(report);
+      return true;
+    } finally {
+      holding.abandon();
+    }
   }
 
   /**

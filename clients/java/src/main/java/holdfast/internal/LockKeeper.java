@@ -6,6 +6,7 @@ import holdfast.internal.StopReason.Loss;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.function.BooleanSupplier;
 
 /** Renews one lock on the event loop, and then releases it. */
 final class LockKeeper {
@@ -16,32 +17,28 @@ final class LockKeeper {
 
   private final Engine engine;
   private final Registration activity;
+  private final BooleanSupplier isAbandoned;
 
   /** The timer or the call of the next renewal. */
   private volatile Registration renewal = Registration.NONE;
 
-  private volatile boolean isAbandoned;
   private int failures;
 
-  LockKeeper(Engine engine, GrantedLock lock, Cancellation working) {
+  LockKeeper(Engine engine, GrantedLock lock, Cancellation working, BooleanSupplier isAbandoned) {
     this.engine = engine;
     this.lock = lock;
-    activity = engine.pending.enter();
+    this.isAbandoned = isAbandoned;
     lease = new Lease(engine, lock.name(), lock.response().cluster(), lock.validity(), working);
-    lease.end.closeOnCancel(engine.reentries.register(lock));
-    scheduleRenewal(lock.validity().renewAt());
-    lease.end.closeOnCancel(() -> renewal.close());
-    lease.end.closeOnCancel(engine.loop.afterFailure(() -> scheduleRenewal(0)));
+    activity = engine.pending.enter();
     lease.onLoss(
         loss -> {
           engine.log.warn(loss.toException().getMessage());
           activity.close();
         });
-  }
-
-  /** Ends the renewals, unless a release has done so. It needs no memory. */
-  void abandon() {
-    isAbandoned = true;
+    lease.end.closeOnCancel(engine.reentries.register(lock));
+    scheduleRenewal(lock.validity().renewAt());
+    lease.end.closeOnCancel(() -> renewal.close());
+    lease.end.closeOnCancel(engine.loop.afterFailure(() -> scheduleRenewal(0)));
   }
 
   private void scheduleRenewal(long dueAt) {
@@ -51,7 +48,7 @@ final class LockKeeper {
   }
 
   private void renewIfDue(long dueAt) {
-    if (isAbandoned) {
+    if (isAbandoned.getAsBoolean()) {
       lease.lose("", "an error in this JVM, such as a full heap, prevented its release");
     }
     if (!lease.isHeld()) {

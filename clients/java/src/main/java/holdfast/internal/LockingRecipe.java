@@ -49,35 +49,54 @@ abstract class LockingRecipe<S, G, H> extends Recipe<S> {
   public <T extends @Nullable Object, X extends Exception> T callLocked(
       Computation<? super G, T, X> work) throws X, InterruptedException {
     Holding holding = hold(options);
-    return holding.run(() -> work.call(toGrant(holding))).<X>get();
+    try {
+      return holding.run(() -> work.call(toGrant(holding))).<X>get();
+    } finally {
+      holding.abandon();
+    }
   }
 
   public <X extends Exception> boolean tryRunLocked(Work<? super G, X> work)
       throws X, InterruptedException {
-    Optional<Holding> holding = tryHold();
-    if (holding.isPresent()) {
-      run(holding.get(), work);
+    Holding holding = tryHold();
+    if (holding != null) {
+      run(holding, work);
     }
-    return holding.isPresent();
+    return holding != null;
   }
 
   public H acquire() throws InterruptedException {
-    return toHeld(hold(options));
+    return handOver(hold(options)).orElseThrow();
   }
 
   public Optional<H> tryAcquire() throws InterruptedException {
-    return tryHold().map(this::toHeld);
+    Holding holding = tryHold();
+    return holding == null ? Optional.empty() : handOver(holding);
+  }
+
+  /** Creates everything that the caller gets, because even the {@code Optional} needs memory. */
+  private Optional<H> handOver(Holding holding) {
+    try {
+      return Optional.of(toHeld(holding));
+    } catch (RuntimeException | Error e) {
+      holding.abandon();
+      throw e;
+    }
   }
 
   private <X extends Exception> void run(Holding holding, Work<? super G, X> work) throws X {
-    holding.run(Execution.bind(work, toGrant(holding))).<X>get();
+    try {
+      holding.run(Execution.bind(work, toGrant(holding))).<X>get();
+    } finally {
+      holding.abandon();
+    }
   }
 
-  private Optional<Holding> tryHold() throws InterruptedException {
+  private @Nullable Holding tryHold() throws InterruptedException {
     try {
-      return Optional.of(hold(options.with(Option.MAX_WAIT, options.get(Option.MAX_WAIT, 0))));
+      return hold(options.with(Option.MAX_WAIT, options.get(Option.MAX_WAIT, 0)));
     } catch (LockHeldException busy) {
-      return Optional.empty();
+      return null;
     }
   }
 

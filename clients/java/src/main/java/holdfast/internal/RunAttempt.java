@@ -48,14 +48,10 @@ final class RunAttempt extends Handles.OfGrant implements ScheduledRun {
   }
 
   private Report execute(Work<? super ScheduledRun, ?> work, boolean isScheduled) {
-    try {
-      WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
-      RunOutcome outcome = outcomeOf(result, isScheduled);
-      HoldfastException releaseFailure = holding.release(outcome);
-      return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
-    } finally {
-      holding.abandon();
-    }
+    WorkResult<?> result = Execution.run(holding.signal, holding, Execution.bind(work, this));
+    RunOutcome outcome = outcomeOf(result, isScheduled);
+    HoldfastException releaseFailure = holding.release(outcome);
+    return new Report(result.afterRelease(releaseFailure), outcome, releaseFailure);
   }
 
   private RunOutcome outcomeOf(WorkResult<?> result, boolean isScheduled) {

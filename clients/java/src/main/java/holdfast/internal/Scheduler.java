@@ -176,11 +176,15 @@ final class Scheduler {
       if (holding == null) {
         return;
       }
-      // After a pause of the process, the grant can overtake the timer.
-      if (engine.clock.now() > waitUntil + LATE_GRANT_MS) {
-        holding.release(RunOutcome.interrupted(StopReason.SUPERSEDED));
-      } else {
-        execute(holding);
+      try {
+        // After a pause of the process, the grant can overtake the timer.
+        if (engine.clock.now() > waitUntil + LATE_GRANT_MS) {
+          holding.release(RunOutcome.interrupted(StopReason.SUPERSEDED));
+        } else {
+          execute(holding);
+        }
+      } finally {
+        holding.abandon();
       }
     }
 

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import holdfast.Grant;
 import holdfast.HeldLock;
 import holdfast.HoldfastException;
+import holdfast.LockLostException;
 import holdfast.Work;
 import holdfast.Worker;
 import java.time.Duration;
@@ -16,6 +17,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
@@ -68,6 +70,32 @@ class FullHeapTest extends NodeFixture {
     TestNode.until(() -> grants.stream().noneMatch(Grant::isActive));
     assertTrue(bystander.isActive());
     bystander.close();
+  }
+
+  @Test
+  void lockIsNotRenewedWhereverItsAcquireFails() throws Exception {
+    List<String> locks = new ArrayList<>();
+    var hasStarted = new AtomicBoolean();
+    for (int step = 0; !hasStarted.get(); step++) {
+      List<String> pair = List.of(name + step + "a", name + step + "b");
+      locks.addAll(pair);
+      failReadings(step, 1);
+      try {
+        client
+            .multiLock(pair)
+            .withTtl(Duration.ofSeconds(2))
+            .runLocked(
+                grant -> {
+                  hasStarted.set(!FAULTS.get().isEmpty());
+                  FAULTS.get().clear();
+                });
+      } catch (OutOfMemoryError | LockLostException expected) {
+        FAULTS.get().clear();
+      }
+    }
+    for (String lock : locks) {
+      TestNode.until(() -> node.holders(lock).isEmpty());
+    }
   }
 
   @Test
