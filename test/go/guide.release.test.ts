@@ -1,8 +1,7 @@
-// Compiles and runs the code in the Go guide, with a real node, PostgreSQL and gocron.
+// Compiles and runs the code in the Go guide, with a real node and gocron.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { startPostgres } from '../guards-real/postgres-server.ts'
 import { testExample } from '../examples/run-example.ts'
 import { root } from '../support/compiled.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
@@ -26,45 +25,26 @@ function workerIn(page: string): string {
   return `func ${page}(ctx context.Context, client *holdfast.Client) error {\n${statement}return err\n}`
 }
 
-t.test(
-  'the guard rejects a former holder, the workers run, and gocron executes each run once',
-  { ...options },
-  async (t) => {
-    const postgres = await startPostgres(t)
-    const database = await postgres.connect()
-    const guard = /`(\S+\.sql)`/.exec(guide)?.[1] ?? ''
-    await database.query(readFileSync(join(root, guard), 'utf8'))
-    await database.query('CREATE TABLE shipments (id int)')
-
-    const directory = join(root, 'test/go/guide')
-    const imports = [
-      'context',
-      'database/sql',
-      'log',
-      'time',
-      'github.com/go-co-op/gocron/v2',
-      'holdfast.invalid/holdfast',
-    ]
-    const source = [
-      'package main',
-      ...imports.map((path) => `import "${path}"`),
-      ...functions,
-      workerIn('jobs'),
-      workerIn('partitions'),
-    ].join('\n')
-    const built = await build(t, directory, {
-      [join(directory, 'guide.go')]: source.replace('30 2 * * *', '*/2 * * * * *'),
-    })
-    const output = await run([built], root, { ...env, DATABASE_URL: postgres.url })
-    t.same(output.trimEnd().split('\n'), [
-      'former holder: LK412',
-      'jobs: context canceled',
-      'partitions: context canceled',
-      'runs with the locker: 3',
-    ])
-    t.same((await database.query('SELECT id FROM shipments ORDER BY id')).rows, [{ id: 1 }, { id: 2 }])
-  },
-)
+t.test('the workers run, and gocron executes each run once', { ...options }, async (t) => {
+  const directory = join(root, 'test/go/guide')
+  const imports = ['context', 'log', 'time', 'github.com/go-co-op/gocron/v2', 'holdfast.invalid/holdfast']
+  const source = [
+    'package main',
+    ...imports.map((path) => `import "${path}"`),
+    ...functions,
+    workerIn('jobs'),
+    workerIn('partitions'),
+  ].join('\n')
+  const built = await build(t, directory, {
+    [join(directory, 'guide.go')]: source.replace('30 2 * * *', '*/2 * * * * *'),
+  })
+  const output = await run([built], root, env)
+  t.same(output.trimEnd().split('\n'), [
+    'jobs: context canceled',
+    'partitions: context canceled',
+    'runs with the locker: 3',
+  ])
+})
 
 t.test('the clock for systems other than Linux passes the test of the clock', { ...options }, async (t) => {
   const sources = ['clock.go', 'clock_other.go', 'clock_test.go']

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"log"
@@ -14,36 +13,17 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5/pgconn"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	_ "github.com/jackc/pgx/v5/stdlib" // The drill builds its application in this module.
 	"github.com/jonboulle/clockwork"
 	"holdfast.invalid/holdfast"
 )
 
 func main() {
 	client := must(holdfast.New(holdfast.Config{}))
-	fence(client)
 	fmt.Println("jobs:", untilLogged(client, jobs, "writing the report for 2"))
 	fmt.Println("partitions:", untilLogged(client, partitions, "processing a batch of shard 11"))
 	fmt.Println("runs with the locker:", onThreeReplicas(client))
 	check(client.Close())
-}
-
-// fence ships an order as each of two holders, and another as the former one.
-func fence(client *holdfast.Client) {
-	ctx, db := context.Background(), must(sql.Open("pgx", os.Getenv("DATABASE_URL")))
-	defer db.Close()
-	var former *holdfast.Lock
-	check(client.WithLock(ctx, "orders", func(ctx context.Context, lock *holdfast.Lock) error {
-		former = lock
-		return ship(ctx, db, lock, 1)
-	}))
-	check(client.WithLock(ctx, "orders", func(ctx context.Context, lock *holdfast.Lock) error {
-		return ship(ctx, db, lock, 2)
-	}))
-	rejection := new(pgconn.PgError)
-	errors.As(ship(ctx, db, former, 3), &rejection)
-	fmt.Println("former holder:", rejection.Code)
 }
 
 // untilLogged runs a worker until its work has logged the text.
