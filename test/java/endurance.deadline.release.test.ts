@@ -1,16 +1,20 @@
 // Checks that the Java client keeps its locks in a process that is short of everything, and leaves a frozen node.
 import t from 'tap'
-import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { root } from '../support/compiled.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
+import { startDistantLink } from './distant-link.ts'
 import { compile, jdk, quickStart, readProgram, run, startProgram } from './java.ts'
 import { startTlsCluster } from './tls-cluster.ts'
 
 t.setTimeout(1_200_000)
 const options = { timeout: 900_000 }
 
-const classPath = await compile(t, { ManyLocks: readProgram('ManyLocks.java'), Pairs: readProgram('Pairs.java') })
+const classPath = await compile(t, {
+  ManyLocks: readProgram('ManyLocks.java'),
+  ManyWaiters: readProgram('ManyWaiters.java'),
+  Pairs: readProgram('Pairs.java'),
+})
 
 t.test('128 MiB keep 2,000 locks for five minutes over TLS, through a leader kill', { ...options }, async (t) => {
   const { leader, env } = await startTlsCluster(t)
@@ -30,8 +34,7 @@ t.test('128 MiB keep 2,000 locks for five minutes over TLS, through a leader kil
 t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t) => {
   const { read, env } = await startTlsCluster(t)
   const flags = ['-Xmx128m', '-XX:+ExitOnOutOfMemoryError', '-cp', classPath]
-  const program = join(root, 'test/java/programs/ManyWaiters.java')
-  const { child, nextLine } = startProgram(t, [jdk(17).java, ...flags, program], env)
+  const { child, nextLine } = startProgram(t, [jdk(17).java, ...flags, 'ManyWaiters', '1500'], env)
   // Waiters take turns on fewer connections at first, so the heap is fullest after several polls.
   const haveWaited = async (): Promise<boolean> => {
     const { queueLength, queue } = await read('locks/hot')
@@ -40,6 +43,27 @@ t.test('128 MiB are enough for 1,500 waiters over TLS', { ...options }, async (t
   await until('all waiters are queued', async () => child.exitCode !== null || (await haveWaited()), 1000)
   child.stdin.end()
   t.equal(await nextLine(), 'served 1500 waiters')
+})
+
+t.test('1,000 waiters stay queued through a leader kill, at a round trip of 100 ms', { ...options }, async (t) => {
+  const { cluster, leader, read, env } = await startTlsCluster(t)
+  const victim = await leader()
+  let isKilled = false
+  // All waiters start at the leader, so that all of them must reconnect.
+  const ports = await Promise.all(
+    cluster.nodes.map((node) => startDistantLink(t, node.url, () => node === victim || isKilled)),
+  )
+  const variables = { ...env, HOLDFAST_ENDPOINTS: ports.map((port) => `https://127.0.0.1:${port}`).join() }
+  startProgram(t, [jdk(17).java, '-cp', classPath, 'ManyWaiters', '1000'], variables)
+  const queueLength = async () => (await read('locks/hot', cluster.othersThan(victim)[0]))['queueLength'] ?? null
+  await until('all waiters are queued', async () => (await queueLength()) === 1000, 500)
+
+  await victim.kill()
+  isKilled = true
+  const lengths = new Set<unknown>()
+  for (const endAt = performance.now() + 30_000; performance.now() < endAt; await setTimeout(100))
+    lengths.add(await until('the cluster has a leader', queueLength))
+  t.same([...lengths], [1000])
 })
 
 t.test('virtual threads keep their locks while their carriers are busy', { ...options }, async (t) => {

@@ -14,12 +14,13 @@ export async function startTlsCluster(t: Test) {
   for (const node of cluster.nodes) node.start({ 'http-cert': file('node.pem'), 'http-key': file('node.key') })
   const urls = cluster.nodes.map(({ url }) => url.replace('http:', 'https:'))
   const ca = readFileSync(file('ca.pem'), 'utf8')
-  const read = async (path: string) => (await call(`${urls[0]}/v1/${path}`, { method: 'GET', ca })).body
+  const read = async (path: string, node = cluster.node('n1')) =>
+    (await call(`${node.url.replace('http:', 'https:')}/v1/${path}`, { method: 'GET', ca })).body
   const leader = () =>
     until('a leader is known', async () => {
       const body = await read('cluster')
       return cluster.nodes.find(({ id }) => id === body['leader']) ?? null
     })
   await leader()
-  return { leader, read, env: { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_CA_FILE: file('ca.pem') } }
+  return { cluster, leader, read, env: { HOLDFAST_ENDPOINTS: urls.join(), HOLDFAST_CA_FILE: file('ca.pem') } }
 }

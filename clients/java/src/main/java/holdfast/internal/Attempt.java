@@ -4,33 +4,44 @@ import holdfast.internal.AttemptResult.Failure;
 import holdfast.internal.AttemptResult.Kind;
 import java.io.IOException;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
 
-/** Sends a request once. A pooled thread does the I/O, and the event loop interprets the result. */
-final class Attempt {
+/**
+ * Waits for a connection, and sends a request once. A pooled thread does the I/O, and the event
+ * loop interprets the result.
+ */
+final class Attempt implements Dialer.Waiter {
   private static final long TIMEOUT_MS = 20_000;
 
   private enum State {
-    CONNECTING,
+    WAITING,
+    PREPARING,
     SENT,
     ABANDONED,
     ENDED
   }
 
   final Endpoint endpoint;
-  final boolean hasNewConnection;
 
   private final Transport transport;
   private final EventLoop loop;
   private final Request request;
-  private final Connection connection;
+  private final Dialer dialer;
   private final long patienceMs;
   private final BiConsumer<Attempt, AttemptResult> listener;
-  private final AtomicReference<State> state = new AtomicReference<>(State.CONNECTING);
+  private final AtomicReference<State> state = new AtomicReference<>(State.WAITING);
   private Registration timer = Registration.NONE;
   private long pollMs;
+  private boolean isProbe;
+  private boolean acceptsSuspect;
+  private boolean hasPooledConnection;
+  private @Nullable Connection assigned;
+
+  /** The connections that are suspect only because this attempt is late. */
+  private Set<Connection> suspects = Set.of();
 
   /**
    * Prepares an attempt. The listener learns when it is late and when it ends, unless it was
@@ -40,28 +51,63 @@ final class Attempt {
       Transport transport,
       Request request,
       Endpoint endpoint,
-      Connection connection,
       long patienceMs,
       BiConsumer<Attempt, AttemptResult> listener) {
     this.transport = transport;
     this.request = request;
     this.endpoint = endpoint;
-    this.connection = connection;
     this.patienceMs = patienceMs;
     this.listener = listener;
     loop = transport.threads.loop();
-    hasNewConnection = !connection.isConnected();
+    dialer = endpoint.dialerFor(request.priority);
   }
 
-  void start(boolean isProbe) {
+  void start(boolean isProbe, boolean acceptsSuspect) {
+    this.isProbe = isProbe;
+    this.acceptsSuspect = acceptsSuspect;
+    endpoint.request(request.priority, this);
+    if (isWaiting()) {
+      timer = loop.schedule(patienceMs, this::checkQueue);
+    }
+  }
+
+  @Override
+  public long patienceMs() {
+    return patienceMs;
+  }
+
+  @Override
+  public boolean acceptsSuspect() {
+    return acceptsSuspect;
+  }
+
+  @Override
+  public void use(Connection connection, boolean isNew) {
+    assigned = connection;
+    hasPooledConnection = !isNew;
+    state.set(State.PREPARING);
     Json body = request.body == null ? null : request.body.create(isProbe);
     pollMs = body == null ? 0 : body.number("pollMs");
-    timer = loop.schedule(pollMs + patienceMs, this::reportLateness);
+    timer.close();
+    timer = loop.schedule(pollMs + patienceMs, () -> reportLateness(connection));
     try {
-      transport.threads.poolFor(request.priority).execute(() -> exchange(body));
+      transport.threads.poolFor(request.priority).execute(() -> exchange(connection, body));
     } catch (OutOfMemoryError noThread) {
-      end(new Failure(Kind.UNREACHABLE, noThread.toString()));
+      loop.execute(() -> end(new Failure(Kind.UNREACHABLE, noThread.toString())));
     }
+  }
+
+  @Override
+  public void failToConnect(Throwable cause) {
+    end(new Failure(Kind.UNREACHABLE, describe(cause)));
+  }
+
+  boolean isWaiting() {
+    return state.get() == State.WAITING;
+  }
+
+  boolean hasPooledConnection() {
+    return hasPooledConnection;
   }
 
   /** Returns how long the node may hold the request. */
@@ -73,25 +119,42 @@ final class Attempt {
     return state.get() == State.ENDED;
   }
 
-  /** Gives up the attempt, and returns whether its request may have been sent. */
-  boolean abandon() {
-    // The connection may be the only one that renewals have, so it gets time to become idle.
+  /**
+   * Gives up the attempt, and returns whether its request may have been sent. Its connection
+   * returns to the pool if the response arrives within the grace time.
+   */
+  boolean abandon(long graceMs) {
     timer.close();
-    timer = loop.schedule(request.priority.isUrgent() ? patienceMs : 0, connection::close);
+    dialer.remove(this);
+    if (assigned != null) {
+      timer = loop.schedule(graceMs, assigned::close);
+    }
     return state.getAndSet(State.ABANDONED) == State.SENT;
   }
 
-  private void reportLateness() {
+  /**
+   * Reports the attempt as late, unless the queue for connections is moving. A renewal must leave a
+   * slow node even then.
+   */
+  private void checkQueue() {
+    long remainingMs = patienceMs - dialer.stalledMs();
+    if (remainingMs > 0 && request.priority != Priority.RENEWAL) {
+      timer = loop.schedule(remainingMs, this::checkQueue);
+    } else {
+      listener.accept(this, new Failure(Kind.SILENT, "no connection in time"));
+    }
+  }
+
+  private void reportLateness(Connection connection) {
     timer = loop.schedule(TIMEOUT_MS, connection::close);
-    endpoint.distrust(connection);
+    suspects = endpoint.distrust(connection);
     listener.accept(this, new Failure(Kind.SILENT, "no response in time"));
   }
 
-  private void exchange(@Nullable Json body) {
+  private void exchange(Connection connection, @Nullable Json body) {
     try {
       Map<String, String> headers = transport.headers(request.cluster, patienceMs / 2);
-      connection.connect();
-      if (!state.compareAndSet(State.CONNECTING, State.SENT)) {
+      if (!state.compareAndSet(State.PREPARING, State.SENT)) {
         loop.execute(() -> end(new Failure(Kind.SILENT, "the call has ended")));
         return;
       }
@@ -106,18 +169,18 @@ final class Attempt {
                       ? new Failure(Kind.DECLINED, "the key was rotated during the call")
                       : interpret(reply, sentAt)));
     } catch (IOException | RuntimeException | Error e) {
-      Failure failure = explain(e);
+      if (state.get() == State.PREPARING) {
+        loop.execute(() -> end(new Failure(Kind.UNREACHABLE, describe(e))));
+        return;
+      }
       connection.close();
-      loop.execute(() -> end(failure));
+      loop.execute(
+          () -> end(new Failure(hasPooledConnection ? Kind.STALE : Kind.UNKNOWN, describe(e))));
     }
   }
 
-  private Failure explain(Throwable cause) {
-    String message = Tls.explain(cause, hasNewConnection && endpoint.address.isSecure());
-    if (state.get() == State.CONNECTING) {
-      return new Failure(Kind.UNREACHABLE, message);
-    }
-    return new Failure(hasNewConnection ? Kind.UNKNOWN : Kind.STALE, message);
+  private String describe(Throwable cause) {
+    return Tls.explain(cause, !hasPooledConnection && endpoint.address.isSecure());
   }
 
   private AttemptResult interpret(HttpReply reply, long sentAt) {
@@ -134,21 +197,33 @@ final class Attempt {
 
   private void end(AttemptResult result) {
     timer.close();
-    boolean isWanted = state.getAndSet(State.ENDED) != State.ABANDONED;
-    if (result instanceof Failure failure && failure.kind() != Kind.REJECTED) {
+    State last = state.getAndSet(State.ENDED);
+    // The call learns first, so that its other attempts do not take the connection.
+    if (last != State.ABANDONED) {
+      listener.accept(this, result);
+    }
+    if (assigned != null) {
+      putBack(assigned, result, last);
+    }
+  }
+
+  private void putBack(Connection connection, AttemptResult result, State last) {
+    if (last == State.PREPARING) {
+      endpoint.putUnused(connection);
+    } else if (result instanceof Failure failure && failure.kind() != Kind.REJECTED) {
       // A gateway that limits its clients would reject a new connection too. Only a lease is
       // worth the try, in case one of several gateways is down.
       boolean isLimited =
           failure.retryAfterMs() > 0 && !(failure.error() instanceof RejectionException);
-      if (isWanted && (!isLimited || request.priority.isUrgent())) {
+      if (last == State.SENT && (!isLimited || request.priority.isUrgent())) {
         endpoint.distrust(connection);
       }
       endpoint.putFailed(connection);
     } else {
+      if (last == State.SENT) {
+        endpoint.trustAgain(suspects);
+      }
       endpoint.putWorking(connection);
-    }
-    if (isWanted) {
-      listener.accept(this, result);
     }
   }
 }

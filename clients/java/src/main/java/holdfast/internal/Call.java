@@ -30,6 +30,12 @@ final class Call {
   private static final long PATIENCE_MAX_MS = 2000;
   private static final int OPEN_ATTEMPTS_MAX = 4;
 
+  /**
+   * How long an attempt that is no longer needed may wait for its response, which saves its
+   * connection.
+   */
+  private static final long GRACE_MS = 10_000;
+
   /** A leader election takes about a second, and is not worth a warning. */
   private static final long OUTAGE_MS = 3000;
 
@@ -178,20 +184,32 @@ final class Call {
     if (done.isDone()) {
       return;
     }
-    if (open.size() == OPEN_ATTEMPTS_MAX) {
-      // The oldest attempt is the first to complete if everything is slow.
-      isInDoubt |= open.remove(1).abandon();
-    }
     Endpoint endpoint = transport.router.pick(round.keySet());
     firstEndpoint = requireNonNullElse(firstEndpoint, endpoint);
-    int reserved = !request.priority.isUrgent() && transport.hasReservation() ? 1 : 0;
-    Connection connection = endpoint.take(reserved, failedWhenNew.contains(endpoint));
-    current = new Attempt(transport, request, endpoint, connection, patienceMs, this::handle);
+    makeRoomAt(endpoint);
+    current = new Attempt(transport, request, endpoint, patienceMs, this::handle);
     open.add(current);
-    current.start(isProbing);
+    current.start(isProbing, failedWhenNew.contains(endpoint));
+  }
+
+  /** Limits the open attempts, of which only one may wait for a connection to each endpoint. */
+  private void makeRoomAt(Endpoint endpoint) {
+    for (Attempt attempt : List.copyOf(open)) {
+      if (attempt.endpoint == endpoint && attempt.isWaiting()) {
+        attempt.abandon(0);
+        open.remove(attempt);
+      }
+    }
+    if (open.size() == OPEN_ATTEMPTS_MAX) {
+      // The oldest attempt is the first to complete if everything is slow.
+      isInDoubt |= open.remove(1).abandon(patienceMs);
+    }
   }
 
   private void handle(Attempt attempt, AttemptResult result) {
+    if (result instanceof Response) {
+      spareAttemptsAfter(attempt);
+    }
     if (attempt.hasEnded()) {
       open.remove(attempt);
     }
@@ -199,6 +217,7 @@ final class Call {
       retry(attempt, failure);
       return;
     }
+
     transport.router.prefer(attempt.endpoint, requireNonNull(firstEndpoint));
     if (result instanceof Failure rejection) {
       error = rejection.error();
@@ -206,6 +225,18 @@ final class Call {
       accept((Response) result);
     }
     finish();
+  }
+
+  /**
+   * Saves the connections of a cluster that is merely slow. An earlier attempt was overtaken, so
+   * its connection may lead to a frozen node.
+   */
+  private void spareAttemptsAfter(Attempt winner) {
+    List<Attempt> later = open.subList(open.indexOf(winner) + 1, open.size());
+    for (Attempt attempt : later) {
+      isInDoubt |= attempt.abandon(GRACE_MS);
+    }
+    later.clear();
   }
 
   private void accept(Response received) {
@@ -235,10 +266,10 @@ final class Call {
 
   /** Returns the delay before the next attempt. */
   private long advanceRound(Attempt attempt, Failure failure) {
-    if (attempt.hasNewConnection) {
-      failedWhenNew.add(attempt.endpoint);
-    } else {
+    if (attempt.hasPooledConnection()) {
       failedWhenNew.remove(attempt.endpoint);
+    } else {
+      failedWhenNew.add(attempt.endpoint);
     }
     isProbing = failure.retryAfterMs() == 0;
     round.put(attempt.endpoint, failure.retryAfterMs());
@@ -305,8 +336,10 @@ final class Call {
   }
 
   private void abandonAttempts() {
+    // A connection may be the only one that renewals have, so it gets time to become idle.
+    long graceMs = request.priority.isUrgent() ? patienceMs : 0;
     for (Attempt attempt : open) {
-      isInDoubt |= attempt.abandon();
+      isInDoubt |= attempt.abandon(graceMs);
     }
     open.clear();
   }

@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * close it.
  */
 final class Connection implements AutoCloseable {
-  private static final int CONNECT_TIMEOUT_MS = 20_000;
+  static final int CONNECT_TIMEOUT_MS = 20_000;
   private static final int BODY_BYTES_MAX = 16 << 20;
 
   /** Each waiter has a connection with three buffers, whose default size would cost it 96 KiB. */

@@ -1,9 +1,15 @@
 package holdfast.internal;
 
+import static java.util.Objects.requireNonNull;
+
+import holdfast.internal.Dialer.Waiter;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 
 /**
  * Pools the connections to one address. Only the event loop uses the pool.
@@ -11,7 +17,7 @@ import java.util.Set;
  * <p>The address may be a load balancer, so a new connection can succeed where an old one failed.
  * The reverse happens when DNS fails or a gateway is full. A failure therefore closes no other
  * connection. It only makes the idle ones suspect, and a call returns to those if a new connection
- * fails as well.
+ * fails as well, or if a late response shows that the node was only slow.
  */
 final class Endpoint {
   /** Connections count toward the identity's quota. */
@@ -21,7 +27,7 @@ final class Endpoint {
    * A node sends an error on a connection without any request for a minute, which would pass for a
    * response.
    */
-  private static final long FAILED_TIMEOUT_MS = 20_000;
+  private static final long UNUSED_TIMEOUT_MS = 20_000;
 
   private static final int IDLE_MAX = 256;
 
@@ -32,20 +38,28 @@ final class Endpoint {
   private final Tls tls;
   private final Resolver resolver;
   private final EventLoop loop;
+  private final BooleanSupplier hasReservation;
+
+  /** In the order in which their waiters get a connection. */
+  private final Map<Priority, Dialer> dialers = new EnumMap<>(Priority.class);
 
   /** The best connection is the last. */
   private final List<Idle> idle = new ArrayList<>();
 
   private final Set<Connection> busy = new HashSet<>();
 
-  /** The connections that have worked since one like them last failed. */
+  /** The connections that have worked or were opened since one like them last failed. */
   private final Set<Connection> trusted = new HashSet<>();
 
-  Endpoint(Address address, Tls tls, EventLoop loop) {
+  Endpoint(Address address, Tls tls, Clock clock, Threads threads, BooleanSupplier hasReservation) {
     this.address = address;
     this.tls = tls;
-    this.loop = loop;
+    this.hasReservation = hasReservation;
+    loop = threads.loop();
     resolver = new Resolver(address.host());
+    for (Priority priority : List.of(Priority.RENEWAL, Priority.RELEASE, Priority.ORDINARY)) {
+      dialers.put(priority, new Dialer(this, clock, loop, threads.poolFor(priority)));
+    }
   }
 
   /**
@@ -55,14 +69,43 @@ final class Endpoint {
     return new Connection(address, resolver, tls);
   }
 
-  /** Returns the best idle connection after the reserved ones, or else a new one. */
-  Connection take(int reserved, boolean acceptsSuspect) {
-    int index = idle.size() - 1 - reserved;
-    boolean isUsable =
-        index >= 0 && (acceptsSuspect || trusted.contains(idle.get(index).connection()));
-    Connection connection = isUsable ? removeIdle(index) : newConnection();
+  Connection newPooledConnection() {
+    Connection connection = newConnection();
     busy.add(connection);
     return connection;
+  }
+
+  Dialer dialerFor(Priority priority) {
+    return requireNonNull(dialers.get(priority.isUrgent() ? priority : Priority.ORDINARY));
+  }
+
+  /** Gives the waiter an idle connection, or else the first that is opened or freed. */
+  void request(Priority priority, Waiter waiter) {
+    if (!serveFromIdle(priority, waiter)) {
+      dialerFor(priority).add(waiter);
+      dialerFor(priority).dial();
+    }
+  }
+
+  /**
+   * Passes a new connection to the most urgent waiter. It has not proved itself, so it does not
+   * replace the reserved one.
+   */
+  void putNew(Connection connection) {
+    for (Dialer dialer : dialers.values()) {
+      Waiter waiter = dialer.first();
+      if (waiter != null) {
+        dialer.serve(waiter, connection, /* isNew= */ true);
+        serveWaiters();
+        return;
+      }
+    }
+    putUnused(connection);
+  }
+
+  void putUnused(Connection connection) {
+    trusted.add(connection);
+    put(connection, 0, UNUSED_TIMEOUT_MS);
   }
 
   void putWorking(Connection connection) {
@@ -71,15 +114,29 @@ final class Endpoint {
   }
 
   void putFailed(Connection connection) {
-    put(connection, 0, FAILED_TIMEOUT_MS);
+    put(connection, 0, UNUSED_TIMEOUT_MS);
   }
 
-  /** Makes the next attempt open a new connection, to the next IP address. */
-  void distrust(Connection failed) {
+  /**
+   * Makes the next attempt open a new connection, to the next IP address. Returns the connections
+   * that have become suspect.
+   */
+  Set<Connection> distrust(Connection failed) {
     resolver.avoid(failed.ip());
     // A new connection says nothing about the old ones, and those that fail together count once.
-    if (trusted.contains(failed)) {
-      trusted.clear();
+    if (!trusted.contains(failed)) {
+      return Set.of();
+    }
+    Set<Connection> suspects = Set.copyOf(trusted);
+    trusted.clear();
+    return suspects;
+  }
+
+  void trustAgain(Set<Connection> suspects) {
+    for (Connection connection : suspects) {
+      if (connection.isConnected()) {
+        trusted.add(connection);
+      }
     }
   }
 
@@ -92,14 +149,42 @@ final class Endpoint {
 
   private void put(Connection connection, int index, long timeoutMs) {
     busy.remove(connection);
-    if (!connection.isConnected()) {
+    if (connection.isConnected()) {
+      idle.add(index, new Idle(connection, loop.schedule(timeoutMs, () -> expire(connection))));
+    } else {
       discard(connection);
-      return;
     }
-    idle.add(index, new Idle(connection, loop.schedule(timeoutMs, () -> expire(connection))));
+    serveWaiters();
     if (idle.size() > IDLE_MAX) {
       discard(removeIdle(0));
     }
+  }
+
+  private void serveWaiters() {
+    dialers.forEach(
+        (priority, dialer) -> {
+          Waiter waiter = dialer.first();
+          while (waiter != null && serveFromIdle(priority, waiter)) {
+            waiter = dialer.first();
+          }
+          dialer.dial();
+        });
+  }
+
+  /**
+   * Passes on the best idle connection that the waiter may use, and returns whether there was one.
+   */
+  private boolean serveFromIdle(Priority priority, Waiter waiter) {
+    int reserved = !priority.isUrgent() && hasReservation.getAsBoolean() ? 1 : 0;
+    for (int index = idle.size() - 1 - reserved; index >= 0; index--) {
+      if (waiter.acceptsSuspect() || trusted.contains(idle.get(index).connection())) {
+        Connection connection = removeIdle(index);
+        busy.add(connection);
+        dialerFor(priority).serve(waiter, connection, /* isNew= */ false);
+        return true;
+      }
+    }
+    return false;
   }
 
   private Connection removeIdle(int index) {

@@ -47,7 +47,11 @@ final class Transport {
     boolean hasSecrets = hasKey || !extraHeaders.get().isEmpty();
     var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
     router =
-        new Router(addresses, policy, clock, address -> new Endpoint(address, tls, threads.loop()));
+        new Router(
+            addresses,
+            policy,
+            clock,
+            address -> new Endpoint(address, tls, clock, threads, this::hasReservation));
     releaseThrottle = new Throttle(clock, threads.loop());
     ordinaryThrottle = new Throttle(clock, threads.loop());
   }
@@ -74,7 +78,7 @@ final class Transport {
     return leases::decrementAndGet;
   }
 
-  boolean hasReservation() {
+  private boolean hasReservation() {
     return leases.get() > 0;
   }
 

@@ -6,22 +6,29 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.Map;
 import java.util.Set;
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 class RouterTest {
   private final Clock clock = Clock.system(System::currentTimeMillis);
+  private final Threads threads = new Threads(clock);
+
+  @AfterEach
+  void closeThreads() {
+    threads.close();
+  }
 
   private Router router(String endpoints, boolean hasSecrets) {
     var policy =
         new Router.Policy(/* followsMembers= */ true, /* followsLeader= */ true, hasSecrets);
-    var loop = new EventLoop(clock, Thread::new);
+
     return new Router(
         Address.parseAll(endpoints),
         policy,
         clock,
-        address -> new Endpoint(address, Tls.of(null, null), loop));
+        address -> new Endpoint(address, Tls.of(null, null), clock, threads, () -> false));
   }
 
   /** Returns whether the router accepts a response that names b as the leader. */

@@ -36,6 +36,7 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -301,6 +302,32 @@ class StoppingTest extends NodeFixture {
         assertTrue(
             new String(connection.getInputStream().readAllBytes(), UTF_8).endsWith("\r\n\r\n"));
         assertThrows(ExecutionException.class, read::get);
+      }
+    }
+  }
+
+  @Test
+  void hungHandshakesOutlastNeitherADeadlineNorTheClient() throws Exception {
+    try (var silent = new ServerSocket(0, 100, InetAddress.getLoopbackAddress());
+        var stuck =
+            (DefaultClient)
+                settings().endpoints("https://localhost:" + silent.getLocalPort()).build()) {
+      Transport transport = stuck.engine().transport;
+      List<Call> calls =
+          Stream.generate(() -> transport.send(Request.get("/"), Waits.FOREVER_MS))
+              .limit(40)
+              .toList();
+      try (Socket connection = silent.accept()) {
+        Call limited = transport.send(Request.get("/"), 10);
+        assertEquals(
+            "unreachable",
+            assertThrows(HoldfastException.class, () -> limited.await(new Cancellation())).code());
+        Thread.currentThread().interrupt();
+        assertThrows(InterruptedException.class, () -> calls.get(39).await(new Cancellation()));
+        assertFalse(calls.get(39).isInDoubt());
+        assertTrue(clientThreads().size() < calls.size(), "a waiting call needs no thread");
+        stuck.close();
+        connection.getInputStream().readAllBytes();
       }
     }
   }
