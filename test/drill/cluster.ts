@@ -2,15 +2,15 @@
 // come from the guide's commands. The nodes, the CLI and the Node.js client run from one installed package.
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
-import { cp, rm } from 'node:fs/promises'
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
 import { delimiter, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { startProxy } from '../proxies/proxy.ts'
 import type { Proxy, ProxyName } from '../proxies/proxy.ts'
 import type { Build } from '../released/builds.ts'
-import { root } from '../support/compiled.ts'
+import { install } from '../released/installation.ts'
 import { commandsBelow, productionGuide } from '../support/docs/pages.ts'
 import { call, callCluster } from '../support/processes/http-client.ts'
 import { ClusterNode, ProcessCluster, until } from '../support/processes/process-cluster.ts'
@@ -54,17 +54,11 @@ export class Cluster {
     return cluster
   }
 
-  /** Replaces the package under whatever runs from it, as npm and dpkg do. */
-  async install({ directory }: Build): Promise<void> {
+  /** Replaces the package under whatever runs from it. ../released/installation.ts also tests the time without files. */
+  async install(build: Build): Promise<void> {
     const next = `${this.packageDirectory}.next`
     const previous = `${this.packageDirectory}.previous`
-    for (const path of ['package.json', 'build/bundled', 'build/src', 'src/console'])
-      await cp(join(directory, path), join(next, path), {
-        recursive: true,
-        filter: (file) => !/\.(ts|map)$/.test(file),
-      })
-    const hasOwnPackages = existsSync(join(directory, 'node_modules'))
-    symlinkSync(join(hasOwnPackages ? directory : root, 'node_modules'), join(next, 'node_modules'))
+    install(build, next)
     if (existsSync(this.packageDirectory)) renameSync(this.packageDirectory, previous)
     renameSync(next, this.packageDirectory)
     await rm(previous, { recursive: true, force: true })

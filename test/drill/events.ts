@@ -13,6 +13,8 @@ export const runPeriodSeconds = 5
 const beyondLeaseMs = 34_000
 /** Longer than a client's `close` waits by default, and shorter than any lease that it then leaves to expire. */
 const beyondCloseMs = 18_000
+/** A holder may learn of a revocation only from its next renewal. */
+const beyondRenewalMs = 12_000
 const beyondShortDrainMs = 3000
 /** The time after which clients are served at full speed again (L4). */
 const failoverMs = 15_000
@@ -54,12 +56,27 @@ export function deploy(target: Target, prices: PriceState): Event {
         const replicas = replicasOf(service, target)
         await amidTransactions(service, prices, async () => {
           service.terminate(...replicas)
-          await sleep(prices === 'stuck' ? beyondCloseMs : beyondShortDrainMs)
+          await sleep(beyondShortDrainMs)
         })
         await service.stop(...replicas)
         for (const { release } of replicas) service.launch(release)
       }),
   }
+}
+
+/** The new replicas take whatever an old one releases too early. At most one old replica has a run, whose drain delays its close. */
+const deployBesideStuckWork: Event = {
+  title: 'new replicas start while the work of both old ones outlasts their close',
+  play: (deployment) =>
+    deployment.forEach(async (service) => {
+      const replicas = service.running
+      await amidTransactions(service, 'stuck', async () => {
+        service.terminate(...replicas)
+        for (const { release } of replicas) service.launch(release)
+        await sleep(beyondCloseMs)
+      })
+      await service.stop(...replicas)
+    }),
 }
 
 function killReplicas(target: Target): Event {
@@ -101,7 +118,7 @@ export function revoke(prices: PriceState): Event {
         amidTransactions(service, prices, async () => {
           for (const lock of ['report', 'leader', 'section', 'orders/partitions/0', 'orders/partitions/1'])
             await service.revoke(lock)
-          await sleep(3000)
+          await sleep(beyondRenewalMs)
         }),
       ),
   }
@@ -187,8 +204,8 @@ export function drawEvents(random: Random): readonly Event[] {
   const one = (): Target => random.pick(['the older replica', 'the newer replica'])
   const any = (): Target => (random.chance(0.3) ? 'both replicas' : one())
   return [
-    deploy(one(), 'stuck'),
-    deploy(any(), random.pick(['normal', 'slow'])),
+    deployBesideStuckWork,
+    deploy(any(), random.pick(['normal', 'slow', 'stuck'])),
     killReplicas(any()),
     freezeReplicas(any(), random.chance(0.7) ? beyondLeaseMs : 4000),
     revoke(random.pick(['slow', 'stuck'])),

@@ -98,12 +98,13 @@ export async function playSeed(t: Test, clients: readonly Client[], { seed, isSh
 async function awaitRecovery(service: Service): Promise<void> {
   const { database, running } = service
   if (running.length === 0) return
-  const state = { replicas: running.map(({ name }) => name), since: Date.now() }
-  await expectWithin(recoveryMs, service, () => idleWorkers(database, state))
-  await expectWithin(cleanupMs, service, () => openTransactions(database, state))
+  const expected = { replicas: running.map(({ name }) => name), since: Date.now() }
+  await expectWithin(recoveryMs, service, () => idleWorkers(database, expected))
+  const recoveredAt = Date.now()
+  await expectWithin(cleanupMs, service, () => openTransactions(database, { since: recoveredAt }))
 }
 
-/** Reports the violations that remain after a time. */
+/** Reports the violations that remain after a time, unless another problem explains them. */
 async function expectWithin(limitMs: number, service: Service, check: () => Promise<readonly string[]>): Promise<void> {
   const deadline = performance.now() + limitMs
   let violations = await check()
@@ -111,7 +112,7 @@ async function expectWithin(limitMs: number, service: Service, check: () => Prom
     await sleep(500)
     violations = await check()
   }
-  service.report(violations)
+  if (service.problems.length === 0) service.report(violations)
 }
 
 async function shutDown(service: Service): Promise<void> {
