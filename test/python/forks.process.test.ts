@@ -82,6 +82,30 @@ with holdfast.Client().lock("gevent", ttl=4):
   program.child.stdout.destroy()
 })
 
+for (const [name, setup] of Object.entries({ threads: '', gevent: 'from gevent import monkey; monkey.patch_all()' })) {
+  void t.test(`a child connects although all handshakes of its parent hang during the fork (${name})`, async (t) => {
+    const source = `${setup}
+clock.stop()
+client = holdfast.Client()
+hung = threading.Semaphore(0)
+may_connect = threading.Event()
+on_connect(lambda number, _: number < 4 and (hung.release(), may_connect.wait()))
+leaders = []
+calls = [threading.Thread(target=lambda: leaders.append(client.leader("hung"))) for _ in range(12)]
+for call in calls: call.start()
+for _ in range(4): hung.acquire()
+if (child := os.fork()) == 0:
+    print(client.leader("hung"))
+    os._exit(0)
+os.waitpid(child, 0)
+may_connect.set()
+while len(leaders) < 12: time.sleep(0.01)
+print(set(leaders))
+os._exit(0)`
+    t.same(await startPython(t, source, { env: { HOLDFAST_ENDPOINTS: url } }).rest(), ['None', '{None}'])
+  })
+}
+
 t.test('a child can exit although another thread was using the idle connections during the fork', async (t) => {
   const source = `
 client.leader("idle connection")

@@ -11,7 +11,7 @@ import threading
 import pytest
 
 import holdfast
-from holdfast._connections import Cancellation
+from holdfast._cancellation import Cancellation
 from holdfast._lanes import Lane
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until

@@ -160,7 +160,7 @@ def test_a_withdrawal_gets_one_attempt_during_the_pause_that_a_gateway_has_asked
             pauses.release()
             until(lambda: cancellation.is_canceled or may_continue.is_set())
 
-    monkeypatch.setattr("holdfast._connections.Cancellation.sleep", sleep)
+    monkeypatch.setattr("holdfast._cancellation.Cancellation.sleep", sleep)
     acquiring = in_thread(client.acquire, "a")
     assert pauses.acquire(timeout=TIMEOUT)
     closing = in_thread(client.close)

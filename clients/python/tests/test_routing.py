@@ -154,7 +154,11 @@ def test_a_leader_that_has_failed_is_followed_again_only_after_five_minutes(node
         assert spread_of_five_calls(client, nodes) == [1, 0, 4]
 
 
-def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_poll(serve, url, name, clock):
+def test_a_free_lock_is_granted_elsewhere_before_a_frozen_node_has_used_a_long_poll(
+    serve, url, name, clock, monkeypatch
+):
+    # The caller does not wait for this read in the background, so it must not advance the clock.
+    monkeypatch.setattr("holdfast._connections._LATE_RESPONSE_TIMEOUT", 0)
     frozen = serve(stay_silent)
 
     def receive(connection, **timeouts):

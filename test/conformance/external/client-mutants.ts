@@ -113,8 +113,8 @@ export const clientMutants: readonly ClientMutant[] = [
   mutant(
     'retries on pooled connections',
     'hung node behind a balancer, while holding',
-    [transport, 'if not is_hedge and (idle', 'if (idle'],
-    [transport, 'attempt.pool.avoid(attempt.connection, reserved=self._is_urgent or', '(False and'],
+    [transport, 'now() - patience if is_hedge else -math.inf', '-math.inf'],
+    [transport, 'attempt.pool.set_aside(attempt.connection, reserved=reserved)', 'SetAside()'],
   ),
   mutant(
     'trusts a silent long poll',
@@ -124,8 +124,8 @@ export const clientMutants: readonly ClientMutant[] = [
   ),
   mutant('lets waiters take the connection for renewals', 'new connections fail while old ones work', [
     transport,
-    'take_idle(reserved=self._is_urgent)',
-    'take_idle(reserved=True)',
+    'take_idle(reserved=self._is_urgent,',
+    'take_idle(reserved=True,',
   ]),
   mutant('closes working connections when a new one fails', 'own waiters behind a connection limit', [
     '_connections.py',

@@ -11,8 +11,8 @@ import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 
+from ._cancellation import Forked, ProcessCancellation
 from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now
-from ._connections import Forked, ProcessCancellation
 from ._thread_cache import ThreadCache
 from ._transport import Json, Transport
 

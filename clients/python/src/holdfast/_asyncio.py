@@ -16,8 +16,8 @@ from typing import TYPE_CHECKING, Any, overload
 
 from ._activity import Activity
 from ._blocks import AsyncBlock, AsyncLockBlock
+from ._cancellation import Cancellation
 from ._clock import Duration, now
-from ._connections import Cancellation
 from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy, logger

@@ -12,8 +12,8 @@ from typing import Any, Generic, Literal, TypeVar
 
 from ._activity import Activity
 from ._blocks import decorated_locks
+from ._cancellation import Cancellation
 from ._clock import Duration, now, seconds
-from ._connections import Cancellation
 from ._credential_reader import CredentialReader
 from ._errors import ClientClosed, HoldfastError, LockLost, logger
 from ._exit import is_too_late
@@ -146,6 +146,7 @@ class BaseClient:
             router = Router(
                 self._endpoints,
                 credentials,
+                threads,
                 follow_members=self._follow_members,
                 follow_leader=self._follow_leader,
             )

@@ -7,8 +7,8 @@ from collections.abc import Callable, Generator
 from dataclasses import dataclass
 from typing import Any
 
+from ._cancellation import Cancellation
 from ._clock import backoff, now
-from ._connections import Cancellation
 from ._errors import AccessDenied, ClientClosed, HoldfastError, LockLost, logger
 from ._inspection import read_call
 from ._request import Request

@@ -12,6 +12,7 @@ from ._clock import now
 from ._settings import Endpoint
 
 CONTENT_BYTES_MAX = 16 << 20
+NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
 _RECEIVE_BYTES = 8192
 # A status that always has content, and fewer headers than `http.client` allows, each on one line of printable ASCII.
 _SIMPLE_HEAD = re.compile(

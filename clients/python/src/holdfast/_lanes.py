@@ -8,8 +8,8 @@ import contextlib
 import threading
 from collections.abc import Iterator
 
+from ._cancellation import Cancellation
 from ._clock import check_interval, now
-from ._connections import Cancellation
 from ._errors import Unavailable
 
 _CALLS_MAX = 32

@@ -13,6 +13,7 @@ from ._clock import now
 from ._connections import Pool
 from ._credential_reader import CredentialReader
 from ._settings import Endpoint, parse_endpoints
+from ._thread_cache import ThreadCache
 
 _MEMBERS_MAX = 16
 _REFRESH_INTERVAL = 20.0
@@ -26,10 +27,17 @@ _SKIP_FAILED_LEADER = 300.0
 
 class Router:
     def __init__(
-        self, endpoints: list[Endpoint], credentials: CredentialReader, *, follow_members: bool, follow_leader: bool
+        self,
+        endpoints: list[Endpoint],
+        credentials: CredentialReader,
+        threads: ThreadCache,
+        *,
+        follow_members: bool,
+        follow_leader: bool,
     ) -> None:
         self._configured = endpoints
         self._credentials = credentials
+        self._threads = threads
         # A path prefix shows that the client is behind a gateway, which it must not leave for an advertised address.
         is_direct = not any(each.prefix for each in endpoints)
         self._follow_members = follow_members and is_direct
@@ -44,7 +52,7 @@ class Router:
         # Former members, and learned members that have never responded.
         self._doubtful: set[Endpoint] = set()
         self._refresh_at = math.inf
-        self.pools = {endpoint: Pool(endpoint, credentials) for endpoint in endpoints}
+        self.pools = {endpoint: Pool(endpoint, credentials, threads) for endpoint in endpoints}
         # All calls use this pool until it fails, or until a response names another leader.
         self.current = self.pools[random.choice(endpoints)]
         # The ID of the cluster that the client uses, once a node has responded.
@@ -136,7 +144,8 @@ class Router:
         untried = set(members) - set(self.pools)
         self._members = members
         self.pools = {
-            each: self.pools.get(each) or Pool(each, self._credentials) for each in self._configured + members
+            each: self.pools.get(each) or Pool(each, self._credentials, self._threads)
+            for each in self._configured + members
         }
         self._doubtful = (self._doubtful | removed | untried).intersection(self.pools)
         if self.current.endpoint not in self.pools:

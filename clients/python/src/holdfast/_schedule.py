@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from datetime import datetime
 
 from ._activity import Activity
+from ._cancellation import Cancellation
 from ._clock import CLOCK_CHECK_INTERVAL, backoff, now
-from ._connections import Cancellation
 from ._errors import HoldfastError, LockBusy, RunMissed, Unavailable, logger
 from ._states import CallerState, WorkerState
 from ._transport import Call, Json, Response, Transport

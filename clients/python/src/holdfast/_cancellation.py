@@ -1,0 +1,74 @@
+"""Lets one thread end the calls and waits of another."""
+
+import contextlib
+import os
+import socket
+import threading
+from collections.abc import Iterator
+
+from ._errors import ClientClosed
+
+
+class Cancellation:
+    """Lets one thread end the call or the sleep of another. The canceled call raises ClientClosed."""
+
+    def __init__(self) -> None:
+        self._event = threading.Event()
+        self._sockets: list[socket.socket] = []
+        self._waits: list[threading.Event] = []
+
+    @property
+    def is_canceled(self) -> bool:
+        return self._event.is_set()
+
+    def cancel(self) -> None:
+        self._event.set()
+        for event in list(self._waits):
+            event.set()
+        for in_use in list(self._sockets):
+            # SSLSocket.shutdown would also discard the TLS state, which the other thread is using.
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(in_use, socket.SHUT_RDWR)
+
+    def sleep(self, duration: float) -> None:
+        self._event.wait(max(0, duration))
+
+    def check(self) -> None:
+        if self.is_canceled:
+            raise ClientClosed
+
+    def wait(self, event: threading.Event, timeout: float) -> None:
+        """Waits for an event that only the caller waits for."""
+        self._waits.append(event)
+        try:
+            self.check()
+            event.wait(max(0, timeout))
+            self.check()
+        finally:
+            self._waits.remove(event)
+
+    @contextlib.contextmanager
+    def using(self, connected: socket.socket) -> Iterator[None]:
+        self._sockets.append(connected)
+        try:
+            self.check()
+            yield
+        finally:
+            self._sockets.remove(connected)
+
+
+class Forked(BaseException):
+    """Ends a thread that finds itself in a child process. Under gevent, threads are greenlets and survive a fork."""
+
+
+class ProcessCancellation(Cancellation):
+    """A cancellation for calls that only one process may send."""
+
+    def __init__(self, pid: int) -> None:
+        super().__init__()
+        self._pid = pid
+
+    def check(self) -> None:
+        if os.getpid() != self._pid:
+            raise Forked
+        super().check()

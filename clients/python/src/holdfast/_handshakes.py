@@ -1,0 +1,113 @@
+"""Queues the calls that wait for a connection, and decides how many handshakes may be in progress for them.
+
+Each handshake makes a busy node slower, so the limit is low. Over a slow network, a low limit would cost a thousand
+reconnecting waiters their queue positions. The limit therefore grows as long as more handshakes take no longer.
+`docs/guides/writing-a-client.md` states the rule for all clients.
+"""
+
+import math
+import threading
+from collections import deque
+from dataclasses import dataclass, field
+
+from ._clock import now
+from ._http import Connection
+
+_LIMIT_MIN = 4
+_LIMIT_MAX = 256
+# An overdue handshake continues, but no longer counts toward the limit, so that hung ones block nothing.
+_OVERDUE_AFTER = 1.0
+_JITTER = 0.02
+
+
+@dataclass(eq=False)
+class WaitingCall:
+    is_urgent: bool
+    # How long the call waits for a queue that does not move.
+    patience: float
+    # The call's deadline, which also ends the wait in a moving queue.
+    until: float
+    arrived_at: float = field(default_factory=now)
+    result: Connection | Exception | None = None
+    woken: threading.Event = field(default_factory=threading.Event)
+
+
+@dataclass(eq=False)
+class Handshake:
+    """A lookup, a TCP handshake and a TLS handshake. It belongs to the queue, and outlasts the call that caused it."""
+
+    patience: float
+    began_at: float = field(default_factory=now)
+    address: object = None
+
+    @property
+    def due_at(self) -> float:
+        return self.began_at + min(_OVERDUE_AFTER, self.patience)
+
+
+class ConnectionQueue:
+    """It does no I/O, and its pool's mutex protects it."""
+
+    def __init__(self) -> None:
+        self.calls: deque[WaitingCall] = deque()
+        self._counted: list[Handshake] = []
+        self._limit = _LIMIT_MIN
+        self._fastest = math.inf
+        self._moved_at = -math.inf
+
+    def add(self, call: WaitingCall) -> None:
+        # What an earlier burst has measured may no longer be true.
+        if not self.calls and not self._counted:
+            self._limit = _LIMIT_MIN
+            self._fastest = math.inf
+        self.calls.append(call)
+
+    def offer(self, connection: Connection) -> bool:
+        """Gives the connection to the first call. Returns False if none waits."""
+        if not self.calls:
+            return False
+        self._moved_at = now()
+        self._wake_first(connection)
+        return True
+
+    def fail_calls(self, error: Exception) -> None:
+        while self.calls:
+            self._wake_first(error)
+
+    def deadline_of(self, call: WaitingCall) -> float:
+        return max(call.arrived_at + call.patience, min(self._moved_at + call.patience, call.until))
+
+    def next_due_time(self) -> float:
+        return self._counted[0].due_at if self._counted else math.inf
+
+    def begin_handshake(self) -> Handshake | None:
+        """Returns a handshake that the caller must perform, if another one is needed and allowed."""
+        if len(self._counted) >= min(self._limit, len(self.calls)):
+            return None
+        self._counted.append(Handshake(self.calls[0].patience))
+        return self._counted[-1]
+
+    def end_handshake(self, handshake: Handshake, *, has_succeeded: bool) -> None:
+        if handshake not in self._counted:
+            return
+        self._counted.remove(handshake)
+        duration = now() - handshake.began_at
+        if has_succeeded:
+            self._fastest = min(self._fastest, duration)
+        if has_succeeded and duration <= 2 * self._fastest + _JITTER:
+            self._limit = min(self._limit + 1, _LIMIT_MAX)
+        else:
+            self._limit = max(self._limit - 1, _LIMIT_MIN)
+
+    def drop_overdue(self) -> list[Handshake]:
+        """Stops counting the overdue handshakes, and returns them."""
+        moment = now()
+        overdue = [each for each in self._counted if each.due_at <= moment]
+        for handshake in overdue:
+            self.end_handshake(handshake, has_succeeded=False)
+        return overdue
+
+    def _wake_first(self, result: Connection | Exception) -> None:
+        call = self.calls.popleft()
+        call.result = result
+        call.woken.set()

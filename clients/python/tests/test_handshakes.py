@@ -1,0 +1,161 @@
+"""A slow endpoint gets few handshakes, and that limit delays no call that could do without one."""
+
+import math
+import threading
+
+import pytest
+
+import holdfast
+from holdfast._handshakes import ConnectionQueue, WaitingCall
+from support.stubs import Request
+from support.waiting import TIMEOUT, in_thread, until
+
+pytestmark = pytest.mark.usefixtures("clock")
+
+
+def queue_with(count):
+    queue = ConnectionQueue()
+    for _ in range(count):
+        queue.add(WaitingCall(is_urgent=False, patience=2, until=math.inf))
+    return queue
+
+
+def connect_all(queue, clock, duration_of):
+    """Returns the number of handshakes in each round."""
+    rounds = []
+    while handshakes := list(iter(queue.begin_handshake, None)):
+        rounds.append(len(handshakes))
+        clock.advance(duration_of(len(handshakes)))
+        for handshake in handshakes:
+            queue.end_handshake(handshake, has_succeeded=True)
+            queue.offer(object())
+    return rounds
+
+
+def test_a_thousand_waiters_reconnect_over_a_slow_network_in_nine_rounds(clock):
+    queue = queue_with(1000)
+    assert connect_all(queue, clock, lambda _count: 0.2) == [4, 8, 16, 32, 64, 128, 256, 256, 236]
+    for call in queue_with(5).calls:
+        queue.add(call)
+    assert connect_all(queue, clock, lambda _count: 0.2) == [4, 1]
+
+
+def test_the_limit_stays_low_if_handshakes_delay_each_other(clock):
+    assert max(connect_all(queue_with(1000), clock, lambda count: 0.05 * count)) <= 16
+
+
+def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
+    queue = queue_with(2)
+    call = WaitingCall(is_urgent=False, patience=2, until=holdfast.now() + 4)
+    queue.add(call)
+    waits = []
+    for _ in range(3):
+        waits.append(queue.deadline_of(call) - call.arrived_at)
+        clock.advance(1.5)
+        queue.offer(object())
+    assert waits == pytest.approx([2, 3.5, 4])
+
+
+def pool_of(client):
+    return client._process.transport.router.current
+
+
+def start_queued_calls(client, count):
+    calls = [in_thread(client.leader, "a") for _ in range(count)]
+    until(lambda: len(pool_of(client)._ordinary_queue.calls) == count)
+    return calls
+
+
+@pytest.fixture
+def hang(gate):
+    def hang(_port):
+        gate.wait()
+        raise ConnectionRefusedError
+
+    return hang
+
+
+def test_hung_handshakes_make_room_for_one_connection_that_serves_all_calls(serve, clock, on_connect, hang):
+    may_connect = threading.Semaphore(0)
+    ports = on_connect(lambda port: may_connect.acquire(blocking=False) or hang(port))
+    node = serve(Request.succeed)
+    with holdfast.Client(node.url) as client:
+        calls = start_queued_calls(client, 20)
+        until(lambda: len(ports) >= 4)
+        assert len(ports) == 4
+        may_connect.release()
+        clock.advance(1.5)
+        assert [call.result(TIMEOUT) for call in calls] == [None] * 20
+    assert len(node.connections) == 1
+
+
+@pytest.mark.parametrize("error", [holdfast.Unavailable, holdfast.ClientClosed])
+def test_a_hung_handshake_blocks_no_call_beyond_its_deadline_or_cancellation(serve, clock, on_connect, hang, error):
+    ports = on_connect(hang)
+    with holdfast.Client(serve(Request.succeed).url, timeout=10) as client:
+        call = in_thread(client.leader, "a")
+        until(lambda: ports)
+        if error is holdfast.Unavailable:
+            clock.advance(11)
+        else:
+            client.close()
+        assert isinstance(call.exception(TIMEOUT), error)
+
+
+def test_all_queued_calls_leave_a_dead_node_together(serve, on_connect, in_order, hang, gate):
+    dead = serve(Request.succeed)
+    ports = on_connect(lambda port: port == dead.port and hang(port))
+    with holdfast.Client([dead.url, serve(Request.succeed).url]) as client:
+        calls = start_queued_calls(client, 20)
+        gate.set()
+        assert [call.result(TIMEOUT) for call in calls] == [None] * 20
+    assert ports.count(dead.port) <= 4
+
+
+def test_a_release_does_not_wait_behind_the_handshakes_of_other_calls(client, name, on_connect, hang):
+    lock = client.acquire(name)
+    pool_of(client).take_idle(reserved=True, idle_after=-math.inf).close()
+    ports = on_connect(lambda port: len(ports) <= 4 and hang(port))
+    start_queued_calls(client, 8)
+    until(lambda: len(ports) == 4)
+    began = holdfast.now()
+    lock.release()
+    assert holdfast.now() == began
+
+
+def test_a_late_response_costs_neither_an_idle_connection_nor_that_of_the_hedge(serve, clock, monkeypatch):
+    monkeypatch.setattr("holdfast._transport._RESPONSE_TIMEOUT", 0.05)
+    monkeypatch.setattr("holdfast._connections._LATE_RESPONSE_TIMEOUT", TIMEOUT)
+    held = []
+    node = serve(held.append)
+    with holdfast.Client(node.url, timeout=600) as client:
+        slow = in_thread(client.leader, "a")
+        until(lambda: held)
+        node.respond = Request.succeed
+        client.leader("a")
+        node.respond = held.append
+        clock.advance(1)
+        until(lambda: len(held) == 2)
+        held[0].succeed()
+        slow.result(TIMEOUT)
+        held[1].succeed()
+        until(lambda: len(pool_of(client)._idle) == 3)
+        assert node.open_connections == len(node.connections) == 3
+
+
+def test_a_connection_that_no_call_has_needed_is_closed(serve, clock, on_connect, gate):
+    held = []
+    node = serve(held.append)
+    with holdfast.Client(node.url) as client:
+        in_thread(client.leader, "a")
+        until(lambda: held)
+        node.respond = Request.succeed
+        ports = on_connect(lambda _port: gate.wait())
+        second = in_thread(client.leader, "a")
+        until(lambda: ports)
+        held[0].succeed()
+        second.result(TIMEOUT)
+        gate.set()
+        until(lambda: pool_of(client)._unused and len(node.connections) == 2)
+        clock.advance(5)
+        until(lambda: node.open_connections == 1)
