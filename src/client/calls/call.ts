@@ -186,6 +186,7 @@ export class RetryingCall {
         cluster,
         isStream: attempt.isStream,
         timeoutMs: payloadOf(attempt).timeoutMs,
+        callLimit: { from: this.#startedAt, ms: timeoutMs },
         asShortPoll: shorten && (() => payloadOf(shorten())),
         signal: watch?.signal ?? signal,
       })

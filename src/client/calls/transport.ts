@@ -9,9 +9,9 @@
 //
 // One endpoint may stand for several nodes, behind a load balancer or a DNS name. A connection that stalls is therefore
 // replaced. It stays open for its pending calls, and is used again if it responds before its replacement has opened.
-import { elapsedMs, systemClock, systemTimers } from '../shared/clock.ts'
+import { elapsedMs, setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
-import { Addresses, avoidNodeOf, wasEstablished } from './connections.ts'
+import { Addresses } from './connections.ts'
 import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Credentials } from '../shared/credentials.ts'
@@ -22,6 +22,8 @@ import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Address } from './connections.ts'
 import { MuxConnection, notOpened } from './mux-connection.ts'
+import { createTicket } from './pool.ts'
+import type { Ticket } from './pool.ts'
 
 /**
  * How long calls wait for the first line of a multiplexed connection. Some proxies never respond to an upgrade request,
@@ -124,9 +126,9 @@ export class Transport {
   }
 
   /** Sends later calls over a new connection. */
-  #onStalled(connection: MuxConnection, { upgrade, probe }: { upgrade: ClientRequest; probe: () => void }): void {
+  #onStalled(connection: MuxConnection, { ticket, probe }: { ticket: Ticket; probe: () => void }): void {
     if (connection !== this.#connection) return
-    avoidNodeOf(upgrade.socket, this.#address.agent)
+    this.#address.pool.avoidNodeOf(ticket)
     const now = this.#time.clock.now()
     if (connection.isOpen) this.#stalledAt = now
     const from = this.#stalledAt
@@ -185,7 +187,8 @@ export class Transport {
 
   #open(endpoint: string): MuxConnection {
     const key = this.#key
-    const upgrade = this.#requestUpgrade()
+    const ticket = createTicket('urgent')
+    const upgrade = this.#requestUpgrade(ticket)
     let isOpening = true
     let isProbing = false
     let drainTimer: Timer | null = null
@@ -193,7 +196,7 @@ export class Transport {
     const drainIfReplaced = (): void => void (connection === this.#connection || connection.drain())
     const endProbe = (hasResponded: boolean): void => {
       isProbing = false
-      if (isOpening && hasResponded && wasEstablished(upgrade.socket)) this.#onOvertaken(connection, key)
+      if (isOpening && hasResponded && upgrade.socket !== null) this.#onOvertaken(connection, key)
       else if (isOpening && this.#onSilent(connection)) drainTimer = this.#time.setTimer(fallbackMs, drainIfReplaced)
       if (drainTimer === null) drainIfReplaced()
     }
@@ -205,7 +208,7 @@ export class Transport {
       isProbing = true
       this.#probe(endpoint, retryUpgrade, endProbe)
     }
-    const stalled = (): void => this.#onStalled(connection, { upgrade, probe })
+    const stalled = (): void => this.#onStalled(connection, { ticket, probe })
     const connection: MuxConnection = new MuxConnection(this.#time, {
       late: () => (stalled(), isProbing),
       hint: this.#onHint,
@@ -229,6 +232,7 @@ export class Transport {
     const decline = (): void => {
       if (!isOpening) return
       isOpening = false
+      this.#address.pool.cancel(ticket)
       upgrade.destroy()
       if (this.#connection === connection) this.#fellBackAt = this.#time.clock.now()
       for (const { request, callbacks } of connection.takeUnsentCalls()) this.#sendPlain(request, callbacks)
@@ -237,17 +241,14 @@ export class Transport {
     const openTimer = this.#time.setTimer(openMs, () => {
       stalled()
       if (!isProbing) connection.failLongPolls(notOpened)
-      if (upgrade.socket instanceof Socket) upgrade.socket.unref()
+      letProcessExit(upgrade)
     })
     upgrade.on('upgrade', (_: IncomingMessage, socket: Duplex, first: Buffer) => connection.attach(socket, first))
-    upgrade.on('response', (response: IncomingMessage) => {
-      // Drain the response, so that its keep-alive connection can be reused.
-      response.resume()
-      response.once('end', decline)
-    })
+    // Drain the response, so that its keep-alive connection can be reused.
+    upgrade.on('response', (response: IncomingMessage) => response.resume().once('end', decline))
     upgrade.on('error', (error: Error) => {
       if (!isOpening) return
-      if (wasEstablished(upgrade.socket) && !isCertificateAlert(error)) return decline()
+      if (upgrade.socket !== null && !isCertificateAlert(error)) return decline()
       isOpening = false
       refuseUnsentCalls(connection, error)
       connection.retire()
@@ -255,8 +256,8 @@ export class Transport {
     return connection
   }
 
-  #requestUpgrade(): ClientRequest {
-    const { send, hostname, port, agent, hostHeader, credentials } = this.#address
+  #requestUpgrade(ticket: Ticket): ClientRequest {
+    const { send, hostHeader, credentials } = this.#address
     const key = credentials.key()
     const headers = {
       host: hostHeader,
@@ -266,10 +267,15 @@ export class Transport {
       ...(key !== null && { authorization: `Bearer ${key}` }),
       ...credentials.extraHeaders(),
     }
-    const request = send({ hostname, port, agent, path: '/v1/calls', headers })
+    const request = send({ path: '/v1/calls', headers }, ticket)
     request.end()
     return request
   }
+}
+
+function letProcessExit(request: ClientRequest): void {
+  if (request.socket === null) request.once('socket', () => letProcessExit(request))
+  else if (request.socket instanceof Socket) request.socket.unref()
 }
 
 function refuseUnsentCalls(connection: MuxConnection, cause: Error): void {
@@ -323,7 +329,8 @@ export interface TransportDeps extends Time {
 }
 
 export function systemTransportDeps(credentials?: Credentials): TransportDeps {
-  return { ...systemTimers, clock: systemClock, addresses: new Addresses(systemTimers, credentials) }
+  const time = { ...systemTimers, setBackgroundTimer, clock: systemClock }
+  return { ...time, addresses: new Addresses(time, credentials) }
 }
 
 /** The transports of one thread, one for each endpoint. */

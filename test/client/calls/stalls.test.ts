@@ -59,7 +59,7 @@ class Backend {
 }
 
 async function start(t: Test) {
-  const { transports: client, time, addresses } = startTransports(t)
+  const { transports: client, time, dials } = startTransports(t)
   const backends: Backend[] = []
   const plain: ServerResponse[] = []
   const server = createServer((_, response) => plain.push(response.setHeader('content-type', 'application/json')))
@@ -72,10 +72,6 @@ async function start(t: Test) {
     for (const socket of sockets) socket.destroy()
   })
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const { agent } = addresses.of(endpoint)
-  const dial = agent.createConnection.bind(agent)
-  let dials = 0
-  agent.createConnection = (...args) => (dials++, dial(...args))
   /** The status or the failure of each call that has ended. */
   const results: unknown[] = []
   const send = (more: Partial<ExchangeRequest>): Promise<unknown> =>
@@ -97,7 +93,7 @@ async function start(t: Test) {
     send,
     open,
     upgrade: (index: number) => itemOf(backends, index),
-    dials: () => dials,
+    dials,
   }
 }
 
@@ -360,3 +356,17 @@ for (const failure of ['is overdue', 'times out', 'gets no_leader']) {
     t.equal(dials(), 4)
   })
 }
+
+t.test('L5 the idle connections are used again when the overdue response has arrived', async (t) => {
+  const { time, plain, send, dials } = await start(t)
+  const warmUp = [send(read), send(read), send(read)]
+  for (const index of warmUp.keys()) (await itemOf(plain, index)).end('{}')
+  await Promise.all(warmUp)
+  const overdue = send({ ...read, ...renewal })
+  const response = await itemOf(plain, 3)
+  await time.pass(1000)
+  response.end('{}')
+  await overdue
+  void Promise.all([send(read), send(read), send(read)])
+  t.equal(dials(), 3)
+})

@@ -198,7 +198,7 @@ t.test('an upgrade without a response does not keep the process alive', async (t
   const program = `
     const { systemTransportDeps, Transports } = await import(${JSON.stringify(compiled('src/client/calls/transport.js'))})
     const { Addresses } = await import(${JSON.stringify(compiled('src/client/calls/connections.js'))})
-    const withoutConnectTimeout = new Addresses({ setTimer: () => ({ cancel() {} }) })
+    const withoutConnectTimeout = new Addresses({ ...systemTransportDeps(), setTimer: () => ({ cancel() {} }) })
     const transports = new Transports({ ...systemTransportDeps(), addresses: withoutConnectTimeout })
     const { status } = await transports.exchange(${JSON.stringify({ ...openSession, endpoint: server.url })})
     console.log(status)`

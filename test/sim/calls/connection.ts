@@ -115,6 +115,8 @@ interface Chunk {
  * delays. When the connection breaks, the bytes in flight are lost from an arbitrary offset on.
  */
 export class ByteStream {
+  /** Set when the next write has already spent its delay. A handshake and the first request share one. */
+  isDelaySpent = false
   readonly #deps: ByteStreamDeps
   #chunks: Chunk[] = []
   #bytes = 0
@@ -158,6 +160,7 @@ export class ByteStream {
       this.#put(chunk.subarray(from, from + length))
       from += length
     }
+    this.isDelaySpent = false
     this.#waiting.push(done)
     this.#unblockSender()
     this.scheduleDelivery()
@@ -217,7 +220,8 @@ export class ByteStream {
   #put(bytes: Buffer | null): void {
     if (this.#isClosed || this.#resetAt !== null) return
     const { time, random, style } = this.#deps
-    this.#lastAt = Math.max(this.#lastAt, time.now() + Math.floor(random.exponential(style.delayMs)))
+    const delayMs = this.isDelaySpent ? 0 : Math.floor(random.exponential(style.delayMs))
+    this.#lastAt = Math.max(this.#lastAt, time.now() + delayMs)
     this.#chunks.push({ bytes, at: this.#lastAt })
     this.#bytes += bytes?.length ?? 0
   }
@@ -366,6 +370,7 @@ export class SimConnection {
   }
 
   open(): void {
+    this.#toServer.isDelaySpent = true
     this.clientSocket.emit('connect')
     this.#toServer.open()
     this.#toClient.open()

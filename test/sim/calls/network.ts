@@ -1,9 +1,6 @@
-// The simulated network between clients and nodes. A client's HTTP agent opens its connections here. They may pass
+// The simulated network between clients and nodes. A client's pool opens its connections here. They may pass
 // through a proxy that does not support the upgrade to a multiplexed connection.
-import { Agent, request } from 'node:http'
-import type { ClientRequestArgs } from 'node:http'
-import type { Address } from '../../../src/client/calls/connections.ts'
-import { trackConnection } from '../../../src/client/calls/connections.ts'
+import { Addresses } from '../../../src/client/calls/connections.ts'
 import type { TransportDeps } from '../../../src/client/calls/transport.ts'
 import type { Member } from '../../../src/testing/member.ts'
 import type { Random } from '../../support/random.ts'
@@ -57,14 +54,13 @@ export class ClientNetwork {
   depsFor(client: VirtualProcess, proxy: ProxyBehavior): TransportDeps {
     const clock = { now: () => ({ monotonicMs: client.now(), sinceBootMs: null }) }
     const setTimer: TransportDeps['setTimer'] = (delayMs, fire) => client.setTimer(delayMs, fire)
-    const agent = new SimAgent((endpoint) =>
-      trackConnection({ setTimer }, this.#dial(client, proxy, endpoint), 'connect'),
-    )
-    return {
-      clock,
-      setTimer,
-      addresses: { of: (endpoint) => addressOf(endpoint, agent), close: () => agent.destroy() },
-    }
+    const addresses = new Addresses({ clock, setTimer }, new Credentials(), ({ host, port }) => ({
+      connected: 'connect',
+      prepare: (proceed) => proceed(),
+      connect: () => this.#dial(client, proxy, `http://${host}:${port}`),
+      avoid: () => {},
+    }))
+    return { clock, setTimer, addresses }
   }
 
   /** Closes the connections of a terminated process, as the kernel does. */
@@ -104,22 +100,4 @@ export class ClientNetwork {
     time.setTimer(1 + Math.floor(random.exponential(style.delayMs)), tryToConnect)
     return wire.clientSocket
   }
-}
-
-class SimAgent extends Agent {
-  readonly #dial: (endpoint: string) => SimSocket
-
-  constructor(dial: (endpoint: string) => SimSocket) {
-    super({ keepAlive: true })
-    this.#dial = dial
-  }
-
-  override createConnection({ host, port }: ClientRequestArgs): SimSocket {
-    return this.#dial(`http://${host}:${port}`)
-  }
-}
-
-function addressOf(endpoint: string, agent: Agent): Address {
-  const { hostname, port, host } = new URL(endpoint)
-  return { send: request, agent, hostname, port, hostHeader: host, prefix: '', credentials: new Credentials() }
 }

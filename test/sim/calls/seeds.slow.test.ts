@@ -5,7 +5,7 @@ import { callsEventKinds, noCallsEvents } from './rare-events.ts'
 import { runCallsSeed } from './run.ts'
 import { SharedServers } from './servers.ts'
 
-const seeds = [41, 46, 47, 61, 62, 69, 70, 87, 89, 500141]
+const seeds = [41, 7, 46, 47, 61, 62, 69, 70, 87, 89, 500141]
 /** Every fourth seed is about leases. */
 const leaseSeeds = Array.from({ length: 12 }, (_, position) => 4 * (position + 1))
 

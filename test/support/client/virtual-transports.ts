@@ -1,15 +1,19 @@
 // The client's transports with real sockets and virtual timers. No timeout fires until the test lets time pass, so a stall
 // of the machine cannot overtake a response.
 import type { Test } from 'tap'
-import { Addresses } from '../../../src/client/calls/connections.ts'
+import { Addresses, systemConnector } from '../../../src/client/calls/connections.ts'
 import { Transports } from '../../../src/client/calls/transport.ts'
 import type { Credentials } from '../../../src/client/shared/credentials.ts'
 import { VirtualEnvironment } from './virtual-environment.ts'
 
 export function startTransports(t: Test, credentials?: Credentials) {
   const time = new VirtualEnvironment(() => 'silence')
-  const addresses = new Addresses(time, credentials)
+  let dials = 0
+  const addresses = new Addresses(time, credentials, (...args) => {
+    const connector = systemConnector(...args)
+    return { ...connector, connect: () => (dials++, connector.connect()) }
+  })
   const transports = new Transports({ clock: time.clock, setTimer: time.setTimer.bind(time), addresses })
   t.teardown(() => transports.close())
-  return { transports, time, addresses }
+  return { transports, time, addresses, dials: () => dials }
 }
