@@ -31,7 +31,7 @@ for (const hung of ['HOLDFAST_KEY_FILE', 'HOLDFAST_HEADERS_FILE', 'HOLDFAST_CA_F
   t.test(`a hung read of ${hung} does not keep a lost lock from killing the process`, async (t) => {
     const directory = t.testdir()
     const ca = await authority()
-    const tls = await tlsPort(await writeCredentials(t, 'node', await certificate(ca, ['127.0.0.1'])), null)
+    const tls = await tlsPort(writeCredentials(t, 'node', await certificate(ca, ['127.0.0.1'])), null)
     const { app, keys } = await startGuarded(t, { ann: { hold: ['*'] } }, { tls })
     const env: NodeJS.ProcessEnv = {
       PATH: process.env['PATH'],
