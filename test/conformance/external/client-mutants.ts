@@ -127,11 +127,13 @@ export const clientMutants: readonly ClientMutant[] = [
     'take_idle(reserved=self._is_urgent,',
     'take_idle(reserved=True,',
   ]),
-  mutant('closes working connections when a new one fails', 'own waiters behind a connection limit', [
-    '_connections.py',
-    'if reserved:',
-    'if True:',
-  ]),
+  mutant(
+    'closes working connections when a new one fails, and gives renewals no other',
+    'own waiters behind a connection limit',
+    ['_connections.py', 'if reserved:', 'if True:'],
+    ['_connections.py', 'if self._urgent_queue.offer(', 'if not connection.was_idle and self._urgent_queue.offer('],
+    ['_connections.py', 'return self._idle.take(', 'return None if reserved else self._idle.take('],
+  ),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
   mutant('ends a campaign after a denial', 'key that arrives late', [
     '_election.py',
