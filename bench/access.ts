@@ -1,78 +1,94 @@
-// Measures the CPU overhead of TLS and of access control, by alternating short bursts of acquire/release pairs between
-// three clusters. Access control requires TLS, so its baseline is the TLS-only cluster.
-import { createKey } from '../src/access/access-keys.ts'
-import { LockClient } from '../src/client/index.ts'
-import { until } from '../test/support/processes/process-cluster.ts'
-import { seconds } from './acquire-release.ts'
-import { BenchCluster, cpuSecondsOf } from './cluster.ts'
-import { writeCredentials } from './credentials.ts'
-import type { Collector } from './report.ts'
+// `npm run bench -- access` measures each client's throughput with TLS and access keys, as a ratio to plain HTTP in the
+// same round. The method is that of peers/languages.ts, but each client gets new clusters, and keeps one process for each
+// of them, so that its connections are open and its code is compiled. Each `--build` runs with its own client libraries.
+import { startAccessCluster } from './access-cluster.ts'
+import type { Access, AccessCluster } from './access-cluster.ts'
+import type { Build } from './builds.ts'
+import { inTurn } from './peers/contenders.ts'
+import { DriverProcess, holdfastLibraries, javaLibraries, nodeLibrary } from './peers/driver-process.ts'
+import type { Library } from './peers/driver-process.ts'
+import { installPrograms } from './peers/programs.ts'
+import { measureDriver } from './peers/languages.ts'
+import type { Collector, Figures } from './report.ts'
+import type { Settings } from './settings.ts'
 
-const inFlight = 64
-const turnSeconds = 0.25
+interface Variant {
+  readonly access: Access
+  readonly build: Build
+}
 
-export async function measureAccess(
-  { rounds, loadSeconds }: { rounds: number; loadSeconds: number },
+interface Trial extends Variant {
+  readonly cluster: AccessCluster
+  readonly driver: DriverProcess
+}
+
+const clients = [nodeLibrary, ...holdfastLibraries, ...javaLibraries].filter(({ system }) => system === 'Holdfast')
+/** The warm-up with 64 callers, as a multiple of one sample. A JVM compiles its TLS code late. */
+const warmUpSamples = { 'Node.js': 8, Python: 8, Go: 8, Java: 30 }
+
+export async function measureAccess(settings: Settings, collector: Collector): Promise<void> {
+  for (const library of clients) {
+    const loads = [1, 64].filter((callers) => settings.isWanted(nameOf(library, callers)))
+    if (loads.length === 0) continue
+    for (const build of settings.builds) installPrograms(library.language, build)
+    const trials: Trial[] = []
+    try {
+      for (const variant of variantsOf(library, settings.builds)) trials.push(await startTrial(library, variant))
+      const seconds = warmUpSamples[library.language] * settings.loadSeconds
+      for (const { driver } of trials) await driver.run({ callers: 64, prefix: 'bench', isContended: false, seconds })
+      for (const callers of loads) await compare({ library, trials, callers }, settings, collector)
+    } finally {
+      for (const { driver, cluster } of trials) {
+        driver[Symbol.dispose]()
+        await cluster[Symbol.asyncDispose]()
+      }
+    }
+  }
+}
+
+/** The fastest client also runs without keys, which shows what access control costs the nodes. */
+function variantsOf(library: Library, builds: readonly Build[]): readonly Variant[] {
+  const accesses: readonly Access[] =
+    library === nodeLibrary ? ['plain HTTP', 'TLS', 'TLS and keys'] : ['plain HTTP', 'TLS and keys']
+  return accesses.flatMap((access) => builds.map((build) => ({ access, build })))
+}
+
+async function startTrial(library: Library, { access, build }: Variant): Promise<Trial> {
+  const cluster = await startAccessCluster(access, build)
+  const { endpoint } = await cluster.leader()
+  const driver = new DriverProcess(library, [endpoint], { build, variables: cluster.variables })
+  return { access, build, cluster, driver }
+}
+
+async function compare(
+  { library, trials, callers }: { library: Library; trials: readonly Trial[]; callers: number },
+  { rounds, loadSeconds: seconds, builds: [, otherBuild] }: Settings,
   collector: Collector,
 ): Promise<void> {
-  const { key, ...hashed } = createKey()
-  const { tlsFlags, accessFile, caFile } = await writeCredentials({ bench: { hold: ['bench/'], keys: [hashed] } })
-  // Each of the nine nodes and each data directory registers an exit listener.
-  process.setMaxListeners(20)
-  // Start new processes each round: the variance between identical processes exceeds the overhead of access control.
+  const loadOf = ({ access, build }: Variant): string => `${nameOf(library, callers)}, ${access}, ${build.name}`
   for (let round = 0; round < rounds; round++) {
-    await using plain = await startCandidate([], {})
-    await using tls = await startCandidate(tlsFlags, { caFile })
-    await using keys = await startCandidate([...tlsFlags, '--access-file', accessFile], { caFile, key })
-    for (let turn = 0; turn < loadSeconds / turnSeconds; turn++)
-      for (const each of [plain, tls, keys]) await each.takeTurn()
-    collector.add(`access, C = ${inFlight}, CPU of nodes and caller per pair`, {
-      plain: [plain.micros(), 'us'],
-      'with TLS': [tls.micros(), 'us'],
-      'with TLS, keys and rights': [keys.micros(), 'us'],
-      'TLS against plain': [(100 * tls.micros()) / plain.micros(), '%'],
-      'keys and rights against TLS alone': [(100 * keys.micros()) / tls.micros(), '%'],
-    })
+    const results = await inTurn(trials, round, (trial) =>
+      collector.sample(loadOf(trial), seconds, () =>
+        measureDriver(trial.driver, trial.cluster, { callers, isContended: false, seconds }, 'bench/'),
+      ),
+    )
+    const figuresOf = (variant: Variant): Figures => results.find(({ load }) => load === loadOf(variant))?.figures ?? {}
+    for (const trial of trials) {
+      const figures = figuresOf(trial)
+      collector.add(loadOf(trial), {
+        ...figures,
+        ...ratioOf(figures, 'plain HTTP', figuresOf({ ...trial, access: 'plain HTTP' })),
+        ...(otherBuild && ratioOf(figures, otherBuild.name, figuresOf({ ...trial, build: otherBuild }))),
+      })
+    }
   }
 }
 
-/** Runs pairs for `forSeconds`, waits for those in flight, and returns their number. */
-async function runPairs(client: LockClient, forSeconds: number): Promise<number> {
-  const shared = { pairs: 0, isRunning: true }
-  const loops = Array.from({ length: inFlight }, async (_, number) => {
-    for (let turn = 0; shared.isRunning; turn++, shared.pairs++)
-      await (await client.acquire(`bench/client-${number}/job-${turn % 16}`)).release()
-  })
-  await seconds(forSeconds)
-  shared.isRunning = false
-  await Promise.all(loops)
-  return shared.pairs
+/** Returns no figure if one of the samples has failed. */
+function ratioOf({ pairs }: Figures, baselineName: string, { pairs: baseline }: Figures): Figures {
+  return pairs && baseline ? { [`ratio to ${baselineName}`]: [pairs[0] / baseline[0], ''] } : {}
 }
 
-/** Starts and warms up a cluster, and connects a client to its leader. */
-async function startCandidate(flags: readonly string[], options: { caFile?: string; key?: string }) {
-  const cluster = await BenchCluster.start(3, { flags })
-  const headers = { authorization: `Bearer ${options.key}` }
-  const leader = await until('a leader is known', async () => {
-    const view = await (await fetch(`http://127.0.0.1:${cluster.nodes[0]?.http.port}/v1/cluster`, { headers })).json()
-    return cluster.nodes.find(({ id }) => id === Object(view).leader) ?? null
-  })
-  const endpoint = `${options.caFile === undefined ? 'http' : 'https'}://127.0.0.1:${leader.http.port}`
-  const client = new LockClient({ endpoints: [endpoint], followLeader: false, ...options })
-  await runPairs(client, 5)
-  const pids = [process.pid, ...cluster.nodes.map((node) => node.process.pid)]
-  const cpuSeconds = (): number => pids.reduce((sum: number, pid) => sum + cpuSecondsOf(pid), 0)
-  const done = { pairs: 0, cpuSeconds: 0 }
-  return {
-    takeTurn: async () => {
-      const before = cpuSeconds()
-      done.pairs += await runPairs(client, turnSeconds)
-      done.cpuSeconds += cpuSeconds() - before
-    },
-    micros: () => (done.cpuSeconds * 1e6) / done.pairs,
-    [Symbol.asyncDispose]: async () => {
-      await client.close()
-      await cluster[Symbol.asyncDispose]()
-    },
-  }
+function nameOf({ label }: Library, callers: number): string {
+  return `${label}, C = ${callers}`
 }

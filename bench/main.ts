@@ -76,6 +76,12 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     defaults: { rounds: 5, loadSeconds: 1.5 },
     present: printTable('Callers', 'System', 'Client'),
   },
+  access: {
+    measure: measureAccess,
+    about: "each client with TLS and access keys, beside plain HTTP; --only Node.js, Python, Go, Java or 'C = 64'",
+    defaults: { rounds: 5, loadSeconds: 1 },
+    present: printTable('Client', 'Callers', 'Access', 'System'),
+  },
   cold: {
     measure: measureCold,
     about: 'the throughput of one caller after the cluster has been idle',
@@ -100,7 +106,7 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
   overload: {
     measure: measureOverload,
     about:
-      'what bursts of acquires cost a bystander, beside etcd and ZooKeeper; --only multi-locks, connections or a system',
+      'what bursts of acquires cost a bystander, beside etcd and ZooKeeper; --only multi-locks, connections, holders or a system',
     defaults: { rounds: 10 },
     present: printTable('Burst', 'System'),
   },
@@ -133,7 +139,6 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     about: "a follower's restart with each --build on the same data; --locks N, --keep DIR (reuse its cluster)",
     defaults: { rounds: 5, locks: 100_000 },
   },
-  access: { measure: measureAccess, about: 'the overhead of TLS and access control' },
   sessions: { measure: measureSessions, about: 'idle sessions, each renewed separately; --sessions N' },
   listeners: { measure: measureListeners, about: 'the effect of 1,000 event listeners on throughput' },
   partitions: { measure: measurePartitions, about: 'how soon 1,000 partitions on 50 workers settle after a change' },

@@ -11,6 +11,7 @@ export const sections = [
   'peers',
   'languages',
   'java',
+  'access',
   'cold',
   'deployment',
   'failover',
@@ -40,6 +41,8 @@ export function blocksOf(section: Section, report: Report): Blocks {
       return { languages: block(throughputTable(report)) }
     case 'java':
       return { java: block(throughputTable(report)) }
+    case 'access':
+      return { access: block(accessTable(report)) }
     case 'cold':
       return { cold: block(tableOf(only(report, ['pairs', 'p50', 'p99']), ['Cluster'])) }
     case 'deployment': {
@@ -88,6 +91,14 @@ function costTable(report: Report): string {
     .figures.filter(({ load }) => load.startsWith(group))
     .map((measurement) => ({ ...measurement, load: measurement.load.slice(group.length) }))
   return `The cost of a pair at C = 256, summed over all servers:\n\n${tableOf({ ...report, figures }, ['System', 'Client'])}`
+}
+
+function accessTable(report: Report): string {
+  const suffix = ', TLS and keys, Holdfast'
+  const figures = only(report, ['pairs', 'ratio to plain HTTP'])
+    .figures.filter(({ load }) => load.endsWith(suffix))
+    .map((measurement) => ({ ...measurement, load: measurement.load.slice(0, -suffix.length) }))
+  return tableOf({ ...report, figures }, ['Client', 'Callers'])
 }
 
 function capacityOf(report: Report): string {

@@ -1,15 +1,11 @@
-// Runs callers of a library in a process of their own, whose source is in python/, go/ or java/. The process gets
+// Runs callers of a library in a process of their own, whose source is in node/, python/, go/ or java/. The process gets
 // the library and the servers' addresses as arguments. It reads one load per line, and prints one result for each.
-import { execFileSync, spawn } from 'node:child_process'
-import type { ChildProcessByStdio } from 'node:child_process'
-import { existsSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import type { Readable, Writable } from 'node:stream'
-import { thisBuild } from '../builds.ts'
+import { installPrograms, startProgram } from './programs.ts'
+import type { Language, ProgramOptions, ProgramProcess } from './programs.ts'
 
 export interface Library {
-  readonly language: 'Python' | 'Go' | 'Java'
+  readonly language: Language
   readonly system: string
   /** Its name in the driver's arguments. */
   readonly id: string
@@ -45,52 +41,28 @@ export const javaLibraries: readonly Library[] = [
   { language: 'Java', system: 'Holdfast', id: 'holdfast', label: 'Java `HoldfastClient`' },
   { language: 'Java', system: 'ZooKeeper', id: 'curator', label: 'Curator `InterProcessMutex`' },
 ]
-
-const kazoo = 'kazoo==2.11.0'
-const sources = join(thisBuild.directory, 'bench/peers')
-const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
-const goProgram = join(cache, 'go-driver')
-const kazooDirectory = join(cache, kazoo)
-const jars = join(cache, 'java')
-const commands = {
-  Python: ['python3', join(sources, 'python/driver.py')],
-  Go: [goProgram],
-  Java: ['java', '-cp', join(jars, '*'), join(sources, 'java/Driver.java')],
-} as const
-
-/** Needs Go, and Python with pip. */
-export function installDrivers(): void {
-  execFileSync('go', ['build', '-trimpath', '-o', goProgram, '.'], { cwd: join(sources, 'go'), stdio: 'inherit' })
-  if (!existsSync(kazooDirectory))
-    execFileSync('python3', ['-m', 'pip', 'install', '--quiet', '--target', kazooDirectory, kazoo], {
-      stdio: 'inherit',
-    })
+export const nodeLibrary: Library = {
+  language: 'Node.js',
+  system: 'Holdfast',
+  id: 'holdfast',
+  label: 'Node.js `LockClient`',
 }
 
-/** Needs a JDK and Maven. */
-export function installJavaDriver(): void {
-  const options = { cwd: thisBuild.directory, stdio: 'inherit' } as const
-  const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
-  rmSync(jars, { recursive: true, force: true })
-  execFileSync(
-    'mvn',
-    ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${jars}`],
-    options,
-  )
-  execFileSync(process.execPath, ['scripts/pack/java.mjs', jars], options)
+/** Installs the drivers of `libraries`. */
+export function installDrivers(): void {
+  installPrograms('Go')
+  installPrograms('Python')
 }
 
 export class DriverProcess implements Disposable {
   readonly #library: Library
-  readonly #child: ChildProcessByStdio<Writable, Readable, null>
+  readonly #child: ProgramProcess
   readonly #results: AsyncIterator<string>
 
-  /** Each address has the form `host:port`. */
-  constructor(library: Library, addresses: readonly string[]) {
-    const [program, ...args] = commands[library.language]
-    const env = { ...process.env, PYTHONPATH: `${join(thisBuild.directory, 'clients/python/src')}:${kazooDirectory}` }
+  /** Each address has the form `host:port`. Holdfast's clients also take URLs. */
+  constructor(library: Library, addresses: readonly string[], options: ProgramOptions = {}) {
     this.#library = library
-    this.#child = spawn(program, [...args, library.id, ...addresses], { env, stdio: ['pipe', 'pipe', 'inherit'] })
+    this.#child = startProgram({ kind: 'driver', language: library.language }, [library.id, ...addresses], options)
     // If the process has exited, `run` reports that instead of the failed write.
     this.#child.stdin.on('error', () => {})
     this.#results = createInterface(this.#child.stdout)[Symbol.asyncIterator]()

@@ -62,10 +62,11 @@ async function measure({ library, system }: Trial, load: Omit<DriverLoad, 'prefi
 
 export async function measureDriver(
   driver: DriverProcess,
-  system: ReplicatedSystem,
+  system: Pick<ReplicatedSystem, 'pids'>,
   load: Omit<DriverLoad, 'prefix'>,
+  namespace = '',
 ): Promise<Figures> {
-  const prefix = randomUUID().slice(0, 8)
+  const prefix = namespace + randomUUID().slice(0, 8)
   await driver.run({ prefix, callers: rewarming.clients, isContended: false, seconds: rewarming.seconds })
   await driver.run({ ...load, prefix, seconds: settlingSeconds })
   const serverSeconds = (): number => system.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0)

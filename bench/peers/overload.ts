@@ -1,12 +1,14 @@
 // `npm run bench -- overload` sends bursts of acquires to each system's leader, and reports what they cost a bystander
-// (bystander.ts). Each sample has a new cluster. The figures are totals and worst cases over all rounds.
+// (bystander.ts). Holdfast also gets a burst from its real clients (holder-burst.ts). Each sample has a new cluster.
+// The figures are totals and worst cases over all rounds.
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
-import type { Collector, Figures } from '../report.ts'
+import type { Collector, Figures, Result } from '../report.ts'
 import type { Settings } from '../settings.ts'
 import type { BystanderReport } from './bystander.ts'
 import { replicatedContenders } from './contenders.ts'
+import { installHolders, sampleHolderBurst } from './holder-burst.ts'
 import { openLease } from './lease-drivers.ts'
 import type { Lease } from './lease-drivers.ts'
 import type { Contender, ReplicatedSystem } from './system.ts'
@@ -23,12 +25,20 @@ const bursts: Readonly<Record<string, Burst>> = {
 }
 /** A sample of a peer takes much longer, so the peers run only in every fifth round. */
 const peerEvery = 5
+/** A sample of the real clients lasts for two TTLs, so they run in every other round. */
+const holdersEvery = 2
 /** ZooKeeper's listen backlog is 50. */
 const connectionsAtOnce = 40
 const [burstMaxMs, afterBurstMs] = [15_000, 1500]
 
 export async function measureOverload(settings: Settings, collector: Collector): Promise<void> {
-  const contenders = replicatedContenders({ ...settings, isWanted: () => true })
+  await measureThinBursts(settings, collector)
+  await measureHolderBursts(settings, collector)
+}
+
+async function measureThinBursts(settings: Settings, collector: Collector): Promise<void> {
+  const isWanted = (system: string) => Object.keys(bursts).some((name) => settings.isWanted(`${name}, ${system}`))
+  const contenders = replicatedContenders({ ...settings, isWanted })
   for (const [name, burst] of Object.entries(bursts))
     for (const contender of contenders) {
       const load = `${name}, ${contender.name}`
@@ -40,6 +50,25 @@ export async function measureOverload(settings: Settings, collector: Collector):
       }
       if (samples.length > 0) collector.add(load, summarize(samples))
     }
+}
+
+async function measureHolderBursts({ builds, rounds, isWanted }: Settings, collector: Collector): Promise<void> {
+  const trials = (['plain HTTP', 'TLS and keys'] as const)
+    .flatMap((access) =>
+      builds.map((build) => ({ access, build, load: `1,500 holders with ${access}, ${build.name}` })),
+    )
+    .filter(({ load }) => isWanted(load))
+  for (const build of new Set(trials.map((trial) => trial.build))) installHolders(build)
+  const results: Result[] = []
+  for (let round = 0; round < rounds; round += holdersEvery)
+    for (const { access, build, load } of trials) {
+      const result = await collector.sample(load, 120, () => sampleHolderBurst(access, build))
+      if (result !== null) results.push(result)
+    }
+  for (const { load } of trials) {
+    const samples = results.filter((result) => result.load === load).map(({ figures }) => figures)
+    if (samples.length > 0) collector.add(load, summarize(samples))
+  }
 }
 
 function summarize(samples: readonly Figures[]): Figures {

@@ -91,7 +91,7 @@ def connect_kazoo(addresses: list[str]) -> LockFactory:
 
 def main() -> None:
     library, *addresses = sys.argv[1:]
-    endpoints = [f"http://{address}" for address in addresses]
+    endpoints = [address if "://" in address else f"http://{address}" for address in addresses]
     if library == "kazoo":
         serve_with_threads(connect_kazoo(addresses))
     elif library == "asyncio":

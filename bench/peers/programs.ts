@@ -1,0 +1,84 @@
+// Builds and starts the programs in node/, python/, go/ and java/. They come from this checkout, and use the client
+// library of a given build.
+import { execFileSync, spawn } from 'node:child_process'
+import type { ChildProcessByStdio } from 'node:child_process'
+import { cpSync, existsSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Readable, Writable } from 'node:stream'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { compiledFile, thisBuild } from '../builds.ts'
+import type { Build } from '../builds.ts'
+
+export type Language = 'Node.js' | 'Python' | 'Go' | 'Java'
+
+/** driver-process.ts describes a driver, and holder-burst.ts a holder. Both exit when their input ends. */
+export type Program =
+  | { readonly kind: 'driver'; readonly language: Language }
+  | { readonly kind: 'holder'; readonly language: Exclude<Language, 'Java'> }
+
+export type ProgramProcess = ChildProcessByStdio<Writable, Readable, null>
+
+export interface ProgramOptions {
+  readonly build?: Build
+  readonly variables?: Readonly<Record<string, string>>
+}
+
+const kazoo = 'kazoo==2.11.0'
+const sources = join(thisBuild.directory, 'bench/peers')
+const cache = join(thisBuild.directory, 'node_modules/.cache/holdfast-bench')
+const kazooDirectory = join(cache, kazoo)
+
+/** Python needs pip, and Java needs a JDK and Maven. */
+export function installPrograms(language: Language, build: Build = thisBuild): void {
+  const output = outputOf(language, build)
+  rmSync(output, { recursive: true, force: true })
+  switch (language) {
+    case 'Node.js':
+      return
+    case 'Python':
+      if (!existsSync(kazooDirectory)) run('python3', ['-m', 'pip', 'install', '-q', '--target', kazooDirectory, kazoo])
+      return
+    case 'Go':
+      cpSync(join(sources, 'go'), output, { recursive: true })
+      run('go', ['mod', 'edit', `-replace=holdfast.invalid/holdfast=${join(build.directory, 'clients/go')}`], output)
+      run('go', ['build', '-trimpath', '-o', 'bin/driver', '.'], output)
+      run('go', ['build', '-trimpath', '-o', 'bin/holder', './holder'], output)
+      return
+    case 'Java': {
+      const goal = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+      run('mvn', ['--batch-mode', '--quiet', '--file', join(sources, 'java'), goal, `-DoutputDirectory=${output}`])
+      run(process.execPath, ['scripts/pack/java.mjs', output], build.directory)
+    }
+  }
+}
+
+export function startProgram(program: Program, args: readonly string[], options: ProgramOptions = {}): ProgramProcess {
+  const { build = thisBuild, variables } = options
+  const [command, ...words] = commandOf(program, build)
+  const pythonPath = `${join(build.directory, 'clients/python/src')}:${kazooDirectory}`
+  const env = { ...process.env, ...variables, PYTHONPATH: pythonPath }
+  return spawn(command, [...words, ...args], { env, stdio: ['pipe', 'pipe', 'inherit'] })
+}
+
+function commandOf({ kind, language }: Program, build: Build): readonly [string, ...string[]] {
+  switch (language) {
+    case 'Node.js': {
+      const library = pathToFileURL(compiledFile(build, 'client/index.js')).href
+      return [process.execPath, fileURLToPath(new URL(`node/${kind}.js`, import.meta.url)), library]
+    }
+    case 'Python':
+      return ['python3', join(sources, `python/${kind}.py`)]
+    case 'Go':
+      return [join(outputOf(language, build), 'bin', kind)]
+    case 'Java':
+      return ['java', '-cp', join(outputOf(language, build), '*'), join(sources, 'java/Driver.java')]
+  }
+}
+
+function outputOf(language: Language, { name }: Build): string {
+  return join(cache, name, language)
+}
+
+function run(command: string, args: readonly string[], cwd = thisBuild.directory): void {
+  execFileSync(command, args, { cwd, stdio: 'inherit' })
+}
