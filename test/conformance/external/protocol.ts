@@ -72,7 +72,7 @@ export type Report =
   | { readonly report: 'started'; readonly token: number }
   | { readonly report: 'stopped'; readonly code: string; readonly endedBy: string | null }
   | { readonly report: 'checked'; readonly held: boolean }
-  | { readonly report: 'error'; readonly code: string }
+  | { readonly report: 'error'; readonly code: string; readonly message?: string }
   | { readonly report: 'settled'; readonly code: string | null; readonly message?: string }
   | { readonly report: 'closed' }
 

@@ -1,8 +1,11 @@
 // The table of connection cases, which every client must pass. docs/guides/writing-a-client.md states their rules.
 import assert from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { until } from '../../../support/processes/process-cluster.ts'
+import { burstCases } from './burst-cases.ts'
 import type { Certificates } from './certificates.ts'
+import { nameCases } from './name-cases.ts'
 import { secret } from './scene.ts'
 import type { FileName, Scene } from './scene.ts'
 
@@ -16,6 +19,8 @@ const fileNames: readonly FileName[] = ['KEY', 'CA', 'HEADERS', 'CLIENT_CERT', '
 const variableOf = (name: FileName): RegExp => new RegExp(`HOLDFAST_${name}_FILE`)
 const firstHalf = (text: string): string => text.slice(0, text.length / 2)
 const withoutOneLine = (pem: string): string => pem.split('\n').toSpliced(2, 1).join('\n')
+const byName = (names: readonly string[]): Record<string, string> =>
+  Object.fromEntries(names.map((name) => [name, name]))
 
 /** Makes a case for each entry. */
 function each<Value>(title: string, values: Readonly<Record<string, Value>>, caseOf: (value: Value) => Case): Cases {
@@ -325,12 +330,35 @@ const clientCertificates: Cases = {
     await scene.keepsLock()
     await scene.warnsOnce(variableOf('CLIENT_CERT'), /HOLDFAST_PRESENT_CLIENT_CERT/)
   },
-  async 'does not warn if the opt-in is false'(scene) {
-    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = 'false'
+  ...each(
+    'presents its certificate if the opt-in is',
+    byName(['True', 'yes', '1']),
+    (optIn) =>
+      async (scene, { clients }) => {
+        scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = optIn
+        scene.useClientCertificate(clients.first)
+        await scene.keepsLock()
+      },
+  ),
+  ...each('does not warn if the opt-in is', byName(['false', 'NO', '0']), (optIn) => async (scene) => {
+    scene.variables['HOLDFAST_PRESENT_CLIENT_CERT'] = optIn
     scene.write('CLIENT_CERT', 'not PEM')
     await scene.keepsLock()
     assert.doesNotMatch(scene.log, /CLIENT_CERT/)
-  },
+  }),
+  ...each(
+    'names the missing opt-in after',
+    { 'a response': false, 'a TLS alert': true },
+    (sendsAlert) =>
+      async (scene, { clients }) => {
+        const gateway = await scene.addGateway({ sendsAlert })
+        gateway.clientCertificate = clients.first.certificate
+        scene.variables['HOLDFAST_ENDPOINTS'] = gateway.origin
+        scene.variables['HOLDFAST_CLIENT_CERT_FILE'] = scene.save(clients.first.certificate + clients.first.key)
+        // The CLI's message starts with its warning, which names the variable too.
+        await scene.fails(/client certificate[^]*HOLDFAST_PRESENT_CLIENT_CERT/)
+      },
+  ),
   async 'starts with only a key and no certificate, and warns'(scene, { clients }) {
     scene.write('CLIENT_KEY', clients.first.key)
     await scene.keepsLock()
@@ -364,6 +392,34 @@ const clientCertificates: Cases = {
     await scene.fails(/client certificate/, variableOf('CLIENT_CERT'))
   },
 }
+
+const keyMaterials: Readonly<Record<string, (scene: Scene, certificates: Certificates) => string>> = {
+  'an access key': () => `hf_${'1'.repeat(12)}_${secret.repeat(4)}`,
+  PEM: (_scene, { clients }) => clients.first.key,
+  'PEM in base64': (_scene, { clients }) => btoa(clients.first.key),
+  'DER in base64': (_scene, { clients }) => clients.first.key.replaceAll(/-----.*-----|\s/g, ''),
+  'PKCS #12 in base64': (scene, { clients, openssl }) => {
+    const file = scene.save('')
+    openssl(`pkcs12 -export -nocerts -passout pass: -out ${file}`, clients.first.key)
+    return readFileSync(file, 'base64')
+  },
+}
+
+function misplacedKeyIn(name: FileName): Cases {
+  return each(
+    `does not quote a ${variableOf(name).source} that is`,
+    keyMaterials,
+    (create) => async (scene, certificates) => {
+      const material = create(scene, certificates)
+      useAllFiles(scene, certificates, 1)
+      scene.variables[`HOLDFAST_${name}_FILE`] = material
+      await scene.fails(variableOf(name))
+      scene.assertNoSecretLeaked(...(material.match(/\S{24}/g) ?? []))
+    },
+  )
+}
+
+const misplacedKeys: Cases = Object.fromEntries(fileNames.flatMap((name) => Object.entries(misplacedKeyIn(name))))
 
 const gateways: Cases = {
   async 'sends every request under a prefix with several segments and a final slash'(scene) {
@@ -423,7 +479,10 @@ const gateways: Cases = {
 }
 
 /** The longest cases come first. */
-export function connectionCases(stores: Readonly<Record<string, TrustStore>>, { needsReadableCa = false } = {}): Cases {
+export function connectionCases(
+  stores: Readonly<Record<string, TrustStore>>,
+  { needsReadableCa = false, sharesClient = true } = {},
+): Cases {
   const unreadableCa = needsReadableCa ? rejectedUnreadableCa : toleratedUnreadableCa(stores)
   return {
     ...rotation,
@@ -432,6 +491,9 @@ export function connectionCases(stores: Readonly<Record<string, TrustStore>>, { 
     ...trust,
     ...files,
     ...clientCertificates,
+    ...nameCases,
+    ...misplacedKeys,
     ...gateways,
+    ...(sharesClient && burstCases),
   }
 }

@@ -31,6 +31,8 @@ function run({ cell, ...start }: Line<EnvironmentStart>): void {
     message += `${line}\n`
     console.error(line)
     if (line.includes('missed')) write({ report: 'error', code: 'run_missed', message: line })
+    else if (start.recipe !== 'withLock' && line.includes('bad_answer'))
+      write({ report: 'error', code: 'bad_answer', message: line })
   })
   createInterface({ input: child.stdout }).on('line', (line) => {
     const [report, token, pid] = line.split(' ')

@@ -13,7 +13,7 @@ const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
 export const shortSelection =
-  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA|without the opt-in/
+  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA|without the opt-in|grant under a changed name/
 
 export interface ConnectionSubject {
   readonly name: string
@@ -24,6 +24,8 @@ export interface ConnectionSubject {
   readonly trustStores?: Readonly<Record<string, TrustStore>>
   /** Whether the client fails to start if its CA file has no readable certificate, as every release of the Go client does. */
   readonly needsReadableCa?: boolean
+  /** Whether concurrent calls share a client. The default is true. */
+  readonly sharesClient?: boolean
 }
 
 const systemStore: Readonly<Record<string, TrustStore>> = { SSL_CERT_FILE: (caFile) => ({ SSL_CERT_FILE: caFile }) }

@@ -4,13 +4,14 @@ import { renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { CertificateWithKey } from '../../../../src/tls/generate-certificates.ts'
+import { call } from '../../../support/processes/http-client.ts'
 import { until } from '../../../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../../../support/temporary-directory.ts'
 import { startAdapter } from '../adapter-process.ts'
 import type { Adapter, Channel } from '../adapter-process.ts'
 import type { Testbed } from '../cell.ts'
 import { hasFeature } from '../protocol.ts'
-import type { Report } from '../protocol.ts'
+import type { EnvironmentStart, Report } from '../protocol.ts'
 import type { Certificates } from './certificates.ts'
 import { TlsGateway } from './tls-gateway.ts'
 
@@ -23,6 +24,9 @@ export const secret = '5ec2e75ec2e75ec2'
 const ttlMs = 15_000
 /** The timeout of a call that is expected to fail. */
 const timeoutMs = 5000
+
+/** A lease this long is neither renewed nor expires during a case. */
+export const longTtlMs = 600_000
 
 export interface Stage {
   readonly t: Test
@@ -45,6 +49,7 @@ export class Scene implements Disposable {
   #adapter: Adapter | null = null
   #holder: Channel | null = null
   #savedFiles = 0
+  #calls = 0
 
   private constructor(stage: Stage, gateway: TlsGateway) {
     this.gateway = gateway
@@ -58,6 +63,10 @@ export class Scene implements Disposable {
   /** At first, the client trusts the gateway, which requires nothing. */
   static async open(stage: Stage): Promise<Scene> {
     return new Scene(stage, await openGateway(stage))
+  }
+
+  get lock(): string {
+    return this.#stage.lock
   }
 
   get log(): string {
@@ -116,8 +125,8 @@ export class Scene implements Disposable {
     await this.release()
   }
 
-  async acquire(): Promise<void> {
-    this.#holder = await this.#start('holder')
+  async acquire(options: Partial<EnvironmentStart> = {}): Promise<void> {
+    this.#holder = await this.start(options)
     const report = await this.#holder.next()
     assert.equal(report.report, 'started', `the lock was not acquired: ${JSON.stringify(report)}`)
     this.#holder.listen((later) => this.#reports.push(later))
@@ -145,7 +154,7 @@ export class Scene implements Disposable {
 
   /** Expects the creation of the client or its first call to fail, with a message that matches all patterns. */
   async fails(...causes: readonly RegExp[]): Promise<void> {
-    const channel = await this.#start('failure', { timeoutMs })
+    const channel = await this.start({ timeoutMs })
     const report = await channel.next()
     assert(report.report === 'settled' && report.code !== null, `the call did not fail: ${JSON.stringify(report)}`)
     const { message = '' } = report
@@ -161,10 +170,11 @@ export class Scene implements Disposable {
     assert.equal(count(), 1, `the warning that matches ${patterns.join(' and ')} is repeated`)
   }
 
-  assertNoSecretLeaked(): void {
+  assertNoSecretLeaked(...otherSecrets: readonly string[]): void {
     const output = [this.log, ...this.#errors, JSON.stringify(this.#reports)].join('\n')
     const keyLines = Object.values(this.#stage.certificates.clients).flatMap(({ key }) => key.match(/^\S{64}$/gm) ?? [])
-    for (const text of [secret, ...keyLines]) assert(!output.includes(text), `the output has a secret: ${output}`)
+    for (const text of [secret, ...keyLines, ...otherSecrets])
+      assert(!output.includes(text), `the output has a secret: ${output}`)
   }
 
   [Symbol.dispose](): void {
@@ -172,11 +182,21 @@ export class Scene implements Disposable {
     for (const gateway of this.#gateways) gateway.close()
   }
 
-  async #start(cell: string, options: { readonly timeoutMs?: number } = {}): Promise<Channel> {
+  /** Calls the node without the gateway, and returns the body of its successful response. */
+  async callNode<Body>(path: string, body?: object): Promise<Body> {
+    const { url, keys } = this.#stage.testbed
+    const headers = { authorization: `Bearer ${keys.allowed}` }
+    const response = await call(url + path, body === undefined ? { method: 'GET', headers } : { body, headers })
+    assert.equal(response.status, 200, JSON.stringify(response.body))
+    return response.body as Body
+  }
+
+  /** Starts a call, by default `withLock` for the scene's lock. The first call also starts the client. */
+  async start(options: Partial<EnvironmentStart> = {}): Promise<Channel> {
     const { t, command, lock } = this.#stage
-    this.#adapter = await startAdapter(t, command, this.variables)
+    this.#adapter ??= await startAdapter(t, command, this.variables)
     assert(hasFeature(this.#adapter, 'environment'), 'the adapter lacks the feature environment')
-    const channel = this.#adapter.channel(cell)
+    const channel = this.#adapter.channel(`call ${this.#calls++}`)
     channel.send({
       command: 'start',
       environment: true,

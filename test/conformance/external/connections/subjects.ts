@@ -33,7 +33,7 @@ export function subjectsOn(age: keyof typeof runtimes): readonly ConnectionSubje
   const adapter = (name: string): string => compiled(`test/conformance/external/connections/${name}-adapter.js`)
   return [
     { name: 'Node.js', command: [node, adapter('node'), compiled('src/client/index.js')], trustStores },
-    { name: 'the CLI', command: [node, adapter('cli'), program], trustStores },
+    { name: 'the CLI', command: [node, adapter('cli'), program], trustStores, sharesClient: false },
     { name: 'blocking Python', command: pythonAdapter('blocking', pythonSources.blocking, pythons[age]) },
     { name: 'asyncio', command: pythonAdapter('asyncio', pythonSources.asyncio, pythons[age]) },
   ]

@@ -5,12 +5,16 @@ import { request } from 'node:http'
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
 import { createServer } from 'node:https'
 import type { Server } from 'node:https'
-import type { AddressInfo } from 'node:net'
+import { createServer as createTcpServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { pipeline } from 'node:stream'
 import type { Duplex, Readable } from 'node:stream'
+import { json } from 'node:stream/consumers'
+import { setTimeout } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import type { CertificateWithKey } from '../../../../src/tls/generate-certificates.ts'
 import type { Testbed } from '../cell.ts'
+import { HandshakeGate } from './handshake-gate.ts'
 
 interface Rejection {
   readonly status: number
@@ -36,8 +40,17 @@ export class TlsGateway {
   forwardsUpgrades = true
   /** The address that responses name as the leader's. */
   advertised: string | null = null
+  readonly handshakes = new HandshakeGate()
+  responseDelayMs = 0
+  /** Whether a request for this path gets no response. */
+  ignores = (_path: string): boolean => false
+  /** Converts the body of each JSON response, unless it is null. */
+  editResponse: ((body: object) => object) | null = null
 
   connections = 0
+  /** The connections that have carried a request other than an upgrade. */
+  readonly usedSockets = new Set<Socket>()
+  openRequests = 0
   requests = 0
   readonly rejections: string[] = []
   /** Whether the node has granted or renewed a lease since the last `disconnect`. */
@@ -45,6 +58,7 @@ export class TlsGateway {
 
   readonly #options: GatewayOptions
   readonly #server: Server
+  readonly #listener = createTcpServer({ pauseOnConnect: true, noDelay: true })
   readonly #sockets = new Set<Duplex>()
   #disconnects = 0
 
@@ -54,22 +68,24 @@ export class TlsGateway {
     this.#server.keepAliveTimeout = 0
     this.#server.on('request', (incoming, response) => this.#onRequest(incoming, response))
     this.#server.on('upgrade', (incoming, socket) => this.#onUpgrade(incoming, socket))
-    this.#server.on('connection', (socket) => {
+    this.#listener.on('connection', (socket) => {
       this.connections++
       this.#sockets.add(socket)
       socket.on('close', () => this.#sockets.delete(socket))
+      socket.on('error', () => {})
+      this.handshakes.admit(socket, () => this.#server.emit('connection', socket))
     })
     this.present(options.identity)
   }
 
   static async open(options: GatewayOptions): Promise<TlsGateway> {
     const gateway = new TlsGateway(options)
-    await once(gateway.#server.listen(0, '127.0.0.1'), 'listening')
+    await once(gateway.#listener.listen(0, '127.0.0.1'), 'listening')
     return gateway
   }
 
   get origin(): string {
-    return `https://127.0.0.1:${(this.#server.address() as AddressInfo).port}`
+    return `https://127.0.0.1:${(this.#listener.address() as AddressInfo).port}`
   }
 
   present({ certificate, key }: CertificateWithKey): void {
@@ -83,7 +99,7 @@ export class TlsGateway {
   }
 
   close(): void {
-    this.#server.close()
+    this.#listener.close()
     this.disconnect()
   }
 
@@ -93,14 +109,29 @@ export class TlsGateway {
       response.writeHead(rejection.status, { 'content-type': 'text/html', connection: 'close' }).end(rejection.text)
       return
     }
+    this.usedSockets.add(incoming.socket)
+    this.openRequests++
+    response.on('close', () => this.openRequests--)
+    if (this.ignores(incoming.url ?? '')) return
+    this.#relay(incoming, response).catch(() => response.destroy())
+  }
+
+  async #relay(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     const watch = this.#leaseWatcher()
     const outgoing = this.#forward(incoming).on('error', () => response.destroy())
-    outgoing.on('response', (reply) => {
-      response.writeHead(reply.statusCode ?? 502, this.#advertise(reply.headers))
-      pipeline(reply, response, () => {})
-      watch(reply)
-    })
     incoming.pipe(outgoing)
+    const [reply] = (await once(outgoing, 'response')) as [IncomingMessage]
+    if (this.responseDelayMs > 0) await setTimeout(this.responseDelayMs)
+    const status = reply.statusCode ?? 502
+    const headers = this.#advertise(reply.headers)
+    if (this.editResponse !== null && headers['content-type']?.startsWith('application/json') === true) {
+      const body = JSON.stringify(this.editResponse((await json(reply)) as object))
+      response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) }).end(body)
+      return
+    }
+    response.writeHead(status, headers)
+    pipeline(reply, response, () => {})
+    watch(reply)
   }
 
   #onUpgrade(incoming: IncomingMessage, socket: Duplex): void {
