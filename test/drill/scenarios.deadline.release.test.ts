@@ -143,3 +143,21 @@ t.test('a run that outlasts the drain time is interrupted and repeated, and both
     reports: ['drain limit', 'repeated run'],
   })
 })
+
+t.test('a replica that waits for its last batches starts no run', { timeout }, (t) => {
+  const run = inSeconds(40)
+  return drill(t, {
+    async play(service) {
+      await service.start({ cron: dailyAt(run) }, 1)
+      const replicas = service.running
+      await passingOf(secondsAfter(run, -6))
+      await service.ledger.whilePrices('stuck', async () => {
+        await passingOf(secondsAfter(run, -3))
+        service.terminate(...replicas)
+        await passingOf(secondsAfter(run, 3))
+      })
+      await service.stop(...replicas)
+    },
+    runs: [],
+  })
+})
