@@ -167,7 +167,7 @@ export const suites = [
       debian('openssl'),
       conda('holdfast-golangci-lint', 'golangci-lint', ['golangci-lint=2.12']),
     ],
-    releaseNeeds: [goModules('test/go/guide'), debian('nginx'), postgresql, oldestPython],
+    releaseNeeds: [goModules('test/go/guide'), debian('nginx'), oldestPython],
     hoursMax: 1,
     coverage: false,
   },
@@ -193,7 +193,8 @@ export const suites = [
     directory: 'drill/',
     search: 'test/drill/main.js',
     needs: [
-      ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy'), oldestPython, newestPython],
+      ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')],
+      ...[debian('python3'), oldestPython, newestPython],
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/work/pom.xml')],
     ],

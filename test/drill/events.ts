@@ -2,7 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { current } from '../released/builds.ts'
 import type { Random } from '../support/random.ts'
-import type { Cluster } from './cluster.ts'
+import { holdBurst } from './burst.ts'
+import { routes } from './cluster.ts'
+import type { Cluster, Route } from './cluster.ts'
 import type { PriceState } from './ledger.ts'
 import type { Replica, Service } from './service.ts'
 import { freeze } from './signals.ts'
@@ -181,6 +183,14 @@ const rotateCredentials: Event = {
   },
 }
 
+function burst(route: Route): Event {
+  return {
+    title: `other processes take 1,500 locks at once (${route})`,
+    isHarmless: true,
+    play: ({ cluster }) => holdBurst(cluster, route),
+  }
+}
+
 export const installRelease: Event = {
   title: 'the current build is installed over the running release',
   isHarmless: true,
@@ -214,5 +224,6 @@ export function drawEvents(random: Random): readonly Event[] {
     silenceNode(random.pick(['leader', 'follower'])),
     restartGateways,
     rotateCredentials,
+    burst(random.pick(routes)),
   ]
 }

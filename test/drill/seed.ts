@@ -75,12 +75,12 @@ export async function playSeed(t: Test, clients: readonly Client[], { seed, isSh
   }
 
   t.comment(`seed ${seed} starts on release ${from.version}`)
-  const hasFailed = (): boolean => services.some(({ problems }) => problems.length > 0)
+  const hasFailed = (): boolean => !t.passing() || services.some(({ problems }) => problems.length > 0)
   for (const event of events) {
     if (hasFailed()) break
     const startedAt = Date.now()
     t.comment(`${new Date(startedAt).toISOString()} ${event.title}`)
-    await event.play(deployment)
+    await t.resolves(event.play(deployment), 'the event is over')
     await deployment.forEach(awaitRecovery)
     await deployment.forEach(async (service) => {
       if (event.isHarmless) await service.database.addPeriod({ kind: 'harmless', from: startedAt })
