@@ -117,8 +117,13 @@ async function checkSchedulerCalls(t: Test, node: ClusterNode): Promise<void> {
 }
 
 async function checkRoutes(t: Test, node: ClusterNode): Promise<void> {
-  for (const path of ['/openapi.json', '/docs/yaml', '/docs/static/swagger-ui-bundle.js', '/console/main.js'])
-    t.equal((await get(node, path)).status, 200, path)
+  const pages = {
+    '/openapi.json': 'acquireLock',
+    '/docs/yaml': 'acquireLock',
+    '/docs/static/swagger-ui-bundle.js': 'SwaggerUIBundle',
+    '/console/main.js': 'import ',
+  }
+  for (const [path, content] of Object.entries(pages)) t.ok((await get(node, path)).text.includes(content), path)
   const reads = routes.filter(({ method, path }) => method === 'GET' && path !== '/v1/events')
   for (const { path } of reads) t.not((await get(node, path.replaceAll(':', ''))).status, 500, path)
 }
