@@ -6,7 +6,8 @@ import type { ProblemDetails } from '../api/problem.ts'
 import { noLeaderAfterMs, unknownAfterMs } from '../base/timeouts.ts'
 import type { After } from './auth/reauthorizer.ts'
 import type { Responder } from './core/responder.ts'
-import type { EventLoop } from './core/time-slice.ts'
+import { waitedTooLong } from './core/time-slice.ts'
+import type { EventLoop, TimeSlice } from './core/time-slice.ts'
 import { backup, readIdentities, retireGroup } from './operations/index.ts'
 import type { Operation } from './operations/operation.ts'
 
@@ -29,13 +30,15 @@ export function isOperatorCommand(operation: Operation): boolean {
 
 export class OperatorGate {
   readonly #loop: EventLoop
+  readonly #slice: TimeSlice
   readonly #after: After
   #ranAt: number
   #resumedAt = -Infinity
   #isClosed = false
 
-  constructor(loop: EventLoop, after: After) {
+  constructor(loop: EventLoop, slice: TimeSlice, after: After) {
     this.#loop = loop
+    this.#slice = slice
     this.#after = after
     this.#ranAt = loop.now()
     this.#tick()
@@ -44,18 +47,26 @@ export class OperatorGate {
   /** Calls `decided` with null if the command may start, or with its rejection. If the caller is gone, it is not called. */
   admit(responder: Pick<Responder, 'isOpen'>, decided: (rejection: ProblemDetails | null) => void): void {
     const loop = this.#loop
-    const decide = (): void => {
+    const wasAfterStall = this.#isAfterStall()
+    const decide = (isOverdue: boolean): void => {
       if (!responder.isOpen) return
       // A close can be lost, and a proxy may keep its connection after its own client has left.
-      this.#detectStall()
-      decided(loop.now() - this.#resumedAt < backlogMs ? mayBeAbandoned : null)
+      if (wasAfterStall || this.#isAfterStall()) decided(mayBeAbandoned)
+      else decided(isOverdue ? waitedTooLong : null)
     }
+    // The command has left its time slice, and a burst that started all at once would delay renewals (L5).
+    const decideInSlice = (): void => (this.#slice.mayStart(false) ? decide(false) : this.#slice.wait(false, decide))
     // A close that follows the request is read only in a later poll. This waits for two complete ones.
-    loop.defer(() => loop.defer(() => loop.defer(decide)))
+    loop.defer(() => loop.defer(() => loop.defer(decideInSlice)))
   }
 
   close(): void {
     this.#isClosed = true
+  }
+
+  #isAfterStall(): boolean {
+    this.#detectStall()
+    return this.#loop.now() - this.#resumedAt < backlogMs
   }
 
   #tick(): void {

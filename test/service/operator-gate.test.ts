@@ -2,6 +2,7 @@
 // that detects stalls is virtual.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
 import { routes } from '../../src/http/routes.ts'
@@ -21,10 +22,14 @@ async function start(t: Test) {
     after: (_delayMs, run) => void timers.push(run),
   })
   t.teardown(() => app.close())
-  const stall = (seconds: number): void => void (now += seconds * 1000)
-  const run = (seconds: number): void => {
+  const stall = async (seconds: number): Promise<void> => {
+    // The current time slice must end first, because an injected request has no socket with which to wait for the next.
+    await nextTurn()
+    now += seconds * 1000
+  }
+  const run = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
-      stall(1)
+      await stall(1)
       for (const timer of timers.splice(0)) timer()
     }
   }
@@ -48,21 +53,21 @@ t.test('a command whose caller has already disconnected is not executed', async 
 t.test('after a long stall, the commands of operators are rejected for three seconds', async (t) => {
   const { app, stall, run } = await start(t)
   const token = tokenOf(await acquire(app, 'lock', { ttlMs: 600_000 }))
-  stall(5)
+  await stall(5)
   for (const { method, path } of routes.filter(({ operation }) => isOperatorCommand(operation)))
     isProblem(t, await ask(app, { method, url: path.replaceAll(':', '') }), 'no_leader', { detail: /a stall/ })
   t.equal((await get(app, '/v1/locks/lock')).status, 200)
   t.equal((await release(app, 'lock', { token })).status, 200, 'the holder has kept its lock, and is served')
-  run(2)
+  await run(2)
   isProblem(t, await post(app, '/v1/locks/lock/break', {}), 'no_leader')
-  run(1)
+  await run(1)
   t.equal((await post(app, '/v1/locks/lock/break', {})).status, 200)
 })
 
 t.test('an idle node, and one that has stalled briefly, execute commands', async (t) => {
   const { app, stall, run } = await start(t)
-  run(60)
-  stall(4)
+  await run(60)
+  await stall(4)
   t.equal((await post(app, '/v1/locks/lock/break', {})).status, 200)
 })
 
