@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
-import { bundleCli, bundling, cliDirectory } from './program-bundles.mjs'
+import { bundleCli, bundling, cliDirectory, restoreClassNames } from './program-bundles.mjs'
 import { asCommonJs, copyDeclarations } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { writeWorkerText } from './worker-text.mjs'
@@ -17,7 +17,7 @@ export async function bundleClient(directory) {
   for (const name of libraries) await writeEntryPoints(directory, name)
   await bundleOtel(directory)
   copyCli(directory)
-  await shortenLocalNames(join(directory, 'bundled/cli/start.js'))
+  for (const file of ['bundled/cli/start.js', 'cjs/libraries.js']) await shortenLocalNames(join(directory, file))
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
@@ -82,10 +82,12 @@ function copyCli(directory) {
   cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))
 }
 
-/** Keeps the package below a megabyte. Methods and top-level functions keep their names, so stack traces stay readable. */
+/** Keeps the package below a megabyte. Classes, public methods and top-level functions keep their names for stack traces. */
 async function shortenLocalNames(file) {
   const { target, lineLimit } = bundling
-  const { code } = await transform(readFileSync(file, 'utf8'), { minify: true, target, lineLimit })
+  // The name of a class expression is local too. Without one, the class takes the name of its variable.
+  const text = restoreClassNames(readFileSync(file, 'utf8')).replaceAll(/\b([A-Z]\w{2,})=\s*class\s+\1\b/g, '$1=class')
+  const { code } = await transform(text, { minify: true, target, lineLimit })
   writeFileSync(file, code)
 }
 

@@ -99,7 +99,7 @@ async function bundleLibraries() {
  * esbuild turns a class that refers to itself into `Name = class _Name`, which users would see in logs and snapshots. Its
  * option `keepNames` would add a call for every closure. A space replaces the underscore, so the source map stays valid.
  */
-function restoreClassNames(text) {
+export function restoreClassNames(text) {
   const renamed = new Set(Array.from(text.matchAll(/\b(\w+)=\s*class\s+_\1\b/g), ([, name]) => name))
   return text.replaceAll(/\b_(\w+)/g, (word, name) => (renamed.has(name) ? ` ${name}` : word))
 }
