@@ -4,7 +4,7 @@ import { appendFileSync, existsSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import pg from 'pg'
 
-export const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL })
+export const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL }).on('error', console.error)
 export const currentWork = new AsyncLocalStorage()
 
 export function record(event) {
