@@ -82,14 +82,16 @@ export function idleWorkers(
   return violations(database, 'a worker makes no progress', sql, [replicas, since])
 }
 
-/** Python collects an abandoned session at most once a minute, so a recent collection excuses one for that long. */
+/** Python collects abandoned sessions at most once a minute, so work that fails around or after a collection must wait for the next. */
 export function openTransactions(database: Database, { since }: { since: number }): Promise<readonly string[]> {
   const sql = `
     SELECT application_name, xact_start, state, query FROM pg_stat_activity
     WHERE datname = current_database() AND backend_type = 'client backend' AND milliseconds(xact_start) < $1
       AND NOT EXISTS (
-        SELECT FROM ledger WHERE event = 'collected' AND replica = application_name
-          AND time > milliseconds(now() - interval '65 s') AND xact_start > now() - interval '2 min'
+        SELECT FROM ledger AS collection JOIN ledger AS failure USING (replica)
+        WHERE replica = application_name AND collection.event = 'collected' AND failure.event = 'failed'
+          AND collection.time > milliseconds(now() - interval '65 s') AND failure.time > collection.time - 2000
+          AND xact_start > now() - interval '2 min'
       )`
   return violations(database, 'a transaction stays open', sql, [since])
 }
@@ -108,7 +110,9 @@ export function unreportedRuns(
     )
     SELECT due
     FROM generate_series((SELECT min(due) FROM executed), (SELECT max(due) FROM executed), $2 * interval '1 s') AS due
-    WHERE due NOT IN (TABLE executed) AND NOT EXISTS (SELECT FROM reported WHERE due BETWEEN first AND last)`
+    WHERE due NOT IN (TABLE executed) AND NOT EXISTS (SELECT FROM reported WHERE due BETWEEN first AND last)
+    UNION ALL
+    SELECT NULL WHERE NOT EXISTS (TABLE executed)`
   return violations(database, 'a due run was neither executed nor reported', sql, [log, periodSeconds])
 }
 
