@@ -37,3 +37,10 @@ t.test('histories that break a rule of job runs are not linearizable', async (t)
   t.notOk(isLinearizable(attempt(1), exhausted(1)), 'given up early')
   t.notOk(isLinearizable(attempt(1), done(1), forget, alreadyDone(1)), 'not forgotten')
 })
+
+t.test('H54 a run begins again after an eviction, and not before it', async (t) => {
+  const evict: RunAction = { kind: 'evict' }
+  t.ok(isLinearizable(attempt(1), done(1), evict, attempt(1, 5)))
+  t.notOk(isLinearizable(attempt(1), done(1), attempt(1, 5), evict))
+  t.notOk(isLinearizable(attempt(1), done(1), evict, alreadyDone(1)))
+})

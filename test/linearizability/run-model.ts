@@ -15,6 +15,8 @@ export type RunAction =
   /** `token` is the token of the last attempt, as reported in the rejection. */
   | { readonly kind: 'refused'; readonly code: 'already_done' | 'attempts_exhausted'; readonly token: number }
   | { readonly kind: 'forget' }
+  /** The history of runs was full. No client sees this, so only a simulation can record it. */
+  | { readonly kind: 'evict' }
 
 interface RunState {
   readonly attempts: number
@@ -49,6 +51,8 @@ export function runModel(maxAttempts: number): Model<RunState, RunAction> {
         }
         case 'forget':
           return outcome === null ? [initial, state] : [initial]
+        case 'evict':
+          return [initial]
       }
     },
     keyOf: ({ attempts, token, outcome }) => `${attempts} ${token} ${outcome}`,

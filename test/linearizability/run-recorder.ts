@@ -26,7 +26,7 @@ export class RunRecorder {
   }
 
   call({ lock, run, maxAttempts }: RunId, action: RunAction, calledAt = this.#now()): PendingCall {
-    const name = `run ${run} of ${lock}`
+    const name = nameOf({ lock, run })
     const operations = this.#runs.get(name)?.operations ?? new Set()
     this.#runs.set(name, { maxAttempts, operations })
     const open = { action, calledAt, returnedAt: Infinity }
@@ -39,6 +39,12 @@ export class RunRecorder {
     }
   }
 
+  /** Records that the cluster evicts the run at this moment. The caller must have checked that it may. */
+  evicted(run: Omit<RunId, 'maxAttempts'>): void {
+    const now = this.#now()
+    this.#runs.get(nameOf(run))?.operations.add({ action: { kind: 'evict' }, calledAt: now, returnedAt: now })
+  }
+
   /** Describes the runs that are not linearizable. Their histories are short, so the search always finishes. */
   broken(): readonly string[] {
     return [...this.#runs].flatMap(([name, { maxAttempts, operations }]) => {
@@ -49,4 +55,8 @@ export class RunRecorder {
       return [[`no order explains the history of ${name}:`, ...lines].join('\n')]
     })
   }
+}
+
+function nameOf({ lock, run }: Omit<RunId, 'maxAttempts'>): string {
+  return `run ${run} of ${lock}`
 }

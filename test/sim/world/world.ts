@@ -44,6 +44,7 @@ import { Timeline } from '../engine/timeline.ts'
 import { Trace } from '../engine/trace.ts'
 import { ReleasePicker } from '../machines/releases.ts'
 import { CausalityChecks } from '../checks/causality.ts'
+import { HarnessError } from '../../support/harness-error.ts'
 
 /** Small windows, so that nodes often read old entries back from disk. */
 const raftOptions = { ...defaultRaftOptions, windowBytesMax: 4096, inflightMessagesMax: 8 }
@@ -168,6 +169,10 @@ export class World {
       now: () => this.timeline.now,
       random: this.random.fork('checks'),
     })
+    this.lockChecks.runHistory.onEviction = ({ lock, name }) => {
+      this.note(`run ${name} of ${lock} is evicted`)
+      this.history.runs.evicted({ lock, run: name })
+    }
     this.raftChecks = new RaftChecks(this.machines, (entry) => this.#committed(entry))
     this.#compactionChecks = new CompactionChecks({
       frequency,
@@ -195,7 +200,7 @@ export class World {
 
   machine(id: NodeId): Machine {
     const machine = this.#machineById.get(id)
-    if (machine === undefined) throw new Error(`no machine ${id}`)
+    if (machine === undefined) throw new HarnessError(`no machine ${id}`)
     return machine
   }
 
