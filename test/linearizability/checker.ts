@@ -6,6 +6,7 @@
 // Two pruning rules keep the search small without missing a valid order. A read that matches the current state is
 // linearized immediately, and no alternative is tried. A visited state is not explored again if only additional pending
 // operations led to it, because pending operations can always be omitted.
+import { HarnessError } from '../support/harness-error.ts'
 
 export interface Operation<Action> {
   readonly action: Action
@@ -220,7 +221,7 @@ class Search<State, Action> {
 
   #operation(number: number): Operation<Action> {
     const operation = this.#operations[number]
-    if (operation === undefined) throw new Error(`there is no operation ${number}`)
+    if (operation === undefined) throw new HarnessError(`there is no operation ${number}`)
     return operation
   }
 

@@ -6,6 +6,11 @@ import { root } from './compiled.ts'
 /** A search was asked for something that it cannot do. */
 export class HarnessError extends Error {}
 
+/** Like `assert`, for what the harness expects of itself. Use `assert` wherever a bug in the product can be the cause. */
+export function precondition(condition: boolean, message: string | (() => string)): asserts condition {
+  if (!condition) throw new HarnessError(typeof message === 'string' ? message : message())
+}
+
 /** A check never reports a violation with one of these. */
 const accidents = [HarnessError, TypeError, RangeError, ReferenceError, SyntaxError]
 

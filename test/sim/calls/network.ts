@@ -9,6 +9,7 @@ import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior, SimSocket, StreamOptions } from './connection.ts'
 import { SimConnection } from './connection.ts'
 import { Credentials } from '../../../src/client/shared/credentials.ts'
+import { HarnessError } from '../../support/harness-error.ts'
 
 export interface Host {
   readonly member: Member
@@ -81,7 +82,7 @@ export class ClientNetwork {
   #dial(client: VirtualProcess, proxy: ProxyBehavior, endpoint: string): SimSocket {
     const { time, random, style, events, broken } = this.#deps
     const host = this.#deps.hostAt(endpoint)
-    if (host === null) throw new Error(`${endpoint} is no node's address`)
+    if (host === null) throw new HarnessError(`${endpoint} is no node's address`)
     const wire = new SimConnection({
       ...{ time, style, events, broken, client, proxy, server: host.party },
       random: random.fork(`wire ${++this.#dials}`),

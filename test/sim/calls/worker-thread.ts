@@ -11,9 +11,6 @@ const port = parentPort
 const { twice }: SeedOptions = workerData
 const servers = new SharedServers()
 
-// Thousands of calls fail as expected, and capturing their stack traces would waste time.
-Error.stackTraceLimit = 0
-
 port.on('message', (seed: number) => void play(seed).then((verdict) => port.postMessage(verdict)))
 
 async function play(seed: number): Promise<Verdict<CallsRun>> {

@@ -12,6 +12,7 @@ import type { Timeline } from '../engine/timeline.ts'
 import { operations } from '../machines/api.ts'
 import type { ApiRequest } from '../machines/api.ts'
 import type { Frontend } from '../machines/frontend.ts'
+import { HarnessError } from '../../support/harness-error.ts'
 
 export const administrator = 'administrator'
 
@@ -105,7 +106,7 @@ export class Administrator {
           throw error
         },
         openStream: () => {
-          throw new Error('the administrator opens no stream')
+          throw new HarnessError('the administrator opens no stream')
         },
       }
       const input = { params, query: {}, body, apiVersion: newestClusterVersion }

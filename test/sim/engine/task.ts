@@ -1,6 +1,7 @@
 // Coroutines on virtual time: a task is a generator that yields what it waits for. Unlike a promise, it resumes
 // synchronously within the awaited event, so a run depends only on its seed.
 import type { Timeline } from './timeline.ts'
+import { HarnessError } from '../../support/harness-error.ts'
 
 /** Receives the function that resumes the task. It must call that function exactly once, and not synchronously. */
 export type Wait = (resume: () => void) => void
@@ -27,6 +28,6 @@ export function* wait<Value>(begin: (settle: (value: Value) => void) => void): T
       resume()
     })
   const [value] = settled
-  if (settled.length === 0) throw new Error('a task was resumed without the value that it waited for')
+  if (settled.length === 0) throw new HarnessError('a task was resumed without the value that it waited for')
   return value as Value
 }

@@ -1,5 +1,4 @@
 // Schedules faults: every few seconds it injects one of the kinds that the scenario allows (fault.ts).
-import { assert } from '../../../src/base/assert.ts'
 import type { NextEvent } from '../scenario/events.ts'
 import { Fault } from './fault.ts'
 import type { FaultTrigger, FaultTriggers } from './fault.ts'
@@ -8,6 +7,7 @@ import type { Random } from '../../support/random.ts'
 import { faultKinds } from '../scenario/fault-kinds.ts'
 import { start } from '../engine/task.ts'
 import type { World } from '../world/world.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 export class FaultScheduler {
   readonly #world: World
@@ -123,7 +123,7 @@ export class FaultScheduler {
     if (!this.#active) return false
     const [number, name] = fault.split(' ')
     const kind = faultKinds.find((known) => known === name)
-    assert(kind !== undefined, () => `${fault} is a fault`)
+    precondition(kind !== undefined, () => `${fault} is a fault`)
     this.#world.faults++
     this.#world.note(`fault: ${fault}`)
     new Fault(this.#world, this.#random.fork(`fault ${number}`)).inject(kind, this.#triggers)

@@ -22,6 +22,7 @@ import { PeerNetwork } from './network.ts'
 import type { Path } from './network.ts'
 import { Processor } from './processor.ts'
 import type { Cycle } from './processor.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** A fault of one node. Network faults affect its links to `peers`, by default all of them. */
 export type Fault =
@@ -271,7 +272,7 @@ export class SlowCluster {
 
   #machine(id: NodeId): Machine {
     const machine = this.#machines.get(id)
-    assert(machine !== undefined, () => `${id} is a member`)
+    precondition(machine !== undefined, () => `${id} is a member`)
     return machine
   }
 }

@@ -1,10 +1,10 @@
 // The network between the nodes of the liveness simulation. Each direction between two nodes has a latency and a
 // bandwidth, and can be cut. As with TCP, frames arrive in order, and nothing arrives after a frame that was lost.
-import { assert } from '../../../src/base/assert.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkClosed, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
 import type { MemberProcess } from '../../../src/testing/member-process.ts'
 import type { Time } from '../../../src/testing/time.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** One direction between two nodes. */
 export class Path {
@@ -54,7 +54,7 @@ export class PeerNetwork {
     return {
       listen: (accept) => void this.#listeners.set(process.id, { process, accept }),
       dial: ({ node }, handlers) => {
-        assert(node !== null, 'no node joins this cluster')
+        precondition(node !== null, 'no node joins this cluster')
         return this.#dial(process, node, handlers)
       },
       flush: () => {},

@@ -27,6 +27,7 @@ import { Readable } from 'node:stream'
 import { RawBody } from '../../../src/service/core/responder.ts'
 import type { Caller } from '../../../src/service/auth/authorizer.ts'
 import type { Service } from '../../../src/service/service.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /**
  * What a client receives: a response, or `broken` if the connection was refused or reset and the outcome is unknown.
@@ -141,7 +142,7 @@ export class Frontend {
           throw error
         },
         openStream: (cluster) => {
-          assert(openStream !== undefined, 'the client expects a stream')
+          precondition(openStream !== undefined, 'the client expects a stream')
           checkResult(appliedIndexOf(end.machine))
           return openStream(cluster, end.machine)
         },

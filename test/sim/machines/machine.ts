@@ -1,5 +1,4 @@
 // One simulated machine: a disk that outlives its processes, a clock, and at most one process running a real node.
-import { assert } from '../../../src/base/assert.ts'
 import { asProcessEpoch } from '../../../src/base/ids.ts'
 import type { Index, NodeId } from '../../../src/base/ids.ts'
 import type { Failure, Report } from '../../../src/node/host/host.ts'
@@ -20,6 +19,7 @@ import type { ClockSkew, ProcessFaults } from './process.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { ReleasePicker } from './releases.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 export interface MachineDeps {
   readonly setup: Omit<NodeOptions, 'releaseInfo' | 'finalizeAfterMs'>
@@ -339,7 +339,7 @@ export class Machine {
  */
 function withPreviousEpoch(log: LogStore): LogStore {
   const { meta } = log.stored
-  assert(meta !== null, 'a disk with a run')
+  precondition(meta !== null, 'a disk with a run')
   const stored = { ...log.stored, meta: { ...meta, epoch: asProcessEpoch(meta.epoch - 1) } }
   return {
     stored,

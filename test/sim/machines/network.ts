@@ -5,7 +5,6 @@
 // - A link is reset while frames are in flight, one of them perhaps half sent. A frame arrives with a flipped bit.
 // - A process dies, and its kernel resets its links or, after a power loss, stays silent.
 // - In some simulations single frames are lost, duplicated or reordered, which TCP never does.
-import { assert } from '../../../src/base/assert.ts'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Link, LinkHandlers, Wire } from '../../../src/node/links/wire.ts'
@@ -14,6 +13,7 @@ import type { LinkNetwork, NetworkFaults, Endpoint } from './link.ts'
 import type { SimProcess } from './process.ts'
 import type { Random } from '../../support/random.ts'
 import type { Timeline } from '../engine/timeline.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** Sees every frame when it is sent. Returns a function to call when the process at the other end reads it. */
 export type FrameObserver = (from: NodeId, to: NodeId, bytes: Uint8Array) => () => void
@@ -219,6 +219,6 @@ export class SimNetwork implements LinkNetwork, Attachment {
 
 function endsOf(direction: string): [from: NodeId, to: NodeId] {
   const [from, to] = direction.split('>')
-  assert(from !== undefined && to !== undefined, 'a direction joins two nodes')
+  precondition(from !== undefined && to !== undefined, 'a direction joins two nodes')
   return [asNodeId(from), asNodeId(to)]
 }

@@ -6,7 +6,6 @@ import { checkAccessFile } from '../../../src/access/access-file.ts'
 import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.ts'
 import { createKey } from '../../../src/access/access-keys.ts'
 import { Access } from '../../../src/access/access.ts'
-import { assert } from '../../../src/base/assert.ts'
 import type { Caller } from '../../../src/service/auth/authorizer.ts'
 import { Service } from '../../../src/service/service.ts'
 import { createLog } from '../../../src/telemetry/log.ts'
@@ -14,6 +13,7 @@ import type { TestIdentity } from '../../../src/testing/test-identity.ts'
 import type { Timeline } from '../engine/timeline.ts'
 import type { Machine } from './machine.ts'
 import type { SimProcess } from './process.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** The identity of a caller that sends no key to the service that enforces permissions. */
 export const anonymous = '(anonymous)'
@@ -51,7 +51,7 @@ export class Services {
   setRevoked(identity: string, revoked: boolean): void {
     if (this.isFileFinal) return
     const entry = this.#entries[identity]
-    assert(entry?.keys !== undefined, () => `${identity} is in the access file`)
+    precondition(entry?.keys !== undefined, () => `${identity} is in the access file`)
     this.#write(identity, { ...entry, keys: entry.keys.map((key) => ({ ...key, revoked })) })
   }
 
@@ -80,7 +80,7 @@ export class Services {
   }
 
   #serviceOf({ node, process }: Machine, isEnforcing: boolean): Service {
-    assert(node !== null && process !== null, 'the machine is running')
+    precondition(node !== null && process !== null, 'the machine is running')
     const services = isEnforcing ? this.#enforcing : this.#open
     const known = services.get(process)
     if (known !== undefined) return known

@@ -10,6 +10,7 @@ import type { Route } from '../../../src/http/routes.ts'
 import { callsOpenMax } from '../../../src/node/calls/calls.ts'
 import type { Random } from '../../support/random.ts'
 import type { SlowCluster } from '../liveness/cluster.ts'
+import { HarnessError } from '../../support/harness-error.ts'
 
 export interface Burst {
   readonly operation: string
@@ -73,7 +74,7 @@ export function drawBurst(random: Random, ids: readonly NodeId[]): Burst {
 export async function sendBurst(sender: Sender, burst: Burst, report: (code: string) => void): Promise<void> {
   const { cluster, accessKey } = sender
   const route = loadRoutes.find(({ operation }) => operation.name === burst.operation)
-  if (route === undefined) throw new Error(`no route has the operation ${burst.operation}`)
+  if (route === undefined) throw new HarnessError(`no route has the operation ${burst.operation}`)
   const sessions = burst.operation === 'heartbeat' ? await joinGroups(sender, burst) : []
   await cluster.sleep(burst.afterMs)
   const sent = burst.nodes.flatMap((id, at) => {

@@ -1,9 +1,9 @@
 // Makes the work of a simulated node take CPU time: starting a call, responding to it, and applying an entry.
-import { assert } from '../../../src/base/assert.ts'
 import { decodePayload } from '../../../src/codec/command.ts'
 import { costOf } from '../../../src/lockfsm/rules/commands.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import type { SlowCluster } from '../liveness/cluster.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** `unitMs` is the time for one lock of a command. A call and its response take two units each, as over plain HTTP. */
 export function chargeCpuTime(cluster: SlowCluster, unitMs: number): void {
@@ -16,7 +16,7 @@ export function chargeCpuTime(cluster: SlowCluster, unitMs: number): void {
   }
   for (const id of cluster.ids) {
     const [replica, processor] = [cluster.replicaOf(id), cluster.processorOf(id)]
-    assert(replica !== null, 'every node runs')
+    precondition(replica !== null, 'every node runs')
     const charged =
       <Args extends unknown[], Result>(work: (...args: Args) => Result) =>
       (...args: Args): Result => {

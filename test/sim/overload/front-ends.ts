@@ -15,6 +15,7 @@ import { createSeededRandom } from '../../../src/testing/random.ts'
 import type { Time } from '../../../src/testing/time.ts'
 import type { Processor } from '../liveness/processor.ts'
 import type { Endpoint } from '../redis/wire.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** It is shared because it takes long to load. */
 const sandbox = new Sandbox()
@@ -48,7 +49,7 @@ export class FrontEnds {
 
   openRedisPort(id: NodeId): Endpoint {
     const node = this.#nodes.get(id)
-    assert(node !== undefined, () => `${id} has a service`)
+    precondition(node !== undefined, () => `${id} has a service`)
     const { service, time } = node
     const process = new MemberProcess({ id, time, chance: createSeededRandom(0) })
     const server = new RedisServer(service, null, {

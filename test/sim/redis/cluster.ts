@@ -1,6 +1,5 @@
 // Three real nodes on virtual time, each with its service and the real code of the Redis port. They can be paused,
 // crashed and partitioned, and the links between them can be held back in one direction.
-import { assert } from '../../../src/base/assert.ts'
 import { asLockName, asNodeId } from '../../../src/base/ids.ts'
 import type { ClusterVersion, NodeId } from '../../../src/base/ids.ts'
 import { readKey } from '../../../src/lockfsm/views/keys.ts'
@@ -17,6 +16,7 @@ import { VirtualTime } from '../../../src/testing/virtual-time.ts'
 import { VirtualProcess } from '../calls/simulated-process.ts'
 import { Wire } from './wire.ts'
 import type { Endpoint } from './wire.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** It is shared because it takes long to load. */
 const sandbox = new Sandbox()
@@ -39,7 +39,7 @@ export class RedisNode implements Endpoint {
   start(): void {
     const { member, party } = this
     member.start()
-    assert(member.node !== null, 'the member runs')
+    precondition(member.node !== null, 'the member runs')
     const process = (this.#process = new MemberProcess({ id: member.id, time: party, chance: createSeededRandom(0) }))
     const server = new RedisServer(new Service(member.node, { log }), null, {
       now: () => party.now(),
@@ -143,7 +143,7 @@ export class RedisCluster {
 /** The node still responds to heartbeats, but stores no entry. Returns a function that lets it continue. */
 export function stallDisk({ member }: RedisNode, isStalled = () => true): () => void {
   const disk = member.node?.replica?.core.disk
-  assert(disk !== undefined, 'the node runs')
+  precondition(disk !== undefined, 'the node runs')
   const startWrite = disk.start.bind(disk)
   disk.start = () => (isStalled() ? undefined : startWrite())
   return () => void Reflect.deleteProperty(disk, 'start')

@@ -16,11 +16,12 @@ import type { Random } from '../../support/random.ts'
 import { bootstrap } from '../faults/bootstrap.ts'
 import type { Machine } from '../machines/machine.ts'
 import type { World } from '../world/world.ts'
+import { precondition } from '../../support/harness-error.ts'
 
 /** Reads the committed log up to `last`, as a backup from a running node has it. */
 export function readCommitted(world: World, last: number = world.raftChecks.lastCommitted): StateRebuilder {
   const record = world.machines.map(({ disk }) => disk.durable().bootstrap).find((each) => each !== null)
-  assert(record !== undefined, 'the cluster was bootstrapped')
+  precondition(record !== undefined, 'the cluster was bootstrapped')
   const rebuilder = new StateRebuilder(defaultLimits)
   rebuilder.take({ kind: 'header', ...record, checkpoint: null, version: newestClusterVersion })
   rebuilder.take({ kind: 'entries', entries: entriesOf((index) => world.raftChecks.committedAt(index), 1, last) })
@@ -57,7 +58,7 @@ function readDisk(world: World, machine: Machine): { rebuilder: StateRebuilder; 
   // Reads would otherwise complete in the dead process.
   machine.process = null
   const { bootstrap: record, state, start, lastIndex, entryAt } = disk.durable()
-  assert(record !== null, 'the survivor is a member')
+  precondition(record !== null, 'the survivor is a member')
   const { checkpoint } = state
   const rebuilder = new StateRebuilder(defaultLimits)
   rebuilder.take({ kind: 'header', ...record, checkpoint, version: newestClusterVersion })
@@ -84,7 +85,7 @@ function checkAgainstCommitted(world: World, recovered: Restorable, data: { tail
   const last =
     tail.findLast(({ index, term }) => world.raftChecks.committedAt(index)?.term === term)?.index ?? data.last
   const { state } = readCommitted(world, last)
-  assert(state !== null, 'a header was read')
+  precondition(state !== null, 'a header was read')
   for (const grant of [...state.locks.values()].flatMap(holdersIn)) {
     const neededMs = expiryOf(grant) - state.time + grant.options.lockDelayMs
     // No quarantine can wait out a Redis key without a TTL. The recovery warns the operator instead.

@@ -1,6 +1,5 @@
 // A member's disk in the world of Raft cores: a queue of writes that complete in order, and what survives a crash. As
 // in the real shell, a write includes everything queued by then, and becomes durable as a whole.
-import { assert } from '../../../src/base/assert.ts'
 import { asDiskId, asIndex, asTerm } from '../../../src/base/ids.ts'
 import type { DiskId, Index, WriteNumber, NodeId, Term } from '../../../src/base/ids.ts'
 import type { InstallSnapshot, Persist } from '../../../src/raft/effect.ts'
@@ -10,6 +9,7 @@ import { createRaft } from '../../../src/raft/start.ts'
 import type { RaftState } from '../../../src/raft/state.ts'
 import { createImage, installedImage, snapshotAt, storedLogOf, writeImage } from './log-image.ts'
 import type { LogImage, PrefixNames } from './log-image.ts'
+import { precondition } from '../harness-error.ts'
 
 /** The contents of a disk. */
 interface Contents {
@@ -79,7 +79,7 @@ export function startWriting(disk: Disk, now: number): void {
 
 /** Makes the `count` oldest writes durable. Returns the number of the last one; null if nothing was written. */
 export function completeWrites(disk: Disk, names: PrefixNames, count: number): WriteNumber | null {
-  assert(count <= disk.queue.length, 'only requested writes complete')
+  precondition(count <= disk.queue.length, 'only requested writes complete')
   disk.writing = null
   let writeNumber: WriteNumber | null = null
   for (const write of disk.queue.splice(0, count)) {
@@ -115,7 +115,7 @@ export function wipeDisk(disk: Disk, node: NodeId): void {
 /** Puts back the disk that was removed first, as it was. The present one is kept in its place. */
 export function remountDisk(disk: Disk): void {
   const former = disk.lost.shift()
-  assert(former !== undefined, 'it has had another disk')
+  precondition(former !== undefined, 'it has had another disk')
   mount(disk, former)
 }
 

@@ -36,6 +36,7 @@ import type { LogImage, PrefixNames } from './log-image.ts'
 import { createNetwork, linkName, loseAll, post, take } from './network.ts'
 import type { Flight, Network } from './network.ts'
 import { Evidence } from './evidence.ts'
+import { precondition } from '../harness-error.ts'
 
 /** An input without its time, which the world adds. */
 export type UntimedInput = Input extends infer Each ? (Each extends Input ? Omit<Each, 'now'> : never) : never
@@ -388,7 +389,7 @@ export function changeDisk(
   member: Member,
   options: { to: 'empty' | 'former'; dropOldFrames: boolean },
 ): void {
-  assert(!member.isUp, 'a running process would notice')
+  precondition(!member.isUp, 'a running process would notice')
   if (options.to === 'empty') wipeDisk(member.disk, member.id)
   else remountDisk(member.disk)
   // Peers reach the new disk over new connections, and drop frames from the old ones.
