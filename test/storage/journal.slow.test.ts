@@ -2,9 +2,7 @@
 import { existsSync, linkSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { Level } from 'level'
 import t from 'tap'
-import type { Test } from 'tap'
 import { asClusterVersion, asDiskId, asIndex } from '../../src/base/ids.ts'
 import { journalSince } from '../../src/storage/journal-format.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
@@ -25,6 +23,7 @@ import {
   write,
 } from './builders.ts'
 import { copyOf, flip, newest, overwrite } from './corrupt-files.ts'
+import { DelayedWrites, interceptLevel } from './delayed-writes.ts'
 import {
   append,
   changedSectors,
@@ -52,21 +51,6 @@ function crashedWith(directory: string, journal: Buffer): string {
   const copy = copyOf(directory, 'crashed')
   writeFileSync(journalIn(copy), journal)
   return copy
-}
-
-type BatchWrite = (options?: { sync?: boolean }) => Promise<void>
-
-/** Routes the writes of all LevelDB batches through `around` until the test ends. */
-async function interceptLevel(t: Test, around: (write: () => Promise<void>, isSynced: boolean) => Promise<void>) {
-  const database = new Level(join(temporaryDirectory(t), 'other'))
-  await database.open()
-  let prototype: { write: BatchWrite } = database.batch()
-  while (!Object.hasOwn(prototype, 'write')) prototype = Object.getPrototypeOf(prototype)
-  await database.close()
-  const original = prototype.write
-  t.capture(prototype, 'write', function (this: object, options) {
-    return around(() => original.call(this, options), options?.sync === true)
-  })
 }
 
 async function fileHandles(): Promise<FileHandle> {
@@ -370,15 +354,22 @@ t.test('B121 a write to the journal that fails or is cut short is not confirmed,
   }
 })
 
+interface BatchMix {
+  /** The share of the batches that are no appends. They empty the journal, so it wraps around only if they are rare. */
+  readonly otherShare: number
+  readonly entryBytesMax: readonly number[]
+}
+
 /** A batch that may follow the log in `model`. Most are appends, and a few are too large for the journal. */
-function randomBatch(model: MemoryDisk, random: Random): Partial<LogBatch> {
+function randomBatch(model: MemoryDisk, random: Random, { otherShare, entryBytesMax }: BatchMix): Partial<LogBatch> {
   const { firstIndex, lastIndex, hardState } = model.durable()
-  const kind = lastIndex > firstIndex && random.chance(0.01) ? random.pick(['vote', 'truncate', 'trim']) : 'append'
+  const kind =
+    lastIndex > firstIndex && random.chance(otherShare) ? random.pick(['vote', 'truncate', 'trim']) : 'append'
   const cut = asIndex(random.whole(Math.max(firstIndex, lastIndex - 20), Math.max(firstIndex, lastIndex)))
   const term = hardState.currentTerm + Number(kind === 'vote' || kind === 'truncate')
   const from = kind === 'truncate' ? cut : lastIndex + 1
   const entries = Array.from({ length: random.whole(1, 3) }, (_, offset) => {
-    const bytes = random.chance(0.003) ? 70_000 : random.whole(0, random.pick([500, 500, 12_000]))
+    const bytes = random.chance(otherShare / 3) ? 70_000 : random.whole(0, random.pick(entryBytesMax))
     return someEntry({ index: from + offset, term, payload: `${random.next()}`.padEnd(bytes, 'x') })
   })
   return {
@@ -402,11 +393,21 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
   const directory = join(temporaryDirectory(t), 'log')
   let [store, expected] = [await openLevelLogStore(directory), model.openLog()]
   await Promise.all([write(store, firstBatch()), write(expected, firstBatch())])
+  const writes = await DelayedWrites.install(t, random.fork('delays'))
   for (let round = 0; round < runCount(25); round++) {
+    const mix = { otherShare: random.pick([0, 0, 0.03]), entryBytesMax: random.pick([[500, 500, 12_000], [12_000]]) }
+    const isCrash = random.chance(0.7)
+    writes.mayLosePower = isCrash
     let wrongReads = 0
     for (let count = random.whole(1, 300); count > 0; count--) {
-      const batch = randomBatch(model, random)
-      await Promise.all([write(store, batch), write(expected, batch)])
+      const batch = randomBatch(model, random, mix)
+      try {
+        await writes.during(() => write(store, batch))
+      } catch (error) {
+        if (writes.hasPower) throw error
+        break
+      }
+      await write(expected, batch)
       const { firstIndex, lastIndex } = model.durable()
       const from = random.whole(Math.max(firstIndex, lastIndex - random.pick([5, 200])), lastIndex)
       const range = { from, to: random.whole(from, lastIndex), bytesMax: random.pick([0, 5000, 40_000]) }
@@ -414,13 +415,18 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
     }
     // Without draining, closing changes only the counter file, so its earlier content makes the stop a crash.
     const witness = readFileSync(join(directory, 'witness'))
-    const isCrash = random.chance(0.7)
-    await Promise.all([isCrash ? closeWithoutDraining(t, store) : store.close(), expected.close()])
+    await Promise.all([
+      writes.during(() => (isCrash ? closeWithoutDraining(t, store) : store.close())),
+      expected.close(),
+    ])
+    writes.mayLosePower = false
+    writes.hasPower = true
     if (isCrash) writeFileSync(join(directory, 'witness'), witness)
-    ;[store, expected] = [await openLevelLogStore(directory), model.openLog()]
+    store = await writes.during(() => openLevelLogStore(directory))
+    expected = model.openLog()
     const [found, wanted] = [await readWhole(store), await readWhole(expected)]
     t.same([wrongReads, found.stored], [0, wanted.stored], `seed ${seed}, round ${round}`)
     t.ok(JSON.stringify(found.entries) === JSON.stringify(wanted.entries))
   }
-  await store.close()
+  await writes.during(() => store.close())
 })
