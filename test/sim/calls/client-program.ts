@@ -14,11 +14,14 @@ import { findMismatch } from './checks.ts'
 import type { ClientProcess } from './client-process.ts'
 import type { VirtualProcess } from './simulated-process.ts'
 import type { ProxyBehavior } from './connection.ts'
+import { LateResponses } from './late-responses.ts'
+import type { Exchange } from './late-responses.ts'
 import type { ClientNetwork } from './network.ts'
 
 export interface ClientProgramDeps {
   readonly process: ClientProcess
   readonly onLost: OnLost
+  readonly ttlMaxMs?: number
   /** Called when the client ends its own process because it has lost a lock. */
   readonly exit: () => void
   readonly random: Random
@@ -32,8 +35,6 @@ export interface ClientProgramDeps {
   readonly isCalm: () => boolean
   readonly broken: (error: unknown) => void
 }
-
-type Exchange = (request: ExchangeRequest) => Promise<ExchangeResponse>
 
 /**
  * A call with a shorter timeout than this may time out on a healthy network. It can need a new connection, an upgrade that
@@ -51,6 +52,7 @@ export class ClientProgram {
   readonly client: LockClient
   /** Sends one checked call from the user's thread. */
   readonly exchange: Exchange
+  readonly lateResponses: LateResponses
   #requests = 0
   readonly #deps: ClientProgramDeps
   readonly #open = new Map<ExchangeRequest, { readonly thread: VirtualProcess; readonly since: number }>()
@@ -63,6 +65,8 @@ export class ClientProgram {
     this.onLost = onLost
     this.#deps = deps
     const chance = createSeededRandom(random.whole(0, 2 ** 31))
+    const ttlMs = random.whole(1000, deps.ttlMaxMs ?? 6000)
+    this.lateResponses = new LateResponses(random.fork('late responses'), ttlMs)
     const calls = this.#exchanges(process.main)
     this.exchange = calls.exchange
     const renewals = this.#exchanges(process.renewal)
@@ -72,7 +76,7 @@ export class ClientProgram {
       random: () => chance.random(),
       randomId: () => chance.randomId(),
       exchange: calls.exchange,
-      wallClock: () => 0,
+      wallClock: () => Math.floor(process.main.now()),
       createLeaseManager: (options) => {
         const send = sendBy(renewals.exchange)
         const leases = process.createLeaseManager(options, { random: () => chance.random(), send, end })
@@ -86,7 +90,7 @@ export class ClientProgram {
       },
     }
     const options = {
-      ...{ endpoints, owner: this.name, onLost, ttlMs: random.whole(1000, 6000), timeoutMs: 5000 },
+      ...{ endpoints, owner: this.name, onLost, ttlMs, timeoutMs: 5000 },
       ...{ followLeader: random.chance(0.8), onTrouble: () => {} },
     }
     this.client = new LockClient(options, environment)
@@ -131,7 +135,10 @@ export class ClientProgram {
     const exchanges = new Transports(deps)
     const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
     const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
-    return { exchange: (request) => this.#watch(thread, request, exchange), exchanges }
+    return {
+      exchange: this.lateResponses.delaying(thread, (request) => this.#watch(thread, request, exchange)),
+      exchanges,
+    }
   }
 
   async #watch(thread: VirtualProcess, request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {

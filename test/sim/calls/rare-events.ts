@@ -8,6 +8,7 @@ export const callsEventKinds = [
   'answers cut off in the middle of a line',
   'answers lost together',
   'calls cut off in the middle of a line',
+  'late responses',
   'cancels',
   'cancels that crossed their answer',
   'clients that died holding a lock',

@@ -31,6 +31,8 @@ export interface CallsRun {
   readonly simulatedMs: number
   readonly calls: number
   readonly grants: number
+  /** The methods through which programs have held locks. */
+  readonly methods: ReadonlySet<string>
   readonly events: CallsEventCounts
   readonly trace: string
 }
@@ -89,7 +91,15 @@ async function runOnce(seed: number, servers: SharedServers, log: (line: string)
     await world.run()
     const { calls, beliefs, events } = world
     const simulatedMs = time.now()
-    return { seed, simulatedMs, calls, grants: beliefs.grants, events: events.counts, trace: trace.hash }
+    return {
+      seed,
+      simulatedMs,
+      calls,
+      grants: beliefs.grants,
+      methods: beliefs.methods,
+      events: events.counts,
+      trace: trace.hash,
+    }
   } catch (cause) {
     rethrowHarnessError(cause, `seed ${seed}`)
     const reason = cause instanceof Error ? cause.message : String(cause)
@@ -224,13 +234,19 @@ class CallsWorld {
         this.events.count('clients that ended themselves')
         this.#kill(process)
       },
+      ttlMaxMs: scenario.ttlMaxMs,
       proxy: own.pick(scenario.proxies),
       isUnmultiplexed: own.chance(scenario.unmultiplexedShare),
     })
+    if (!this.#isHealed) program.lateResponses.chance = scenario.lateResponseChance
+    program.lateResponses.onDelay = () => this.events.count('late responses')
     process.main.onResume = () => this.#guard(() => this.beliefs.checkResumed(program))
     const work = new Workload({
       ...{ program, random: own.fork('work'), beliefs: this.beliefs, locks: scenario.locks },
       holdsMs: scenario.holdsMs,
+      methods: scenario.methods,
+      endpoints: cluster.endpoints,
+      broken,
       isOver: () => this.#isFinishing,
     })
     const tasks = Array.from({ length: scenario.tasks }, () => work.run().catch(broken))
@@ -243,9 +259,9 @@ class CallsWorld {
     if (killed === undefined) return
     this.#deps.trace.note(`${killed.program.name} ends`)
     if (this.beliefs.holds(process)) this.events.count('clients that died holding a lock')
-    if (killed.work.waiting > 0) this.events.count('clients that died waiting')
+    if (killed.work.counts.waiting > 0) this.events.count('clients that died waiting')
     killed.program.end()
-    if (!this.#isFinishing) this.calls += killed.work.calls
+    if (!this.#isFinishing) this.calls += killed.work.counts.calls
     this.#running = this.#running.filter((running) => running !== killed)
     if (!this.#isFinishing) this.#startProgram()
   }
@@ -260,7 +276,10 @@ class CallsWorld {
     this.#network.heal()
     await this.#settle()
     this.#isHealed = true
-    for (const { program } of this.#running) program.process.renewalDelayMs = 0
+    for (const { program } of this.#running) {
+      program.process.renewalDelayMs = 0
+      program.lateResponses.chance = 0
+    }
     await this.#advance(calmMs)
   }
 
@@ -281,7 +300,7 @@ class CallsWorld {
     const closed = new Set<ClientProgram>()
     const unfinished = () => this.#running.filter(({ program }) => !closed.has(program)).length
     for (const { program, work, done } of this.#running) {
-      this.calls += work.calls
+      this.calls += work.counts.calls
       void done
         .then(() => program.client.close({ timeoutMs: 5000 }))
         .then(({ unconfirmed }) => {

@@ -4,12 +4,16 @@ import type { Random } from '../../support/random.ts'
 import { callsFaultKinds, leaseFaultKinds } from './faults.ts'
 import type { CallsFault } from './faults.ts'
 import type { ProxyBehavior, StreamOptions } from './connection.ts'
+import { clientMethods } from './methods.ts'
+import type { ClientMethod } from './methods.ts'
 
 export interface CallsScenario {
   readonly clients: number
   /** The number of concurrent tasks per client. */
   readonly tasks: number
   readonly locks: readonly string[]
+  readonly methods: readonly ClientMethod[]
+  readonly lateResponseChance: number
   /** The fraction of clients that do not multiplex their calls. */
   readonly unmultiplexedShare: number
   readonly proxies: readonly ProxyBehavior[]
@@ -19,6 +23,7 @@ export interface CallsScenario {
   readonly faultPauseMs: number
   readonly faultMs: number
   readonly faultsMs: number
+  readonly ttlMaxMs: number
   readonly holdsMs: readonly number[]
   readonly renewalDelaysMs: readonly number[]
   readonly onLost: readonly OnLost[]
@@ -26,9 +31,10 @@ export interface CallsScenario {
   readonly hasRealClocks: boolean
 }
 
-/** Every fourth seed is about leases. The others are about connections. */
+/** Of four seeds, one is about leases, one about late responses, and two about connections. */
 export function drawCallsScenario(seed: number, random: Random): CallsScenario {
   const scenario = drawConnections(random)
+  if (seed % 4 === 3) return { ...scenario, ...drawLateResponses(random) }
   return seed % 4 === 0 ? { ...scenario, ...drawLeases(random) } : scenario
 }
 
@@ -50,6 +56,24 @@ function drawLeases(random: Random): Partial<CallsScenario> {
   }
 }
 
+/** Most calls get their locks, and other faults are rare. A TTL is shorter than the time after which a client retries. */
+function drawLateResponses(random: Random): Partial<CallsScenario> {
+  return {
+    tasks: 8,
+    locks: Array.from({ length: 100 }, (_, number) => `lock ${number}`),
+    // A worker makes many calls for each grant.
+    methods: clientMethods.filter((method) => method !== 'partitions' || random.chance(0.3)),
+    lateResponseChance: random.pick([0.3, 0.5]),
+    ttlMaxMs: 1500,
+    proxies: ['transparent'],
+    style: { delayMs: 1, pieceBytes: 100_000, windowBytes: 100_000 },
+    breaksAtGrant: 0,
+    faultPauseMs: 4000,
+    faultsMs: 8000,
+    holdsMs: [10, 10, 500],
+  }
+}
+
 function drawConnections(random: Random): CallsScenario {
   return {
     clients: random.whole(2, 3),
@@ -67,9 +91,14 @@ function drawConnections(random: Random): CallsScenario {
     faultPauseMs: random.pick([50, 200, 600]),
     faultMs: random.pick([50, 500, 3000]),
     faultsMs: random.pick([1500, 3000, 6000]),
+    ttlMaxMs: 6000,
     holdsMs: [1, 10, 50, 1500],
     renewalDelaysMs: [0],
     onLost: ['abort'],
     hasRealClocks: false,
+    methods: Array.from({ length: random.pick([2, 4, 12]) }, () =>
+      random.pick(random.chance(0.2) ? ['session'] : clientMethods),
+    ),
+    lateResponseChance: random.pick([0, 0.05, 0.3]),
   }
 }

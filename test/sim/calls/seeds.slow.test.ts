@@ -1,11 +1,12 @@
 // The seeds of the simulation of real clients that run in CI. Together they must cover every rare event.
 import t from 'tap'
 import type { Test } from 'tap'
+import { holdingMethods } from './methods.ts'
 import { callsEventKinds, noCallsEvents } from './rare-events.ts'
 import { runCallsSeed } from './run.ts'
 import { SharedServers } from './servers.ts'
 
-const seeds = [41, 7, 46, 47, 61, 62, 69, 70, 87, 89, 500141]
+const seeds = [41, 3, 46, 61, 62, 69, 70, 89, 500141]
 /** Every fourth seed is about leases. */
 const leaseSeeds = Array.from({ length: 12 }, (_, position) => 4 * (position + 1))
 
@@ -13,6 +14,7 @@ t.setTimeout(600_000)
 
 const servers = new SharedServers()
 const events = noCallsEvents()
+const unusedMethods = new Set(holdingMethods)
 t.teardown(() => servers.close())
 
 /** With `twice`, both runs must produce the same trace. */
@@ -20,6 +22,7 @@ async function run(t: Test, seed: number, twice: boolean): Promise<void> {
   const result = await runCallsSeed(seed, servers, { twice })
   t.ok(result.grants > 0, `seed ${seed}: ${result.calls} calls, ${result.grants} grants`)
   for (const kind of callsEventKinds) events[kind] += result.events[kind]
+  for (const method of result.methods) unusedMethods.delete(method)
 }
 
 t.test('S1 S2 multiplexed calls keep every guarantee, however their connections break', async (t) => {
@@ -39,3 +42,7 @@ t.test(
     for (const kind of callsEventKinds) t.ok(events[kind] > 0, `${events[kind]} ${kind}`)
   },
 )
+
+t.test('programs hold locks through every public method that can hold one', async (t) => {
+  t.same([...unusedMethods], [])
+})
