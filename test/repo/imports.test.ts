@@ -89,6 +89,7 @@ const layers: Record<string, string[]> = {
   'test/sim': [
     ...['engine', 'machines', 'scenario', 'coverage', 'checks', 'clients', 'world', 'faults', 'renewal', 'runner'],
     ...['calls', 'redis', 'liveness', 'workers', 'overload', 'histories', 'properties', 'core'],
+    ...['service', 'access', 'limits', 'timed'],
   ],
 }
 
