@@ -13,6 +13,8 @@ const simulatorModes = {
   'sim-table': ['--table'],
   'sim-dense': ['--dense'],
   'sim-calls': ['--calls'],
+  'sim-access': ['--access'],
+  'sim-limits': ['--limits'],
   'sim-disk': ['--faults', 'disk'],
   'sim-members': ['--faults', 'members'],
   'sim-calm': ['--calm'],

@@ -1,5 +1,5 @@
 // One seed of the search of the lock table: a few histories for each of its properties. A history of a table alone costs far
-// less than one with whole nodes, so a timed search of the simulator begins with these.
+// less than one with whole nodes.
 import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
 import { rethrowHarnessError } from '../support/harness-error.ts'

@@ -2,12 +2,14 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { assert } from '../../src/base/assert.ts'
+import type { SearchName } from '../sim/timed/searches.ts'
 import { root } from '../support/compiled.ts'
 import type { Edit, Mutant } from './mutant.ts'
 
 const directory = join(root, 'test/mutants/catalog')
 const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy
-const tagPattern = /^(?:past fix|safety|search|no search: .+|known miss: .+|number \d+|tests .+)$/
+const tagPattern =
+  /^(?:past fix|safety|search(?: calls| access| limits)?|no search: .+|known miss: .+|number \d+|tests .+)$/
 
 export const mutants = readdirSync(directory).flatMap((name) =>
   parseMutants(readFileSync(join(directory, name), 'utf8')),
@@ -28,6 +30,7 @@ function parseMutant(paragraph: string): Mutant {
   for (const tag of tags) assert(tagPattern.test(tag), `the mutant "${name}" has the unknown tag "${tag}"`)
   const wordsOf = (tag: string) => tags.flatMap((each) => (each.startsWith(tag) ? each.split(' ').slice(1) : []))
   const [number] = wordsOf('number')
+  const [search] = wordsOf('search') as SearchName[]
   const reasonIn = (tag: string) => tags.find((each) => each.startsWith(tag))?.slice(tag.length)
   const whyNotSearched = reasonIn('no search: ')
   const whyMissed = reasonIn('known miss: ')
@@ -40,6 +43,7 @@ function parseMutant(paragraph: string): Mutant {
     ...(tags.includes('past fix') && { isPastFix: true }),
     ...(tags.includes('safety') && { isSafety: true }),
     ...(tags.includes('search') && { measuresSearches: true }),
+    ...(search !== undefined && { measuresSearches: true, search }),
     ...(whyNotSearched !== undefined && { measuresSearches: true, whyNotSearched }),
     ...(whyMissed !== undefined && { measuresSearches: true, whyMissed }),
   }

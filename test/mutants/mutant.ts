@@ -2,6 +2,7 @@
 // prevents. It is a list of text edits to the compiled code, so it needs no compilation. An edit that does not match its
 // file exactly once is an error; it is never skipped.
 import { assert } from '../../src/base/assert.ts'
+import type { SearchName } from '../sim/timed/searches.ts'
 
 export interface Edit {
   /** A path in the repository. The edit of a TypeScript file applies to its compiled text. */
@@ -28,6 +29,8 @@ export interface Mutant {
   readonly isSafety?: true | undefined
   /** It breaks one of S1 to S7 in the code that the searches run, and so measures them (searches.ts). */
   readonly measuresSearches?: true
+  /** The search of its area, if that does not follow from the mutated files. */
+  readonly search?: SearchName
   /** Why no search can find such a mutant. */
   readonly whyNotSearched?: string
   /** Why the searches are unlikely to find it, although better generators could. */

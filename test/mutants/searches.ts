@@ -2,10 +2,11 @@
 // scripted history takes part.
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import type { SearchName } from '../sim/timed/searches.ts'
 import { root } from '../support/compiled.ts'
 import { BuildCopy } from './build-copy.ts'
 import type { Mutant } from './mutant.ts'
-import type { SearchName, SearchResult } from './search-process.ts'
+import type { SearchResult } from './search-process.ts'
 
 export interface SearchLimits {
   readonly from: number
@@ -64,10 +65,11 @@ function noneFor({ whyMissed }: Mutant): string {
 
 /** The properties of the lock table find most of its bugs far sooner than whole nodes do, so they get the first seconds. */
 async function searchFor(
-  { edits, breaks }: Mutant,
+  { edits, breaks, search: named }: Mutant,
   directory: string,
   { from, seconds }: SearchLimits,
 ): Promise<SearchResult & { readonly search: SearchName }> {
+  if (named !== undefined) return { search: named, ...(await runSearch(directory, named, { from, seconds })) }
   const isIn = (module: string): boolean => edits.every(({ file }) => file.startsWith(`src/${module}/`))
   if (isIn('raft')) return { search: 'core', ...(await runSearch(directory, 'core', { from, seconds })) }
   const table = isIn('lockfsm')
@@ -75,7 +77,7 @@ async function searchFor(
     : null
   if (table !== null && table.violation !== null) return { search: 'table', ...table }
   const usedSeconds = table?.cpuSeconds ?? 0
-  const search = abandonedRedisCommands.test(breaks) ? 'redis' : 'nodes'
+  const search = abandonedRedisCommands.test(breaks) ? 'redis' : 'dense'
   const result = await runSearch(directory, search, { from, seconds: Math.max(0, seconds - usedSeconds) })
   return { ...result, search, cpuSeconds: usedSeconds + result.cpuSeconds }
 }

@@ -20,7 +20,8 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
   const run = (...args: string[]) =>
     spawnSync(process.execPath, ['build/test/sim/main.js', ...args], { cwd: copy.root, encoding: 'utf8' })
   t.match(run('--core', '--seconds', '1'), { status: 0, stdout: /^\d+ seeds: .* 0 failed\n.*terms late/ })
-  t.match(run('--seconds', '1'), { status: 0, stdout: /of the lock table, 0 failed\n\d+ seeds: .* 0 failed\n/ })
+  t.match(run('--seconds', '1'), { status: 0, stdout: /^(\d+ seeds of --\w+ in \d+ s, 0 failed\n)+$/ })
+  t.match(run('--seconds', '200', '--seeds', '1'), { status: 0, stdout: /^(1 seeds of .* 0 failed\n){4,}$/ })
   t.match(run('--seconds', 'long'), { status: 2, stderr: /^--seconds must be a whole number/ })
   t.match(run('--seed', '1', '--plan', '{'), { status: 2, stderr: /SyntaxError/ })
   t.match(run('--seed', '1', '--plan', '{"change":{"faults":["crsh"]}}'), { status: 2, stderr: /unknown fault crsh/ })
@@ -30,7 +31,7 @@ t.test('a timed search exits with 0 if it passes, 1 for a violation, and 2 for a
   t.match(run('--dense', '--faults', 'disk'), { status: 2, stderr: /cannot be combined/ })
 
   copy.apply(mutants.find(({ name }) => name === 'reads are served without a heartbeat round')?.edits ?? [])
-  t.match(run('--seconds', '10'), { status: 1, stdout: /^seed \d+ at .*: 33: /m })
+  t.match(run('--seconds', '100'), { status: 1, stdout: /^seed \d+ of --\w+: 33: /m })
   const { status, stdout } = run('--core', '--seconds', '60')
   t.equal(status, 1)
   const [, seed = '', history = ''] = /--seed (\d+) --history '(.*)'/.exec(stdout) ?? []
@@ -55,9 +56,20 @@ t.test('a crash of the product is a violation, but a crash of the search is not'
     t.match(runWithCrashIn(file, find, ...args), { status: 1, stdout: /Cannot read properties of null/ })
   const checks = [
     [['--core'], 'test/support/raft/evidence.ts', 'beforeStep(member, input) {'],
-    [['--table'], 'test/lockfsm/mirror.ts', 'follow(state) {'],
+    [['--calls', '--jobs', '1'], 'test/sim/calls/checks.ts', 'checkNotified(replica) {'],
+    [['--table', '--jobs', '1'], 'test/lockfsm/mirror.ts', 'follow(state) {'],
     [['--dense', '--jobs', '1'], 'test/sim/checks/lock-checks.ts', 'committed(logged) {'],
   ] as const
   for (const [args, file, find] of checks)
     t.match(runWithCrashIn(file, find, ...args), { status: 2, stderr: /the search itself failed in .*seed 1/ })
+})
+
+t.test('a failed precondition of the harness is no violation', async (t) => {
+  using copy = new BuildCopy()
+  copy.apply([{ file: 'test/sim/machines/services.ts', find: 'node !== null && process !== null', put: 'false' }])
+  const args = ['build/test/sim/main.js', '--seconds', '200', '--jobs', '1']
+  t.match(spawnSync(process.execPath, args, { cwd: copy.root, encoding: 'utf8' }), {
+    status: 2,
+    stderr: /the search itself failed in .*--dense --seed 1.*the machine is running/s,
+  })
 })

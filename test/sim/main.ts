@@ -1,10 +1,11 @@
 // The simulator's command line, `npm run sim`. The exit code is 1 if a guarantee was violated, and 2 for any other error.
 //
 // - `--seeds N [--from S]` runs N seeds, on all cores or on `--jobs J`.
-// - `--seconds N [--from S]` searches for that long, or up to the first violation, and prints only the result. It uses dense
-//   scenarios unless `--faults` or `--calm` chooses others, after a fifth of the time for the lock table alone. Shrinking a
-//   failure takes up to a minute more.
-// - `--table` searches only the lock table, in one thread. It takes the same flags as `--core`, except `--history`.
+// - `--seconds N [--from S]` searches for that long, or up to the first violation, and prints only the result. It shares the
+//   time among `--table`, `--dense`, `--calls`, `--access`, `--limits` and `--redis`, unless a flag chooses one search.
+//   Shrinking a failure takes up to a minute more.
+// - `--table` searches only the lock table. It can be combined with `--seconds`, `--seeds`, `--seed` and `--quiet`.
+// - `--access` compares access control with a model, and `--limits` stores the largest values. Both take the flags of `--table`.
 // - `--core` searches the Raft core alone, in one thread. It can be combined with `--seconds`, `--seeds`, `--seed` and `--quiet`.
 //   A failure shrinks to a short history, which `--history` replays.
 // - `--seed S` runs one seed and prints its full log.
@@ -34,7 +35,10 @@ import { faultKinds } from './scenario/fault-kinds.ts'
 import { profileNamed } from './scenario/scenario.ts'
 import { printCoreSeed, searchCore } from './core/command.ts'
 import { shortenWarmUp } from './engine/compiler.ts'
-import { searchTable } from './table-command.ts'
+import { printSeed, searchInTurns } from './timed/command.ts'
+import type { SearchName } from './timed/searches.ts'
+import { defaultShares } from './timed/turns.ts'
+import type { Shares } from './timed/turns.ts'
 
 const { values } = readFlags(import.meta.url, {
   options: {
@@ -51,6 +55,8 @@ const { values } = readFlags(import.meta.url, {
     dense: { type: 'boolean', default: false },
     core: { type: 'boolean', default: false },
     table: { type: 'boolean', default: false },
+    access: { type: 'boolean', default: false },
+    limits: { type: 'boolean', default: false },
     history: { type: 'string' },
     calm: { type: 'boolean', default: false },
     redis: { type: 'boolean', default: false },
@@ -60,20 +66,22 @@ const { values } = readFlags(import.meta.url, {
   },
 })
 checkFlag(['all', 'disk', 'members'].includes(values.faults ?? 'all'), '--faults must be all, disk or members')
-const modes = (['core', 'table', 'calls', 'redis', 'liveness', 'overload', 'dense', 'calm'] as const).filter(
-  (mode) => values[mode],
-)
+const modes = (
+  ['core', 'table', 'access', 'limits', 'calls', 'redis', 'liveness', 'overload', 'dense', 'calm'] as const
+).filter((mode) => values[mode])
 checkFlag(modes.length <= 1, `--${modes.join(' and --')} cannot be combined`)
 checkFlag(values.faults === undefined || !values.dense, '--faults and --dense cannot be combined')
-if (values.core || values.table) {
+if (values.core || values.table || values.access || values.limits) {
   for (const flag of ['twice', 'faults', 'plan'] as const)
     checkFlag(!values[flag], `--${modes[0]} does not take --${flag}`)
 }
 const isTimed = values.seconds !== undefined
 checkFlag(!isTimed || values.seed === undefined, '--seconds runs many seeds, so give the first one with --from')
+checkFlag(!isTimed || !(values.liveness || values.overload), `--${modes[0]} takes --seeds, not --seconds`)
+const choosesScenarios = values.dense || values.calm || values.faults !== undefined
 checkFlag(
-  !isTimed || !(values.calls || values.redis || values.liveness || values.overload),
-  `--${modes[0]} takes --seeds, not --seconds`,
+  !isTimed || !values.twice || choosesScenarios,
+  '--seconds takes --twice only with --dense, --calm or --faults',
 )
 checkFlag(
   values.history === undefined || (values.core && values.seed !== undefined),
@@ -85,9 +93,8 @@ const from = integerFlag('from')
 const count = values.seeds !== undefined ? integerFlag('seeds') : isTimed ? Infinity : 100
 const until = isTimed ? performance.now() + integerFlag('seconds') * 1000 : Infinity
 const printsEachSeed = !values.quiet && !isTimed
-const isDense = values.dense || (isTimed && values.faults === undefined)
 const manner: SeedOptions = {
-  only: values.calm ? 'calm' : isDense ? 'dense' : profileNamed(values.faults),
+  only: values.calm ? 'calm' : values.dense ? 'dense' : profileNamed(values.faults),
   twice: values.twice,
 }
 
@@ -102,20 +109,30 @@ process.on('uncaughtException', (error) => {
 shortenWarmUp()
 
 if (values.core) runCore()
-else if (values.table) runTable(until)
+else if (values.table) await runSearch('table')
+else if (values.access) await runSearch('access')
+else if (values.limits) await runSearch('limits')
+else if (isTimed && values.calls) await runSearch('calls')
+else if (isTimed && values.redis) await runSearch('redis')
 else if (values.redis) await runInThisThread((await import('./redis/run.ts')).runRedisSeeds)
 else if (values.liveness) await runInThisThread((await import('./liveness/run.ts')).runLivenessSeeds)
 else if (values.overload) await runInThisThread((await import('./overload/run.ts')).runOverloadSeeds)
 else if (values.calls) await runCalls()
 else if (values.seed !== undefined) runOne(values.seed)
-else if (!isTimed || runTable(until / 5)) await runMany()
+else if (isTimed && !choosesScenarios) await runInTurns(defaultShares)
+else await runMany()
 
-/** Returns whether all seeds passed. */
-function runTable(endsAt: number): boolean {
-  const seeds = values.seed === undefined ? { from, count } : { from: integerFlag('seed'), count: 1 }
-  const hasPassed = searchTable({ ...seeds, until: endsAt, quiet: !printsEachSeed })
+async function runSearch(search: SearchName): Promise<void> {
+  if (values.seed === undefined) return runInTurns({ [search]: 100 })
+  const hasPassed = await printSeed({ search, seed: integerFlag('seed') }, values)
   if (!hasPassed) process.exitCode = 1
-  return hasPassed
+}
+
+async function runInTurns(shares: Shares): Promise<void> {
+  const failed = await searchInTurns(shares, { from, count, jobs, until, quiet: !printsEachSeed })
+  if (failed === null) return
+  process.exitCode = 1
+  if (failed.search === 'dense') shrinkSeed(failed.seed, 'dense')
 }
 
 function runCore(): void {
@@ -214,8 +231,10 @@ async function runMany(): Promise<void> {
   const effort = { elapsedMs: performance.now() - began, cpuMs: (user + system) / 1000, jobs }
   for (const line of totals.lines(effort)) console.log(line)
   if (totals.failed.length > 0) console.log(`failed: ${totals.failed.join(' ')}`)
-  for (const seed of totals.failed.slice(0, isTimed ? 1 : autoShrinksMax)) {
-    const failed = runToFailure(seed, { only: manner.only })
-    if (failed !== null) shrinkAndPrint(failed, autoShrinkMs)
-  }
+  for (const seed of totals.failed.slice(0, isTimed ? 1 : autoShrinksMax)) shrinkSeed(seed, manner.only)
+}
+
+function shrinkSeed(seed: number, only: SeedOptions['only']): void {
+  const failed = runToFailure(seed, { only })
+  if (failed !== null) shrinkAndPrint(failed, autoShrinkMs)
 }

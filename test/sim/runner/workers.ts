@@ -74,7 +74,7 @@ class Queue<Result> {
 }
 
 /** A simulation produces much short-lived garbage, so a larger young generation reduces garbage collection time. */
-const resourceLimits = { maxYoungGenerationSizeMb: 128 }
+export const resourceLimits = { maxYoungGenerationSizeMb: 128 }
 
 async function work<Result>(
   queue: Queue<Result>,
