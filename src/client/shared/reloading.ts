@@ -1,12 +1,12 @@
 // Reads the files of a client's credentials, and reloads them by one rule: while a file is missing or invalid, the last
 // good value stays in use, with one warning.
 import { existsSync, readFileSync, statSync } from 'node:fs'
-import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isKeyMaterial, mayBeKeyMaterial } from '../../base/key-material.ts'
 import { monotonicMs } from '../../base/real-timers.ts'
 import { invalid, isHoldfastError } from './errors.ts'
 import type { HoldfastError } from './errors.ts'
+import { readInBackground } from './file-reader.ts'
 
 /** A text and its origin, as plain data that can be passed to another thread. */
 export interface Source {
@@ -143,7 +143,7 @@ export class Reloading<Value> {
 async function read(source: Source): Promise<Source> {
   if (source.file === null) return source
   try {
-    return { ...source, text: decode(await readFile(source.file)) }
+    return { ...source, text: decode(await readInBackground(source.file)) }
   } catch (error) {
     throw unreadable(source, error)
   }
