@@ -276,8 +276,8 @@ export class RetryingCall {
     )
   }
 
-  #checkName(endpoint: string, { path }: CallAttempt, { body }: ExchangeResponse): void {
-    const mismatch = findNameMismatch(path, body)
+  #checkName(endpoint: string, { method, path }: CallAttempt, { body }: ExchangeResponse): void {
+    const mismatch = findNameMismatch(method, path, body)
     if (mismatch === null) return
     this.mayBeDone = true
     this.renamingEndpoint = endpoint

@@ -4,11 +4,13 @@ import { HoldfastError, isHoldfastError } from '../shared/errors.ts'
 import { isRecord } from './shapes.ts'
 
 const namedPath = /^\/v1\/(locks|jobs|partitions)\/([^/?]+)/
+const multiLockPaths: ReadonlySet<string> = new Set(['/v1/locks/acquire', '/v1/locks/release'])
 const nameFields: Readonly<Record<string, string>> = { locks: 'lock', jobs: 'job', partitions: 'group' }
 const likelyCause = 'a gateway or proxy probably changed the encoding of the path'
 
 /** Returns the error for a successful response about another name. A response without a name passes. */
-export function findNameMismatch(path: string, body: unknown): HoldfastError | null {
+export function findNameMismatch(method: string, path: string, body: unknown): HoldfastError | null {
+  if (method === 'POST' && multiLockPaths.has(path)) return null
   const [, collection = '', encoded = ''] = namedPath.exec(path) ?? []
   const field = nameFields[collection]
   if (field === undefined || !isRecord(body)) return null

@@ -1,5 +1,6 @@
 // Tests the client behind a gateway that encodes the path again.
 import t from 'tap'
+import { findNameMismatch } from '../../../src/client/calls/name-check.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
 import { ManualLeaseManager, startWorld } from '../../support/client/client-world.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
@@ -45,6 +46,14 @@ t.test('a schedule reports the history of another job, and does not announce its
   await world.run(client.close())
   t.match(errors, [mismatch])
   t.same(new Set(world.sent.map(({ method }) => method)), new Set(['GET']))
+})
+
+t.test('the multi-lock routes name no lock, but a lock may have their names', async (t) => {
+  for (const path of ['/v1/locks/acquire', '/v1/locks/release']) {
+    t.equal(findNameMismatch('POST', path, { lock: 'a' }), null)
+    t.match(findNameMismatch('GET', path, { lock: 'a' }), { code: 'bad_answer' })
+    t.match(findNameMismatch('POST', `${path}/acquire`, { lock: 'a' }), { code: 'bad_answer' })
+  }
 })
 
 t.test('a node returns every name as it was requested', async (t) => {
