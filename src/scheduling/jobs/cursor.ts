@@ -40,7 +40,10 @@ export function decodeCursor(text: string, subject: CursorSubject): Cursor | str
   if (!isTime(startedAt) || !isTime(checkedUntil) || !(requested === null || isRun(requested))) return malformed
   if (!isListOf(open, isRun) || !isListOf(givenUp, isToken)) return malformed
   if (digest !== digestOf(subject))
-    return 'belongs to another job, cron expression or time zone: start without a cursor'
+    return (
+      'belongs to another job, cron expression or time zone, or a gateway or proxy changed the encoding of the path: ' +
+      'correct the gateway, or start without a cursor'
+    )
   const disagreement = isTime(since) && isTime(seenAt) ? { since, seenAt } : null
   const cursor = { startedAt, checkedUntil, hasInherited, open, givenUp, requested, disagreement }
   // Decoding skips unknown characters and further fields.

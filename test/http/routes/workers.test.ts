@@ -135,7 +135,7 @@ t.test('a bad expression, time zone or cursor gets a 400 that names the cause', 
     [{ cron, timeZone: 'BST' }, 'timeZone', /is ambiguous/],
     [{ cron, cursor: '' }, 'cursor', /is malformed/],
     [{ cron, cursor: `${cursor}!` }, 'cursor', /is malformed/],
-    [{ cron: '0 1 * * *', cursor }, 'cursor', /belongs to another job, cron expression or time zone/],
+    [{ cron: '0 1 * * *', cursor }, 'cursor', /belongs to another job, cron expression or time zone.*gateway/],
     [{ cron, now: Date.now() * 1000 }, 'now', /must be <=/],
   ] as const
   for (const [body, field, detail] of cases)
