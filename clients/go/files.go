@@ -149,7 +149,7 @@ func (f *follower[T]) current(ctx context.Context, patience time.Duration) T {
 		case <-late:
 			last := f.lastGood.Load()
 			if f.slowWarnings.allow() {
-				f.log.Warn("holdfast: a file was not read in time, so its previous content is used: keep it on a local disk", "file", last.sources[0].path)
+				f.log.Warn("holdfast: a file was not read in time, so its previous content is used: keep it on a local disk", "option", last.sources[0].option)
 			}
 			return last.value
 		}

@@ -49,4 +49,6 @@ func TestHungFilesBlockNoRequestAndFewGoroutines(t *testing.T) {
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	wantEqual(t, "hung reads are limited", strings.Count(string(stacks), "os.ReadFile(") <= 2*readsMax, true)
 	wantEqual(t, "warnings", strings.Count(string(logs.state().log), "not read in time"), 2)
+	wantText(t, string(logs.state().log), "HOLDFAST_HEADERS_FILE")
+	wantEqual(t, "a path that may be a secret is logged", strings.Contains(string(logs.state().log), headersFile), false)
 }
