@@ -40,6 +40,8 @@ final class Acquisition {
   /** Whether the current request may be queued, granted or in flight. */
   private boolean mayExist;
 
+  private boolean wasAccepted;
+
   /** Prepares a request with these fields, whose wait ends early if {@code waiting} fires. */
   Acquisition(
       Engine engine, List<String> names, Options options, Json fields, Cancellation waiting) {
@@ -85,6 +87,11 @@ final class Acquisition {
     }
   }
 
+  /** Whether a node has queued or granted the request under the right name. */
+  boolean wasAccepted() {
+    return wasAccepted;
+  }
+
   private List<GrantedLock> request(String requestId) throws InterruptedException {
     Response response = awaitGrant(requestId);
     Json granted = response.body();
@@ -121,6 +128,7 @@ final class Acquisition {
   /** Repeats the request while it is queued. Its ID keeps the queue position, at any node. */
   private Response awaitGrant(String requestId) throws InterruptedException {
     Response response = poll(requestId, FIRST_POLL_MS, Priority.ORDINARY);
+    wasAccepted = true;
     boolean hasWarned = false;
     while (response.isQueued()) {
       hasWarned = hasWarned || engine.reentries.warnIfHeld(names);

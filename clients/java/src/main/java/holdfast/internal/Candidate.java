@@ -29,6 +29,7 @@ final class Candidate {
   private final Json body;
   private final Work<? super Leadership, ?> work;
   private int failures;
+  private boolean wasAccepted;
 
   Candidate(
       Supervisor supervisor,
@@ -60,13 +61,15 @@ final class Candidate {
   }
 
   private void campaign() throws InterruptedException {
+    var acquisition = new Acquisition(engine, List.of(name), options, body, supervisor.stopping);
     Holding holding;
     try {
-      holding =
-          new Acquisition(engine, List.of(name), options, body, supervisor.stopping)
-              .acquire(supervisor.stopping);
+      holding = acquisition.acquire(supervisor.stopping);
+      wasAccepted = true;
     } catch (HoldfastException e) {
-      if (!TEMPORARY.contains(e.code())) {
+      wasAccepted |= acquisition.wasAccepted();
+      boolean isNewMismatch = wasAccepted && e.code().equals("bad_answer");
+      if (!TEMPORARY.contains(e.code()) && !isNewMismatch) {
         throw e;
       }
       backOff(e);

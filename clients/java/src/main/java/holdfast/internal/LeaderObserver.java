@@ -100,6 +100,7 @@ final class LeaderObserver {
   /** Reads the lock, and tells the listener of a change. */
   private Response refresh() throws InterruptedException {
     Response response = engine.call(read(name), supervisor.stopping);
+    supervisor.noteResponse(response);
     Optional<Leader> current = leaderIn(response);
     boolean hasChanged = lastRead == null || !current.equals(leaderIn(lastRead));
     lastRead = response;

@@ -92,7 +92,8 @@ final class PartitionSession {
     if (!lease.isHeld()) {
       return;
     }
-    if (!hasJoined) {
+    // After a name mismatch the session is in another group too, and only closing it undoes that.
+    if (!hasJoined || failure.code().equals("bad_answer")) {
       throw failure;
     }
     supervisor.throwIfFatal(failure);

@@ -224,13 +224,13 @@ final class Supervisor implements Worker {
 
   /**
    * Throws a failure that no retry can fix. Nodes that were rolled back will probably be upgraded
-   * again.
+   * again, and a gateway that has begun to change paths will probably be repaired.
    */
   void throwIfFatal(HoldfastException failure) {
     boolean isFatal =
         switch (failure.code()) {
-          case "invalid_request", "bad_answer" -> true;
-          case "too_large", "not_found" -> !wasAccepted;
+          case "invalid_request" -> true;
+          case "too_large", "not_found", "bad_answer" -> !wasAccepted;
           default -> false;
         };
     if (isFatal) {

@@ -11,6 +11,7 @@ import com.sun.net.httpserver.HttpServer;
 import holdfast.Grant;
 import holdfast.HoldfastException;
 import holdfast.Work;
+import holdfast.Worker;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -19,11 +20,14 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse.BodyHandlers;
+import java.time.Duration;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 
@@ -32,6 +36,12 @@ class NameCheckTest extends NodeFixture {
   private final HttpClient upstream =
       HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
   private HttpServer gateway;
+  private volatile boolean changesPaths;
+
+  @BeforeEach
+  void resetGateway() {
+    changesPaths = true;
+  }
 
   @BeforeAll
   void startGateway() throws IOException {
@@ -52,7 +62,14 @@ class NameCheckTest extends NodeFixture {
 
   private void forward(HttpExchange exchange) throws IOException {
     try (exchange) {
-      String path = exchange.getRequestURI().toString().replace("%2F", "%252F");
+      // This gateway cannot stream, so an observer has to read the lock repeatedly.
+      if (exchange.getRequestURI().getPath().equals("/v1/events")) {
+        return;
+      }
+      String path = exchange.getRequestURI().toString();
+      if (changesPaths) {
+        path = path.replace("%2F", "%252F");
+      }
       var request =
           HttpRequest.newBuilder(URI.create(node.url + path))
               .header("Content-Type", "application/json")
@@ -106,6 +123,75 @@ class NameCheckTest extends NodeFixture {
     assertMismatch(client.partitionGroup(name, 1).start(calls::add)::await);
     assertEquals(List.of(), List.copyOf(calls));
     assertEquals(List.of(), node.holders(otherName() + "/partitions/0"));
+  }
+
+  @Test
+  void establishedPartitionWorkerOutlastsAMismatch() throws Exception {
+    var incident = new Incident();
+    var group = client.partitionGroup(name, 1).withErrorHandler(incident::onError);
+    incident.assertRecovery(
+        group.start(
+            partition -> {
+              incident.onWork();
+              awaitInterrupt();
+            }));
+    assertEquals(List.of(), node.holders(otherName() + "/partitions/0"));
+  }
+
+  @Test
+  void establishedCandidateOutlastsAMismatch() throws Exception {
+    var incident = new Incident();
+    var election =
+        client.election(name).withTtl(Duration.ofSeconds(2)).withErrorHandler(incident::onError);
+    incident.assertRecovery(
+        election.start(
+            term -> {
+              incident.onWork();
+              awaitInterrupt();
+            }));
+  }
+
+  @Test
+  void establishedObserverOutlastsAMismatch() throws Exception {
+    var incident = new Incident();
+    var election = client.election(name).withErrorHandler(incident::onError);
+    Worker observer = election.observe(leader -> incident.onWork());
+    incident.reported.get();
+    try (var held = client.mutex(name).acquire()) {
+      incident.assertRecovery(observer);
+    }
+  }
+
+  /** Changes the paths from a worker's first work until it reports a mismatch. */
+  private final class Incident {
+    final CompletableFuture<Void> reported = new CompletableFuture<>();
+    private final CompletableFuture<Void> resumed = new CompletableFuture<>();
+
+    Incident() {
+      changesPaths = false;
+    }
+
+    synchronized void onWork() {
+      if (reported.isDone()) {
+        resumed.complete(null);
+      } else {
+        changesPaths = true;
+      }
+    }
+
+    synchronized void onError(HoldfastException error) {
+      if (error.code().equals("bad_answer")) {
+        changesPaths = false;
+        reported.complete(null);
+      }
+    }
+
+    void assertRecovery(Worker worker) throws Exception {
+      try (worker) {
+        CompletableFuture.anyOf(resumed, worker.termination().toCompletableFuture()).get();
+        assertTrue(worker.isRunning());
+      }
+    }
   }
 
   @Test
