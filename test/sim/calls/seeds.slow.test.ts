@@ -6,9 +6,9 @@ import { callsEventKinds, noCallsEvents } from './rare-events.ts'
 import { runCallsSeed } from './run.ts'
 import { SharedServers } from './servers.ts'
 
-const seeds = [41, 3, 46, 61, 62, 69, 70, 89, 500141]
+const seeds = [41, 3, 46, 54, 61, 62, 69, 70, 89, 500141]
 /** Every fourth seed is about leases. */
-const leaseSeeds = Array.from({ length: 12 }, (_, position) => 4 * (position + 1))
+const leaseSeeds = [4, 8, 12, 16, 20, 24, 28, 32, 36, 40, 44, 48, 68]
 
 t.setTimeout(600_000)
 
