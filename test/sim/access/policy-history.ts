@@ -49,6 +49,10 @@ export class PolicyHistory {
     return (isLocal ? laggingSince : Math.max(laggingSince, now - lagMs)) - changeMs
   }
 
+  hadFaultAt(time: number): boolean {
+    return this.#faults.some(({ from, until }) => from <= time && time <= until)
+  }
+
   /** The caller under each policy that has applied since that time. */
   principals(key: string | null, since: number): readonly Principal[] {
     return this.#versions.filter(({ until }) => until >= since).map(({ policy }) => new Principal(policy, key))
