@@ -196,7 +196,7 @@ export const suites = [
       ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')],
       ...[debian('python3'), oldestPython, newestPython],
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
-      ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/work/pom.xml')],
+      ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
     ],
     hoursMax: 1,
     coverage: false,
