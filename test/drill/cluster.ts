@@ -80,7 +80,7 @@ export class Cluster {
   /** Runs commands on the administrator's workstation. */
   async shell(commands: string): Promise<void> {
     const env = { ...this.variablesFor('direct'), HOLDFAST_KEY_FILE: 'admin.key' }
-    await promisify(execFile)('bash', ['-ec', commands], { cwd: this.#directory, env })
+    await promisify(execFile)('bash', ['--norc', '-ec', commands], { cwd: this.#directory, env })
   }
 
   /** Calls the API of the first node as an administrator: with POST if there is a body, and otherwise with GET. */

@@ -40,8 +40,8 @@ const application = `
 /** Replaces the directory with the files that the build's programs run from, as npm does. */
 export function install(build: Build, directory: string): void {
   rmSync(directory, { recursive: true, force: true })
-  const filter = (path: string): boolean => !/\.(map|cache)$/.test(path)
-  for (const path of ['package.json', 'build/src/main.js', 'build/bundled', 'src/console'])
+  const filter = (path: string): boolean => !/\.(map|cache|ts)$/.test(path)
+  for (const path of ['package.json', 'build/src', 'build/bundled', 'src/console'])
     cpSync(join(build.directory, path), join(directory, path), { recursive: true, filter })
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'))
 }
