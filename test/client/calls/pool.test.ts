@@ -127,7 +127,7 @@ t.test(
     for (const { cancel } of failures) cancel?.()
     t.same(areOpen(), [true, true, false, false])
     await respond(0)
-  await eventually(() => time.pendingTimers === 1 || null)
+    await eventually(() => time.pendingTimers === 1 || null)
     await time.pass(10_000)
     t.same(areOpen(), [true, false, false, false])
   },
