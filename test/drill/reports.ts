@@ -17,6 +17,8 @@ const routine = [
   /^holdfast: .*: (started with token \d+|done)$/,
   /^holdfast: .*: stopped, because (holdfast is shutting down|.* moves to another worker)/,
   /^holdfast: the access key is valid again/,
+  // The work's own shell prints this when a signal ends its child.
+  /^Terminated$/,
   /^(\s|$|Traceback |\(Use `node --trace-warnings)/,
 ]
 
