@@ -1,9 +1,11 @@
 """HTTP/1.1 on one connection: writes requests and parses responses."""
 
+import contextlib
 import http.client
 import io
 import re
 import socket
+import ssl
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, cast
@@ -39,8 +41,9 @@ class Connection:
         self.address = address
         self.opened_at = now()
         self.was_idle = False
+        self._uses_tls = endpoint.scheme == "https"
         self._prefix = endpoint.prefix
-        self._host = endpoint.authority.removesuffix(":443" if endpoint.scheme == "https" else ":80")
+        self._host = endpoint.authority.removesuffix(":443" if self._uses_tls else ":80")
 
     def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
         """Sends a request. The path and the headers must already be valid."""
@@ -48,7 +51,11 @@ class Connection:
         if content:
             fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
         head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
-        self.socket.sendall(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+        try:
+            self.socket.sendall(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+        except OSError:
+            self._clear_tls_errors()
+            raise
 
     def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
         """Returns the whole response, or None if it has not begun to arrive within `wait`."""
@@ -57,6 +64,9 @@ class Connection:
             beginning = self.socket.recv(_RECEIVE_BYTES)
         except TimeoutError:
             return None
+        except OSError:
+            self._clear_tls_errors()
+            raise
         if simple := parse_simple_response(beginning):
             return simple
         with self.stream(read_timeout, beginning) as response:
@@ -71,11 +81,25 @@ class Connection:
             response.begin()
         except BaseException:
             response.close()
+            self._clear_tls_errors()
             raise
         return response
 
     def close(self) -> None:
         self.socket.close()
+
+    def _clear_tls_errors(self) -> None:
+        """Empties OpenSSL's error queue of this thread.
+
+        Python can leave a system error there, and then raises it again whenever the thread waits on any TLS
+        connection. The start of a handshake clears it, but the real handshakes run in other threads.
+        """
+        if not self._uses_tls:
+            return
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        unconnected = context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
+        with contextlib.suppress(ssl.SSLError):
+            unconnected.do_handshake()
 
 
 def parse_simple_response(received: bytes) -> HttpResponse | None:
