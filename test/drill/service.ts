@@ -16,7 +16,7 @@ import type { Cluster, Route } from './cluster.ts'
 import { Database } from './database.ts'
 import { Ledger } from './ledger.ts'
 import { freeze, signalTwice } from './signals.ts'
-import { abandonedBatches } from './verdict.ts'
+import { abandonedBatches, undrainedRuns } from './verdict.ts'
 
 const pollMs = 400
 
@@ -42,7 +42,8 @@ export interface Replica {
   readonly name: string
   readonly release: Release
   readonly processes: readonly RunningProcess[]
-  state: 'running' | 'stopping'
+  /** When it was told to stop, or null while it should run. */
+  stoppedAt: number | null
 }
 
 export class Service {
@@ -88,7 +89,7 @@ export class Service {
 
   /** The replicas that have not been told to stop, oldest first. */
   get running(): readonly Replica[] {
-    return this.#replicas.filter(({ state }) => state === 'running')
+    return this.#replicas.filter(({ stoppedAt }) => stoppedAt === null)
   }
 
   get log(): string {
@@ -113,14 +114,14 @@ export class Service {
 
   /** Begins the drain of a replica that is executing a run. The signal arrives twice. */
   signal(replica: Replica): void {
-    replica.state = 'stopping'
+    replica.stoppedAt = Date.now()
     signalTwice(...replica.processes)
   }
 
   /** Signals those of the replicas that are not yet stopping. */
   terminate(...replicas: readonly Replica[]): void {
-    for (const replica of replicas.filter(({ state }) => state === 'running')) {
-      replica.state = 'stopping'
+    for (const replica of replicas.filter(({ stoppedAt }) => stoppedAt === null)) {
+      replica.stoppedAt = Date.now()
       for (const each of replica.processes) each.signal('SIGTERM')
     }
   }
@@ -133,13 +134,16 @@ export class Service {
       const { code, signal } = await ended
       assert.equal(code ?? signal, this.client.exit, `a replica ended with ${code ?? signal}`)
     }
-    if (this.client.killsWork) return
-    for (const { name } of replicas) this.report(await abandonedBatches(this.database, name))
+    for (const { name, release, stoppedAt } of replicas) {
+      if (!this.client.killsWork) this.report(await abandonedBatches(this.database, name))
+      if (release.drainSeconds === undefined && stoppedAt !== null)
+        this.report(await undrainedRuns(this.database, { replica: name, stoppedAt }))
+    }
   }
 
   /** Ends the replicas with all their child processes, as the loss of their hosts would. */
   async kill(...replicas: readonly Replica[]): Promise<void> {
-    for (const replica of replicas) replica.state = 'stopping'
+    for (const replica of replicas) replica.stoppedAt = Date.now()
     const processes = replicas.flatMap((replica) => replica.processes)
     freeze(processes)('SIGKILL')
     await Promise.all(processes.map(({ ended }) => ended))
@@ -227,11 +231,10 @@ export class Service {
       // In production, starting replicas take no CPU time from the nodes, the gateways or the database.
       (command) => new RunningProcess(spawnForTest('nice', command, { cwd, env, stdio: ['ignore', 'pipe', 'pipe'] })),
     )
-    const replica: Replica = { name, release, processes, state: 'running' }
+    const replica: Replica = { name, release, processes, stoppedAt: null }
     this.#replicas.push(replica)
     void Promise.race(processes.map(({ ended }) => ended)).then(({ code, signal, out, err }) => {
-      if (replica.state === 'running')
-        this.report([`${name} exited with ${code ?? signal}: ${(out + err).slice(-500)}`])
+      if (replica.stoppedAt === null) this.report([`${name} exited with ${code ?? signal}: ${(out + err).slice(-500)}`])
     })
   }
 }

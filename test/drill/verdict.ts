@@ -64,6 +64,16 @@ export function abandonedBatches(database: Database, replica: string): Promise<r
   return violations(database, 'a shutdown abandoned a batch', sql, [replica])
 }
 
+/** Returns the run that a replica was executing when it was told to stop, unless that run has finished. */
+export function undrainedRuns(
+  database: Database,
+  { replica, stoppedAt }: { replica: string; stoppedAt: number },
+): Promise<readonly string[]> {
+  const sql = `SELECT * FROM work
+    WHERE replica = $1 AND lock LIKE '%/report' AND during @> $2::bigint AND last_event <> 'finished'`
+  return violations(database, 'a shutdown stopped a run within its drain time', sql, [replica, stoppedAt])
+}
+
 /** Returns the workers that have committed no work that they started since a time. One replica suffices for a job or leader. */
 export function idleWorkers(
   database: Database,
