@@ -112,7 +112,7 @@ function freezeReplicas(target: Target, durationMs: number): Event {
   }
 }
 
-export function revoke(prices: PriceState): Event {
+function revoke(prices: PriceState): Event {
   return {
     title: `an operator revokes all locks while prices are ${prices}`,
     play: (deployment) =>
@@ -135,7 +135,7 @@ const failWork: Event = {
     }),
 }
 
-export const killLeader: Event = {
+const killLeader: Event = {
   title: 'the Raft leader is killed',
   isHarmless: true,
   async play({ cluster }) {

@@ -10,7 +10,7 @@ import { createRandom } from '../support/random.ts'
 import type { Random } from '../support/random.ts'
 import type { Client } from './clients.ts'
 import { Cluster, routes } from './cluster.ts'
-import { deploy, drawEvents, installRelease, killLeader, restartNodes, revoke, runPeriodSeconds } from './events.ts'
+import { deploy, drawEvents, installRelease, restartNodes, runPeriodSeconds } from './events.ts'
 import type { Deployment, Event } from './events.ts'
 import { Service } from './service.ts'
 import { brokenInvariants, idleWorkers, openTransactions, unreportedRuns } from './verdict.ts'
@@ -22,7 +22,7 @@ const cleanupMs = 5000
 
 export interface Seed {
   readonly seed: number
-  /** A short seed has only a few events, none of which waits for a lease. */
+  /** A short seed has only an upgrade and a deployment, which wait for no lease. */
   readonly isShort?: boolean
 }
 
@@ -45,10 +45,7 @@ function shuffled<Item>(items: readonly Item[], random: Random): Item[] {
 /** Each seed begins with an upgrade. If the files are replaced first, the old nodes get their first calls afterwards. */
 function drawPlan(random: Random, isShort: boolean) {
   const redeploy = deploy('both replicas', 'slow')
-  if (isShort) {
-    const events = shuffled([deploy('the newer replica', 'slow'), revoke('slow'), killLeader], random)
-    return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, ...events] }
-  }
+  if (isShort) return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, redeploy] }
   const events = shuffled(drawEvents(random), random)
   if (random.chance(0.5))
     return { from: latestRelease, events: [startReplicas, installRelease, restartNodes, redeploy, ...events] }
