@@ -13,9 +13,11 @@ import { Cluster, routes } from './cluster.ts'
 import { deploy, drawEvents, installRelease, restartNodes, runPeriodSeconds } from './events.ts'
 import type { Deployment, Event } from './events.ts'
 import { Service } from './service.ts'
-import { brokenInvariants, idleWorkers, openTransactions, unreportedRuns } from './verdict.ts'
+import { brokenInvariants, idleWorkers, openTransactions, unreportedRuns, unstartedReplicas } from './verdict.ts'
 
-/** Allows for an expired lease, followed by the longest backoff of failed work and the start of a replica. */
+/** On two slow cores, sixteen replicas need more than a minute to load their frameworks. */
+const startupMs = 180_000
+/** Allows for an expired lease, followed by the longest backoff of failed work. */
 const recoveryMs = 90_000
 /** Once all workers make progress again, their earlier transactions have only this long to end. */
 const cleanupMs = 5000
@@ -96,6 +98,7 @@ async function awaitRecovery(service: Service): Promise<void> {
   const { database, running } = service
   if (running.length === 0) return
   const expected = { replicas: running.map(({ name }) => name), since: Date.now() }
+  await expectWithin(startupMs, service, () => unstartedReplicas(database, expected.replicas))
   await expectWithin(recoveryMs, service, () => idleWorkers(database, expected))
   const recoveredAt = Date.now()
   await expectWithin(cleanupMs, service, () => openTransactions(database, { since: recoveredAt }))

@@ -74,6 +74,11 @@ export function undrainedRuns(
   return violations(database, 'a shutdown stopped a run within its drain time', sql, [replica, stoppedAt])
 }
 
+export function unstartedReplicas(database: Database, replicas: readonly string[]): Promise<readonly string[]> {
+  const sql = "SELECT unnest($1::text[]) AS replica EXCEPT SELECT replica FROM ledger WHERE event = 'started'"
+  return violations(database, 'a replica has never started any work', sql, [replicas])
+}
+
 /** Returns the workers that have committed no work that they started since a time. One replica suffices for a job or leader. */
 export function idleWorkers(
   database: Database,
