@@ -18,7 +18,7 @@ const environment = { ...process.env }
 /** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []
 if (name !== 'redis-failover') environment.HOLDFAST_ENDPOINTS ??= await startCluster()
-if (name === 'guarded-row') environment.DATABASE_URL ??= await startDatabase()
+if (['guarded-row', 'java-workers'].includes(name)) environment.DATABASE_URL ??= await startDatabase()
 const program = start.endsWith('.js') ? process.execPath : 'bash'
 const child = spawn(program, [start], { stdio: 'inherit', env: environment })
 process.exitCode = await new Promise((resolve) => child.once('exit', (code) => resolve(code ?? 1)))

@@ -9,7 +9,7 @@ import { compile, quickStart } from '../java/java.ts'
 import { pythonEnvironment, pythons } from '../python/python.ts'
 import { root } from '../support/compiled.ts'
 import { workDirectory } from './ledger.ts'
-import { recipe, transaction } from './recipes.ts'
+import { recipe, transaction, withSettings } from './recipes.ts'
 
 type Command = readonly string[]
 
@@ -114,6 +114,10 @@ async function goClient(t: Test): Promise<Client> {
   return { name: 'Go', commands: [[program]], env: { GORACE: 'atexit_sleep_ms=0' }, exit: 0 }
 }
 
+function readExample(javaClass: string): string {
+  return readFileSync(join(root, `examples/java-workers/src/main/java/workers/${javaClass}.java`), 'utf8')
+}
+
 async function javaClients(t: Test): Promise<readonly Client[]> {
   const settings = {
     '"report", "30 2 * * *"': 'System.getenv("JOB"), System.getenv("CRON")',
@@ -121,15 +125,17 @@ async function javaClients(t: Test): Promise<readonly Client[]> {
     '"orders", 12': 'System.getenv("GROUP"), Integer.parseInt(System.getenv("PARTITIONS"))',
     'Worker reports =': 'jobs.startOtherWork(client);\nWorker reports =',
   }
-  const spring = { page: 'docs/guides/java.md', heading: 'Spring Boot', language: 'java' }
   const sources = {
-    ...Object.fromEntries(['Jobs', 'Ledger', 'Prices'].map((name) => [name, readWork(`${name}.java`)])),
+    ...Object.fromEntries(
+      ['Jobs', 'JobsConfiguration', 'Ledger', 'Prices'].map((name) => [name, readWork(`${name}.java`)]),
+    ),
     Tasks: readWork('Tasks.java')
       .replace('// THE RECIPE', recipe({ heading: 'Java', language: 'java' }, settings))
       .replace('// THE TRANSACTION', transaction('JDBC', 'java')),
-    Application: readWork('Application.java')
-      .replace('// THE RECIPE', recipe(spring, settings))
-      .replace('// THE TRANSACTION', transaction('Spring', 'java')),
+    Application: readExample('Application'),
+    Billing: readExample('Billing'),
+    HoldfastConfiguration: readExample('HoldfastConfiguration'),
+    Workers: withSettings(readExample('Workers'), settings),
   }
   const classPath = await compile(t, sources, [join(root, 'node_modules/.cache/holdfast-drill/*')])
   const java = ['java', ...quickStart, '-Xmx128m', '-cp', classPath]
@@ -138,10 +144,11 @@ async function javaClients(t: Test): Promise<readonly Client[]> {
     '-Dslf4j.provider=org.slf4j.helpers.NOP_FallbackServiceProvider',
     '-Dslf4j.internal.verbosity=WARN',
   ]
+  const quietSpring = ['--spring.main.banner-mode=off', '--logging.level.root=warn']
   // A JVM exits with 128 plus the number of the signal.
   return [
-    { name: 'Java', commands: [[...java, oneLineEach, ...quietPool, 'Tasks']], exit: 143 },
-    { name: 'Spring', commands: [[...java, 'Application']], exit: 143 },
+    { name: 'Java', commands: [[...java, oneLineEach, ...quietPool, 'workers.Tasks']], exit: 143 },
+    { name: 'Spring', commands: [[...java, 'workers.Application', ...quietSpring]], exit: 143 },
   ]
 }
 

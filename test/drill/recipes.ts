@@ -18,10 +18,16 @@ export function recipe(
 ): string {
   const sections = readFileSync(join(root, page), 'utf8').split(/^## /m)
   const section = sections.find((text) => text.startsWith(`${heading}\n`)) ?? ''
-  let text = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(section)?.[1]
+  const text = new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\`$`, 'ms').exec(section)?.[1]
   if (text === undefined) throw new Error(`${page} has no ${language} block below "${heading}"`)
+  return withSettings(text, settings)
+}
+
+/** Replaces each key of `settings` by its value. */
+export function withSettings(source: string, settings: Readonly<Record<string, string>>): string {
+  let text = source
   for (const [printed, value] of Object.entries(settings)) {
-    if (!text.includes(printed)) throw new Error(`the recipe for ${heading} does not contain ${printed}`)
+    if (!text.includes(printed)) throw new Error(`this recipe does not contain ${printed}:\n${source}`)
     text = text.replace(printed, value)
   }
   return text

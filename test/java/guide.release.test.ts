@@ -5,6 +5,7 @@ import type { Test } from 'tap'
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
+import { runExample } from '../examples/run-example.ts'
 import { startPostgres } from '../guards-real/postgres-server.ts'
 import { root } from '../support/compiled.ts'
 import { call } from '../support/processes/http-client.ts'
@@ -110,4 +111,11 @@ t.test('the first program runs in a Gradle project', { ...options }, async (t) =
   const env = { HOLDFAST_ENDPOINTS: url, JAVA_HOME: home, GRADLE_USER_HOME: temporaryDirectory(t) }
   const gradle = [join(environment, 'bin/gradle'), '--offline', '--no-daemon', '--quiet', 'run']
   t.equal(await run(gradle, directory, env), 'sending invoices with fencing token 1\n')
+})
+
+// The example also installs the client, so it must not run beside the installation above.
+t.test('the example java-workers does what it claims', { ...options }, async (t) => {
+  const { code: exitCode, said } = await runExample('java-workers')
+  t.equal(exitCode, 0, said)
+  t.match(said, 'took over all 12 partitions, the report is complete, and every invoice has one charge')
 })

@@ -52,7 +52,7 @@ export async function compile(
   const files = Object.keys(sources).map((name) => `${name}.java`)
   const classPath = [directory, jar, ...libraries].join(delimiter)
   await run(
-    ['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '17', '-cp', classPath, ...files],
+    ['javac', ...quickStart.map((flag) => `-J${flag}`), '--release', '17', '-cp', classPath, '-d', '.', ...files],
     directory,
   )
   return classPath

@@ -1,3 +1,5 @@
+package workers;
+
 import holdfast.*;
 import java.time.Duration;
 import java.util.UUID;

@@ -1,3 +1,5 @@
+package workers;
+
 import java.io.File;
 import java.io.FileWriter;
 import java.io.IOException;

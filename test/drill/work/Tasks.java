@@ -1,3 +1,5 @@
+package workers;
+
 import com.zaxxer.hikari.HikariDataSource;
 import holdfast.*;
 import java.sql.Connection;
