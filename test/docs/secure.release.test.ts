@@ -1,4 +1,4 @@
-// Runs the README's commands for a secure cluster, which cannot share the plain one of commands.release.test.ts. The
+// Runs the tutorial's commands for a secure cluster, which cannot share the plain one of commands.release.test.ts. The
 // cluster starts with a single node, because the commands are not retried and would fail during an election.
 import t from 'tap'
 import { spawnSync } from 'node:child_process'
@@ -12,7 +12,7 @@ import { root } from '../support/compiled.ts'
 
 t.setTimeout(600_000)
 
-t.test('./cluster.sh up --secure serves three commands of the README, and denies the fourth', async (t) => {
+t.test('./cluster.sh up --secure serves three commands of the tutorial, and denies the fourth', async (t) => {
   const directory = join(temporaryDirectory(t), 'a cluster')
   const ports = {
     HOLDFAST_HTTP_BASE: String(await freePortRange(2)),
@@ -24,7 +24,8 @@ t.test('./cluster.sh up --secure serves three commands of the README, and denies
   const where = { cwd: root, env: { ...process.env, ...ports, PATH, HOLDFAST_FOLDER: directory } }
   const run = (line: string) => spawnSync('bash', ['-c', line], { ...where, encoding: 'utf8' })
   const wipe = whenTestIsGone('./cluster.sh wipe', where)
-  const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(readFileSync(join(root, 'README.md'), 'utf8'))?.[0] ?? ''
+  const tutorial = readFileSync(join(root, 'docs/getting-started.md'), 'utf8')
+  const lines = /^\$ \.\/cluster.sh up --secure[^`]*/m.exec(tutorial)?.[0] ?? ''
   const script = lines.replaceAll(/^\$ (.*)$/gm, '$1\necho "ended with $?"').replace('.holdfast', '"$HOLDFAST_FOLDER"')
   const { stdout, stderr } = run(script.replace('--secure', '1 --secure --redis'))
   t.same(stdout.match(/(?<=ended with )\d+/g), ['0', '0', '0', '0', '117'], stderr)
