@@ -13,6 +13,7 @@ const places = {
   'clients/python/src/holdfast/__init__.py': [/(?<=^__version__ = ")[^"]+/m],
   'clients/java/pom.xml': [/(?<=^ {2}<version>)[^<]+/m],
   'docs/guides/java.md': [/(?<=<version>)[^<]+/, /(?<=holdfast-client:)[^"]+/],
+  'examples/java-workers/pom.xml': [/(?<=holdfast-client<\/artifactId>\s+<version>)[^<]+/],
   'deploy/helm/Chart.yaml': [/(?<=^version: )\S+/m, /(?<=^appVersion: )\S+/m],
   'deploy/kubernetes/kustomization.yaml': [/(?<=newTag: )\S+/],
   'docs/operations/install/helm.md': [/(?<=--set image\.tag=)\S+/],
