@@ -37,13 +37,13 @@ import type { Deletion } from './server/deleted-data.ts'
 import { exitCodes } from './server/exit-codes.ts'
 import type { ExitReason } from './server/exit-codes.ts'
 import { usage } from './server/flags.ts'
+import { optimizeEarlyWhileCalm } from './server/early-optimization.ts'
 import {
   connectionsMaxByFiles,
   disablePretenuring,
   expectRecords,
   limitHeapGrowth,
   notifySystemdWhenReady,
-  optimizeEarlyWhen,
 } from './server/process-setup.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
@@ -190,7 +190,7 @@ async function assemble(): Promise<Process> {
   limitHeapGrowth()
   node.start(() => {
     disablePretenuring()
-    optimizeEarlyWhen(() => store.bytes < longLogBytes || hasApplied(node, store.stored.lastIndex))
+    optimizeEarlyWhileCalm(() => store.bytes < longLogBytes || hasApplied(node, store.stored.lastIndex))
   })
   notifySystemdWhenReady(
     () => node.replica?.fitness.canServeClients === true,

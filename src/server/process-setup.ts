@@ -1,4 +1,4 @@
-// Adapts the server process to its environment: tunes V8's garbage collector and compiler, derives the connection limit
+// Adapts the server process to its environment: tunes V8's garbage collector, derives the connection limit
 // from the file descriptor limit, and notifies systemd of readiness.
 import { execFile } from 'node:child_process'
 import { PerformanceObserver } from 'node:perf_hooks'
@@ -49,32 +49,6 @@ function planNextCollection(): void {
   const percent = Math.ceil((100 * Math.max(growthBytes, expectedHeapBytes - usedBytes)) / usedBytes)
   setFlagsFromString(`--heap-growing-percent=${percent}`)
   setFlagsFromString(usedBytes > largeHeapBytes ? '--no-incremental-marking-task' : '--incremental-marking-task')
-}
-
-/**
- * Sets the flags for early optimization once the log is replayed. A replay is hot enough without them, and they would
- * make V8's compiler threads compete with it for the cores, at 8 % of the CPU time of a restart.
- */
-export function optimizeEarlyWhen(isReplayed: () => boolean): void {
-  runWhen(isReplayed, () => {
-    for (const flag of earlyOptimizationFlags(process.versions.v8)) setFlagsFromString(flag)
-  })
-}
-
-/**
- * The flags that make V8 optimize a function after about a hundred calls instead of thousands. A quiet node runs its
- * hottest code 13 times per second, and would otherwise use about 40 % more CPU time in its first minutes. V8 prints an
- * error for a flag that it does not know, so untested versions keep their defaults.
- */
-export function earlyOptimizationFlags(v8Version: string): readonly string[] {
-  // Node.js 20 counts executed bytecode, and Node.js 22 to 26 count calls.
-  if (v8Version.startsWith('11.3.')) return ['--interrupt-budget=1000']
-  if (!/^1[234]\./.test(v8Version)) return []
-  return [
-    '--invocation-count-for-maglev=30',
-    '--invocation-count-for-turbofan=150',
-    '--minimum-invocations-after-ic-update=30',
-  ]
 }
 
 /**

@@ -1,0 +1,38 @@
+import { execFileSync } from 'node:child_process'
+import { cachedDataVersionTag as hashOfFlags } from 'node:v8'
+import t from 'tap'
+import { optimizationThresholds, optimizeEarlyWhileCalm } from '../../src/server/early-optimization.ts'
+import { until } from '../support/processes/process-cluster.ts'
+
+const thresholds = optimizationThresholds(process.versions.v8)
+const skip = thresholds.length === 0 && 'this version of V8 keeps its defaults'
+
+t.test('this release of Node.js knows the flags, and has the standard values', { skip }, async (t) => {
+  const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' })
+  for (const { flag, standard } of thresholds) t.ok(options.includes(`default: ${flag}=${standard}\n`), flag)
+})
+
+t.test('Node.js 20 to 26 optimize early, and untested versions of V8 keep their defaults', async (t) => {
+  for (const version of ['11.3.244.8-node.38', '12.4.254.21-node.56', '13.6.233.17-node.49', '14.6.202.34-node.34'])
+    t.not(optimizationThresholds(version).length, 0, version)
+  for (const version of ['11.8.172.17-node.20', '15.0.1-node.1', '120.1.0']) t.same(optimizationThresholds(version), [])
+})
+
+t.test('L5 a node optimizes early only after the replay, and not while its event loop is busy', { skip }, async (t) => {
+  const standard = hashOfFlags()
+  const isEarly = async (): Promise<boolean> => hashOfFlags() !== standard
+  let isReplayed = false
+  optimizeEarlyWhileCalm(() => isReplayed)
+  t.equal(await isEarly(), false)
+  isReplayed = true
+  await until('the calm process optimizes early', isEarly)
+
+  // An event loop with a pending immediate is never idle.
+  let work = setImmediate(function repeat() {
+    work = setImmediate(repeat)
+  })
+  t.teardown(() => clearImmediate(work))
+  await until('the busy process has the standard flags', async () => !(await isEarly()))
+  clearImmediate(work)
+  await until('it optimizes early again', isEarly)
+})
