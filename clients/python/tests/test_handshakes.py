@@ -2,15 +2,20 @@
 
 import math
 import threading
+from types import SimpleNamespace
 
 import pytest
 
 import holdfast
 from holdfast._handshakes import ConnectionQueue, WaitingCall
+from holdfast._request import open_requests
 from support.stubs import Request
 from support.waiting import TIMEOUT, in_thread, until
 
 pytestmark = pytest.mark.usefixtures("clock")
+
+NEW = SimpleNamespace(has_completed_call=False)
+FREED = SimpleNamespace(has_completed_call=True)
 
 
 def queue_with(count):
@@ -20,15 +25,18 @@ def queue_with(count):
     return queue
 
 
-def connect_all(queue, clock, duration_of):
+def connect_all(queue, clock, duration_of, *, round_trip=0.001, freed_per_round=0):
     """Returns the number of handshakes in each round."""
     rounds = []
     while handshakes := list(iter(queue.begin_handshake, None)):
         rounds.append(len(handshakes))
         clock.advance(duration_of(len(handshakes)))
+        for _ in range(freed_per_round):
+            queue.offer(FREED)
         for handshake in handshakes:
+            handshake.round_trip = round_trip
             queue.end_handshake(handshake, has_succeeded=True)
-            queue.offer(object())
+            queue.offer(NEW)
     return rounds
 
 
@@ -44,6 +52,20 @@ def test_the_limit_stays_low_if_handshakes_delay_each_other(clock):
     assert max(connect_all(queue_with(1000), clock, lambda count: 0.05 * count)) <= 16
 
 
+@pytest.mark.parametrize(("round_trip", "expected"), [(0.001, [4, 1, 1, 1]), (0.1, [4, 8, 16, 32])])
+def test_while_calls_complete_only_a_slow_network_justifies_concurrent_handshakes(clock, round_trip, expected):
+    rounds = connect_all(queue_with(100), clock, lambda _count: 0.2, round_trip=round_trip, freed_per_round=2)
+    assert rounds[:4] == expected
+
+
+@pytest.mark.parametrize(("count", "sleep"), [(2, 0.1), (100, 0.5)])
+def test_a_long_queue_does_not_wake_up_together_for_an_overdue_handshake(clock, count, sleep):
+    queue = queue_with(count)
+    queue.begin_handshake()
+    clock.advance(0.9)
+    assert queue.next_check(queue.calls[-1]) == pytest.approx(sleep)
+
+
 def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
     queue = queue_with(2)
     call = WaitingCall(is_urgent=False, patience=2, until=holdfast.now() + 4)
@@ -52,7 +74,7 @@ def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
     for _ in range(3):
         waits.append(queue.deadline_of(call) - call.arrived_at)
         clock.advance(1.5)
-        queue.offer(object())
+        queue.offer(NEW)
     assert waits == pytest.approx([2, 3.5, 4])
 
 
@@ -121,6 +143,16 @@ def test_a_release_does_not_wait_behind_the_handshakes_of_other_calls(client, na
     began = holdfast.now()
     lock.release()
     assert holdfast.now() == began
+
+
+def test_only_a_caller_that_has_no_lease_and_handles_no_signals_sleeps_long(client, name):
+    held = client.acquire(name)._request
+    in_thread(client.acquire, name)
+    until(lambda: any(each.name == name and each is not held for each in open_requests()))
+    [waiting] = [each for each in open_requests() if each.name == name and each is not held]
+    assert in_thread(waiting.next_check).result(TIMEOUT) == 10
+    assert in_thread(held.next_check).result(TIMEOUT) == 0.5
+    assert waiting.next_check() == 0.5
 
 
 def test_a_late_response_costs_neither_an_idle_connection_nor_that_of_the_hedge(serve, clock, monkeypatch):

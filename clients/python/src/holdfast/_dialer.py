@@ -38,7 +38,7 @@ class Dialer:
         for address in addresses:
             handshake.address = address
             try:
-                return Connection(self._open(families[address], address), self.endpoint, address)
+                return Connection(self._open(families[address], address, handshake), self.endpoint, address)
             except OSError as error:
                 self.avoid(address)
                 failure = error
@@ -78,12 +78,14 @@ class Dialer:
         lookup.join(patience)
         return self._families
 
-    def _open(self, family: int, address: Any) -> socket.socket:
+    def _open(self, family: int, address: Any, handshake: Handshake) -> socket.socket:
         with contextlib.ExitStack() as cleanup:
             opened = cleanup.enter_context(socket.socket(family))
             opened.settimeout(_HANDSHAKE_TIMEOUT)
             opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            began = now()
             opened.connect(address)
+            handshake.round_trip = now() - began
             if self.endpoint.scheme == "https":
                 opened = self._credentials.tls_context().wrap_socket(opened, server_hostname=self.endpoint.host)
             cleanup.pop_all()

@@ -3,6 +3,9 @@
 Each handshake makes a busy node slower, so the limit is low. Over a slow network, a low limit would cost a thousand
 reconnecting waiters their queue positions. The limit therefore grows as long as more handshakes take no longer.
 `docs/guides/writing-a-client.md` states the rule for all clients.
+
+Python goes further. A handshake costs it as much CPU time as several calls, and in a busy process even the fastest one
+is slow. While freed connections keep the queue moving, only the network's round trip justifies more than one at a time.
 """
 
 import math
@@ -10,7 +13,7 @@ import threading
 from collections import deque
 from dataclasses import dataclass, field
 
-from ._clock import now
+from ._clock import check_interval, now
 from ._http import Connection
 
 _LIMIT_MIN = 4
@@ -18,6 +21,8 @@ _LIMIT_MAX = 256
 # An overdue handshake continues, but no longer counts toward the limit, so that hung ones block nothing.
 _OVERDUE_AFTER = 1.0
 _JITTER = 0.02
+# A lookup, TCP and TLS 1.2 need this many.
+_ROUND_TRIPS = 4
 
 
 @dataclass(eq=False)
@@ -29,6 +34,7 @@ class WaitingCall:
     until: float
     arrived_at: float = field(default_factory=now)
     result: Connection | Exception | None = None
+    has_taken_result: bool = False
     woken: threading.Event = field(default_factory=threading.Event)
 
 
@@ -39,6 +45,8 @@ class Handshake:
     patience: float
     began_at: float = field(default_factory=now)
     address: object = None
+    # The duration of the TCP handshake, which the kernel of a busy node completes without delay.
+    round_trip: float = math.inf
 
     @property
     def due_at(self) -> float:
@@ -46,14 +54,16 @@ class Handshake:
 
 
 class ConnectionQueue:
-    """It does no I/O, and its pool's mutex protects it."""
+    """It does no I/O, and its pool's mutex protects every change."""
 
     def __init__(self) -> None:
         self.calls: deque[WaitingCall] = deque()
         self._counted: list[Handshake] = []
         self._limit = _LIMIT_MIN
         self._fastest = math.inf
+        self._round_trip = math.inf
         self._moved_at = -math.inf
+        self._reused_at = -math.inf
 
     def add(self, call: WaitingCall) -> None:
         # What an earlier burst has measured may no longer be true.
@@ -67,6 +77,8 @@ class ConnectionQueue:
         if not self.calls:
             return False
         self._moved_at = now()
+        if connection.has_completed_call:
+            self._reused_at = self._moved_at
         self._wake_first(connection)
         return True
 
@@ -77,12 +89,19 @@ class ConnectionQueue:
     def deadline_of(self, call: WaitingCall) -> float:
         return max(call.arrived_at + call.patience, min(self._moved_at + call.patience, call.until))
 
-    def next_due_time(self) -> float:
-        return self._counted[0].due_at if self._counted else math.inf
+    def next_check(self, call: WaitingCall) -> float:
+        """Returns how long a call may sleep. Hundreds of calls that wake up often, or together, would fill the GIL."""
+        waiting = len(self.calls)
+        sleep = min(self.deadline_of(call) - now(), check_interval(threads=waiting))
+        return min(sleep, self._next_due_time() - now()) if waiting <= _LIMIT_MIN else sleep
+
+    def needs_attention(self) -> bool:
+        """Whether a handshake should begin, or has become overdue."""
+        return self._has_room() or self._next_due_time() <= now()
 
     def begin_handshake(self) -> Handshake | None:
         """Returns a handshake that the caller must perform, if another one is needed and allowed."""
-        if len(self._counted) >= min(self._limit, len(self.calls)):
+        if not self._has_room():
             return None
         self._counted.append(Handshake(self.calls[0].patience))
         return self._counted[-1]
@@ -94,10 +113,13 @@ class ConnectionQueue:
         duration = now() - handshake.began_at
         if has_succeeded:
             self._fastest = min(self._fastest, duration)
-        if has_succeeded and duration <= 2 * self._fastest + _JITTER:
+            self._round_trip = min(self._round_trip, handshake.round_trip)
+        is_reusing = self._reused_at > handshake.began_at
+        expected = _ROUND_TRIPS * self._round_trip if is_reusing else 2 * self._fastest
+        if has_succeeded and duration <= expected + _JITTER:
             self._limit = min(self._limit + 1, _LIMIT_MAX)
         else:
-            self._limit = max(self._limit - 1, _LIMIT_MIN)
+            self._limit = max(self._limit - 1, 1 if is_reusing else _LIMIT_MIN)
 
     def drop_overdue(self) -> list[Handshake]:
         """Stops counting the overdue handshakes, and returns them."""
@@ -106,6 +128,12 @@ class ConnectionQueue:
         for handshake in overdue:
             self.end_handshake(handshake, has_succeeded=False)
         return overdue
+
+    def _has_room(self) -> bool:
+        return len(self._counted) < min(self._limit, len(self.calls))
+
+    def _next_due_time(self) -> float:
+        return next((oldest.due_at for oldest in self._counted), math.inf)
 
     def _wake_first(self, result: Connection | Exception) -> None:
         call = self.calls.popleft()

@@ -41,6 +41,8 @@ class Connection:
         self.address = address
         self.opened_at = now()
         self.was_idle = False
+        # Whether the last response was a result. After any other, its caller soon needs a connection again.
+        self.has_completed_call = False
         self._uses_tls = endpoint.scheme == "https"
         self._prefix = endpoint.prefix
         self._host = endpoint.authority.removesuffix(":443" if self._uses_tls else ":80")
