@@ -12,7 +12,7 @@
 import { elapsedMs, setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
 import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { Addresses } from './connections.ts'
-import type { ExchangeCallbacks, RenewalHint } from './mux-connection.ts'
+import type { ExchangeCallbacks, QueuedExchange, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Credentials } from '../shared/credentials.ts'
 import { clientApiVersion, describeNetworkError, ExchangeError, exchangeOverHttp } from './exchange.ts'
@@ -168,7 +168,7 @@ export class Transport {
    */
   #onSilent(connection: MuxConnection): boolean {
     connection.failLongPolls(notOpened)
-    const renewals = connection.takeUnsentCalls(({ isRenewal }) => isRenewal === true)
+    const renewals = takeRenewals(connection)
     for (const { request, callbacks } of renewals) this.#sendPlain(request, callbacks)
     return renewals.length > 0
   }
@@ -177,6 +177,12 @@ export class Transport {
   #onResponsive(connection: MuxConnection, key: string | null): void {
     if (this.#connection?.isOpen !== true && key === this.#key && connection.resume()) this.#switchTo(connection)
     if (connection === this.#connection) this.#fellBackAt = null
+  }
+
+  /** A renewal that stayed with a slower upgrade would soon use plain HTTP, and cause a handshake of its own. */
+  #moveWaitingRenewals(): void {
+    const opening = [...this.#connections].filter(({ isOpen }) => !isOpen)
+    for (const { request, callbacks } of opening.flatMap(takeRenewals)) this.#send(request, callbacks)
   }
 
   #switchTo(connection: MuxConnection | null): void {
@@ -218,6 +224,7 @@ export class Transport {
         openTimer.cancel()
         isOpening = false
         this.#onResponsive(connection, key)
+        if (connection === this.#connection) this.#moveWaitingRenewals()
       },
       closed: () => {
         openTimer.cancel()
@@ -271,6 +278,10 @@ export class Transport {
     request.end()
     return request
   }
+}
+
+function takeRenewals(connection: MuxConnection): readonly QueuedExchange[] {
+  return connection.takeUnsentCalls(({ isRenewal }) => isRenewal === true)
 }
 
 function letProcessExit(request: ClientRequest): void {

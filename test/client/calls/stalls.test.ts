@@ -312,6 +312,21 @@ t.test(
   },
 )
 
+t.test('L5 renewals take the first upgrade that opens, and do not wait for the probe', async (t) => {
+  const { time, plain, send, upgrade, open, dials } = await start(t)
+  for (let count = 0; count < 100; count++) void send(renewal)
+  await upgrade(0)
+  await time.pass(1000)
+  await itemOf(plain, 0)
+  void send(renewal)
+  const replacement = await open(1)
+  await replacement.respond(0)
+  await time.pass(1500)
+  assert.equal(dials(), 3)
+  await itemOf(replacement.calls, 100)
+  t.equal(plain.length, 1)
+})
+
 t.test('L5 long polls leave a new connection if its probe gets no response either', async (t) => {
   const { time, results, send, upgrade, dials } = await start(t)
   void Promise.all([send(longPoll), send(longPoll)])
