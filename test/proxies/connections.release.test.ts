@@ -30,6 +30,9 @@ async function start(t: Test, name: ProxyName, respond = respondWithPort) {
   return { nodes, proxy, agent }
 }
 
+const untilAllAreExcluded = (proxy: Parameters<typeof readStatistic>[0]): Promise<unknown> =>
+  until('all nodes are excluded', async () => (await readStatistic(proxy, 'BACKEND', 'act')) === '0', 200)
+
 for (const name of ['haproxy', 'nginx'] as const)
   t.test(`behind ${name}, a connection stays with its node, and a client leaves it by reconnecting`, async (t) => {
     const { proxy, agent } = await start(t, name)
@@ -50,10 +53,18 @@ t.test(
     t.equal(await renew(), 200)
     for (const node of nodes) node.stallHandshakes()
     t.equal(await renew(), 200, 'while the nodes complete no handshake')
-    await until('all nodes are excluded', async () => (await readStatistic(proxy, 'BACKEND', 'status')) === 'DOWN', 200)
+    await untilAllAreExcluded(proxy)
     t.equal(await renew(), 200, 'after their health checks have timed out')
   },
 )
+
+t.test('L5: HAProxy forwards new connections while all health checks fail', async (t) => {
+  const { proxy } = await start(t, 'haproxy', ({ url }, response) => {
+    if (url !== '/readyz') response.end()
+  })
+  await untilAllAreExcluded(proxy)
+  t.equal((await sendRequest(proxy, renewal)).status, 200)
+})
 
 t.test('nginx keeps the connections of a burst for the next one', async (t) => {
   const callers = 100

@@ -135,7 +135,7 @@ export async function startProxy(t: Pick<Test, 'teardown'>, name: ProxyName, ups
 export async function readStatistic(
   { directory }: Proxy,
   row: string,
-  column: 'scur' | 'stot' | 'status',
+  column: 'act' | 'scur' | 'stot' | 'status',
 ): Promise<string> {
   const lines = (await readText(connect(join(directory, 'stats')).end('show stat\n'))).split('\n')
   const [names = [], ...rows] = lines.map((line) => line.split(','))
