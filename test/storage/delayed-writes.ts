@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import { Level } from 'level'
 import type { Test } from 'tap'
 import { JournalFile } from '../../src/storage/journal-file.ts'
+import type { Database } from '../../src/storage/level-directory.ts'
 import type { Random } from '../support/random.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
@@ -13,16 +14,16 @@ type BatchWrite = (options?: { sync?: boolean }) => Promise<void>
 /** Routes the writes of all LevelDB batches through `around` until the test ends. */
 export async function interceptLevel(
   t: Test,
-  around: (write: () => Promise<void>, isSynced: boolean) => Promise<void>,
+  around: (write: () => Promise<void>, isSynced: boolean, database: Database) => Promise<void>,
 ) {
   const database = new Level(join(temporaryDirectory(t), 'other'))
   await database.open()
-  let prototype: { write: BatchWrite } = database.batch()
+  let prototype: { readonly db: unknown; write: BatchWrite } = database.batch()
   while (!Object.hasOwn(prototype, 'write')) prototype = Object.getPrototypeOf(prototype)
   await database.close()
   const original = prototype.write
-  t.capture(prototype, 'write', function (this: object, options) {
-    return around(() => original.call(this, options), options?.sync === true)
+  t.capture(prototype, 'write', function (this: typeof prototype, options) {
+    return around(() => original.call(this, options), options?.sync === true, this.db as Database)
   })
 }
 
@@ -36,6 +37,8 @@ export class DelayedWrites {
   mayLosePower = false
   /** While this is false, no write reaches LevelDB. */
   hasPower = true
+  /** Runs just before a delayed write reaches LevelDB, when the most depends on the journal. No append is in flight then. */
+  beforeLevelWrite: (database: Database) => Promise<void> = async () => {}
   readonly #random: Random
   readonly #delayed = new Set<DelayedWrite>()
   #now = 0
@@ -48,7 +51,7 @@ export class DelayedWrites {
   /** Delays the writes of all stores until the test ends. */
   static async install(t: Test, random: Random): Promise<DelayedWrites> {
     const writes = new DelayedWrites(random)
-    await interceptLevel(t, (write, isSynced) => (isSynced ? writes.#writeToLevel(write) : write()))
+    await interceptLevel(t, (write, isSynced, database) => (isSynced ? writes.#writeToLevel(write, database) : write()))
     const { write } = JournalFile.prototype
     t.capture(JournalFile.prototype, 'write', async function (this: JournalFile, bytes) {
       writes.#now += random.between(0.1, 2)
@@ -72,7 +75,7 @@ export class DelayedWrites {
     return result
   }
 
-  #writeToLevel(write: () => Promise<void>): Promise<void> {
+  #writeToLevel(write: () => Promise<void>, database: Database): Promise<void> {
     const random = this.#random
     const startedAt = this.#now
     const writeIfPowered = (): Promise<void> => {
@@ -82,7 +85,10 @@ export class DelayedWrites {
     if (!this.#isDelaying) return writeIfPowered()
     const dueAt = this.#now + random.between(0, random.pick([2, 40, 40, 40, 120]))
     return new Promise((resolve, reject) => {
-      this.#delayed.add({ dueAt, complete: () => writeIfPowered().then(resolve, reject) })
+      this.#delayed.add({
+        dueAt,
+        complete: () => this.beforeLevelWrite(database).then(writeIfPowered).then(resolve, reject),
+      })
     })
   }
 

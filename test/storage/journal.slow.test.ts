@@ -4,9 +4,13 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { join } from 'node:path'
 import t from 'tap'
 import { asClusterVersion, asDiskId, asIndex } from '../../src/base/ids.ts'
+import { readJournal } from '../../src/storage/journal-file.ts'
 import { journalSince } from '../../src/storage/journal-format.ts'
+import type { Database } from '../../src/storage/level-directory.ts'
 import { openLevelLogStore } from '../../src/storage/level-log-store.ts'
+import { decodeHardState, indexOfValue } from '../../src/storage/log-record.ts'
 import type { LogBatch, LogStore } from '../../src/storage/log-store.ts'
+import { readSingletonRecords } from '../../src/storage/verify-log.ts'
 import { MemoryDisk } from '../../src/testing/memory-disk.ts'
 import { createRandom, type Random } from '../support/random.ts'
 import { runCount } from '../support/run-count.ts'
@@ -386,6 +390,15 @@ async function answersOf(store: LogStore, range: { from: number; to: number; byt
   return JSON.stringify([entries.map(comparable), chain])
 }
 
+/** The last index that a recovery would find after a power cut now, or null if it would not need the journal. Throws if it would fail. */
+async function lastJournaledIndex(directory: string, database: Database): Promise<number | null> {
+  const { hardState } = await readSingletonRecords(directory, database)
+  const stored = hardState === null ? 0 : decodeHardState(directory, hardState).batches
+  const batches = await readJournal(journalIn(directory), someMeta.diskId, stored)
+  const last = batches.at(-1)?.at(-1)
+  return last === undefined ? null : indexOfValue(last)
+}
+
 t.test('S3 with random batches, reads and crashes, the store has what the memory disk has', async (t) => {
   const seed = process.env['PROPERTY_SEED'] ?? 'journal'
   const random = createRandom(seed)
@@ -394,6 +407,11 @@ t.test('S3 with random batches, reads and crashes, the store has what the memory
   let [store, expected] = [await openLevelLogStore(directory), model.openLog()]
   await Promise.all([write(store, firstBatch()), write(expected, firstBatch())])
   const writes = await DelayedWrites.install(t, random.fork('delays'))
+  // Only a few writes meet a real power cut, but the files must be ready for one at each of them.
+  writes.beforeLevelWrite = async (database) => {
+    const found = await lastJournaledIndex(directory, database)
+    if (found !== null) t.ok(found >= model.durable().lastIndex, 'the journal has every confirmed entry')
+  }
   for (let round = 0; round < runCount(25); round++) {
     const mix = { otherShare: random.pick([0, 0, 0.03]), entryBytesMax: random.pick([[500, 500, 12_000], [12_000]]) }
     const isCrash = random.chance(0.7)
