@@ -3,6 +3,7 @@
 import { asError } from '../../src/base/assert.ts'
 import { fc } from '../support/fast-check.ts'
 import { rethrowHarnessError } from '../support/harness-error.ts'
+import { createRandom } from '../support/random.ts'
 import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
 import { Disk } from './disk.ts'
 import { checkExtendedHistory } from './extended-property.ts'
@@ -16,6 +17,7 @@ import {
   checkGuarantees,
   checkReloads,
 } from './properties.ts'
+import { checkRestores } from './restores/property.ts'
 import { anyWorld, focusedWorld } from './world.ts'
 
 const histories = fc.oneof({ weight: 4, arbitrary: focusedWorld }, anyWorld)
@@ -42,6 +44,10 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
     fc.check(
       fc.property(histories, anyWorkBudget, (entries, budget) => checkBacklogs(entries, budget)),
       { numRuns: 6, ...options },
+    ),
+    fc.check(
+      fc.property(fc.noShrink(fc.nat()), (history) => checkRestores(createRandom(history))),
+      { numRuns: 10, ...options },
     ),
   ].find(({ failed }) => failed)
   if (failure === undefined) return null
