@@ -14,6 +14,7 @@ import { MemoryNetwork } from '../../../src/testing/memory-network.ts'
 import { createSeededRandom } from '../../../src/testing/random.ts'
 import { VirtualTime } from '../../../src/testing/virtual-time.ts'
 import { VirtualProcess } from '../calls/simulated-process.ts'
+import { ReplyEvidence } from './evidence.ts'
 import { Wire } from './wire.ts'
 import type { Endpoint } from './wire.ts'
 import { precondition } from '../../support/harness-error.ts'
@@ -21,6 +22,7 @@ import { precondition } from '../../support/harness-error.ts'
 /** It is shared because it takes long to load. */
 const sandbox = new Sandbox()
 const log = createLog(asNodeId('any'), 'silent')
+const members = ['n1', 'n2', 'n3'].map((name) => asNodeId(name))
 
 export class RedisNode implements Endpoint {
   readonly member: Member
@@ -68,6 +70,9 @@ export class RedisNode implements Endpoint {
 export class RedisCluster {
   readonly time = new VirtualTime()
   readonly nodes: RedisNode[] = []
+  readonly evidence = new ReplyEvidence(members)
+  /** The delay of each frame between nodes. Lowering it would reorder frames. */
+  latencyMs = 0
   /** The directions of peer links that deliver nothing for now. */
   readonly #held = new Set<(from: NodeId, to: NodeId) => boolean>()
   readonly #network = new MemoryNetwork({ isCut: (from, to) => [...this.#held].some((holds) => holds(from, to)) })
@@ -75,11 +80,15 @@ export class RedisCluster {
   static async start(seed: number, maxVersion?: ClusterVersion): Promise<RedisCluster> {
     const cluster = new RedisCluster()
     const { time, nodes } = cluster
-    const members = ['n1', 'n2', 'n3'].map((name) => asNodeId(name))
+    const network = {
+      wireOf: (process: MemberProcess) =>
+        cluster.evidence.observe(cluster.#network.wireOf(process), process, cluster.#transmit),
+      processEnded: (process: MemberProcess) => cluster.#network.processEnded(process),
+    }
     const shared = { members, maxVersion, raft: defaultRaftOptions, chance: createSeededRandom(seed) }
     for (const id of members) {
       const party = new VirtualProcess(id, time)
-      nodes.push(new RedisNode(await Member.create({ ...shared, id, time: party, network: cluster.#network }), party))
+      nodes.push(new RedisNode(await Member.create({ ...shared, id, time: party, network }), party))
     }
     for (const node of nodes) node.start()
     await time.until(() => nodes.every(({ member }) => member.isReady), 'every node is ready')
@@ -107,7 +116,8 @@ export class RedisCluster {
   }
 
   connect(node: RedisNode): Wire {
-    return new Wire(this.time, node)
+    const all = this.nodes.map(({ member }) => member)
+    return new Wire(this.time, node, (command) => this.evidence.begin(node.member, command, all))
   }
 
   /** Holds back the frames from one node to another, where null is every node. Returns a function that delivers them. */
@@ -137,6 +147,11 @@ export class RedisCluster {
   async remove(): Promise<void> {
     for (const { member } of this.nodes) await member.remove()
     this.time.end()
+  }
+
+  readonly #transmit = (send: () => void): void => {
+    if (this.latencyMs === 0) send()
+    else this.time.setTimer(this.latencyMs, send)
   }
 }
 

@@ -9,8 +9,9 @@ import type { Random } from '../../support/random.ts'
 import { LockLibrary, patientMs } from './client.ts'
 import { RedisCluster, stallDisk } from './cluster.ts'
 import { OneShotClient } from './one-shot-client.ts'
+import { Readers } from './readers.ts'
 
-export type RedisCounts = LockLibrary['counts'] & { failedCalls: number; stuckKeys: number }
+export type RedisCounts = LockLibrary['counts'] & { failedCalls: number; stuckKeys: number; checkedReplies: number }
 
 const checkEveryMs = 25
 const faultsPerSeed = 3
@@ -91,10 +92,12 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
     { length: random.whole(4, 7) },
     (_, number) => new LockLibrary({ ...depsOf(`client-${number}`), key: `key-${number % keys}` }),
   )
+  const { violations } = cluster.evidence
   let seenIndex = 0
   const pass = async (ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += checkEveryMs) {
       await cluster.time.advance(checkEveryMs)
+      if (violations.length > 0) throw violations[0]
       for (const client of clients) {
         const { index, value } = cluster.read(client.key)
         // After a crash, the other tables may lag behind the replies of the crashed node.
@@ -105,6 +108,11 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
   }
   try {
     for (const client of [...clients, ...oneShots]) void client.run()
+    if (random.fork('reads').chance(0.5)) {
+      // Without a latency, a read barrier would end before the next command could arrive.
+      cluster.latencyMs = random.fork('latency').pick([1, 3])
+      new Readers(depsOf('readers')).run().catch((error: unknown) => violations.push(error))
+    }
     await pass(300)
     for (let count = 0; count < faultsPerSeed; count++) {
       await injectFaults({ cluster, profile, random, log, pass })
@@ -127,6 +135,7 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
       closes: total('closes'),
       failedCalls: failed.length,
       stuckKeys: stuck.length,
+      checkedReplies: cluster.evidence.checkedReplies,
     }
   } catch (cause) {
     const at = (cluster.time.now() / 1000).toFixed(3)

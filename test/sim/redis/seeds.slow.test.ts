@@ -10,7 +10,7 @@ t.test(
   async (t) => {
     const runs = []
     for (let seed = 1; seed <= runCount(15); seed++) runs.push(await runRedisSeed(seed))
-    for (const event of ['grants', 'timeouts', 'closes'] as const)
+    for (const event of ['grants', 'timeouts', 'closes', 'checkedReplies'] as const)
       t.ok(
         runs.some((counts) => counts[event] > 0),
         `there were ${event}`,

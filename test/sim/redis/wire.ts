@@ -14,23 +14,29 @@ export interface Endpoint {
   readonly isReachable: boolean
 }
 
+/** Called when a command reaches the node. Returns a function to call when the node writes its reply. */
+export type CommandObserver = (command: string) => (reply: string) => void
+
 export class Wire {
   readonly #time: Time
   readonly #node: Endpoint
   readonly #socket = new Duplex({
     read: () => {},
-    write: (chunk: Buffer, _, done) => this.#send(() => this.#receive(chunk.toString('latin1')), done),
+    write: (chunk: Buffer, _, done) => this.#write(chunk.toString('latin1'), done),
     final: (done) => this.#send(() => this.#closed(), done),
     destroy: (_, done) => this.#send(() => this.#closed(), done),
   })
   /** The packets of both directions that are on their way. */
   #packets: (() => void)[] = []
   #heldUntil = 0
-  #input = ''
+  #output = ''
+  readonly #observer: CommandObserver | undefined
+  readonly #observed: ReturnType<CommandObserver>[] = []
   #waiting: ((reply: string) => void)[] = []
   isOpen = true
 
-  constructor(time: Time, node: Endpoint) {
+  constructor(time: Time, node: Endpoint, observer?: CommandObserver) {
+    this.#observer = observer
     this.#time = time
     this.#node = node
     const { accept } = node
@@ -43,7 +49,10 @@ export class Wire {
   /** Resolves to the reply with spaces for its line breaks, or to `closed` or `timeout`. */
   call(words: readonly Word[], timeoutMs = 60_000): Promise<string> {
     if (!this.isOpen) return Promise.resolve('closed')
-    this.#sendToNode(() => this.#socket.push(frame(...words), 'latin1'))
+    this.#sendToNode(() => {
+      if (this.#observer !== undefined) this.#observed.push(this.#observer(String(words[0])))
+      this.#socket.push(frame(...words), 'latin1')
+    })
     return new Promise((resolve) => {
       const finish = (reply: string): void => {
         timer.cancel()
@@ -88,12 +97,17 @@ export class Wire {
     if (this.#socket.destroyed && !this.isOpen) this.#node.wires.delete(this)
   }
 
-  #receive(bytes: string): void {
-    this.#input += bytes
-    for (let end = endOfReply(this.#input, 0); end !== null; end = endOfReply(this.#input, 0)) {
-      this.#waiting.shift()?.(this.#input.slice(0, end).replaceAll('\r\n', ' ').trimEnd())
-      this.#input = this.#input.slice(end)
+  #write(bytes: string, sent: () => void): void {
+    const replies: string[] = []
+    this.#output += bytes
+    for (let end = endOfReply(this.#output, 0); end !== null; end = endOfReply(this.#output, 0)) {
+      replies.push(this.#output.slice(0, end).replaceAll('\r\n', ' ').trimEnd())
+      this.#output = this.#output.slice(end)
     }
+    for (const reply of replies) this.#observed.shift()?.(reply)
+    this.#send(() => {
+      for (const reply of replies) this.#waiting.shift()?.(reply)
+    }, sent)
   }
 
   #closed(): void {
