@@ -66,10 +66,9 @@ export class AccessChecks implements EffectListener {
     // A wait can be ended, and a heartbeat can fail, while a command of theirs is on its way.
     const isCutShort = (isAcquire(call) || call.name === 'heartbeat') && [...denials, ...outages].includes(code)
     if (!unknownOutcomes.includes(code) && !isCutShort) this.#undecided.delete(call)
-    // A request that a lagging node has accepted can enter the log after its identity's waits were ended. Its call is denied, but
-    // it can still be granted until it is reclaimed as unattended.
-    if (denials.includes(code) && this.#history.hadFaultAt(call.sentAt))
-      this.#acquiresByOwner.delete(call.body?.['owner'])
+    // A wait can outlive its permission if its node was down or lagged when the waits of its identity were ended. It can then be
+    // granted, but no call receives that grant.
+    if (this.#history.hadFaultSince(call.sentAt)) this.#acquiresByOwner.delete(call.body?.['owner'])
     if (denials.includes(code)) this.#checkDenial(call, code)
     else if (!outages.includes(code)) this.#checkServed(call, principals, `gets ${code}`)
     if (code === 'not_owner' && call.mayNeed === undefined)

@@ -49,8 +49,8 @@ export class PolicyHistory {
     return (isLocal ? laggingSince : Math.max(laggingSince, now - lagMs)) - changeMs
   }
 
-  hadFaultAt(time: number): boolean {
-    return this.#faults.some(({ from, until }) => from <= time && time <= until)
+  hadFaultSince(time: number): boolean {
+    return this.#faults.some(({ until }) => time <= until)
   }
 
   /** The caller under each policy that has applied since that time. */
