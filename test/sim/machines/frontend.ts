@@ -66,11 +66,21 @@ export interface Exchange {
 /** The node's end of that connection. */
 export interface ServerEnd<Response> {
   readonly machine: Machine
+  readonly process: SimProcess
   isOpen(): boolean
+  /** Whether the client's close has reached the socket, even if the node has not read it yet. */
+  hasCallerLeft: boolean
   /** Returns whether the response was sent, regardless of whether the client receives it. */
   respond(response: Response): boolean
   /** Called if the node learns that the client has disconnected before the response. */
   onClose: () => void
+}
+
+/** What a node can know about the age of a request when its service reads it. The times are on the node's clock. */
+export interface Arrival {
+  readonly readAt: number
+  readonly hasCallerLeft: boolean
+  readonly stallEndedAt: number
 }
 
 export interface CallOptions<Name extends OperationName> {
@@ -99,6 +109,8 @@ export class Frontend {
   /** Hooks for every API request that reaches a node, and every response that reaches its client. */
   onRequest: (node: NodeId, request: ApiRequest) => void = () => {}
   onResponse: (from: NodeId, response: { readonly kind: string; readonly index?: number }) => void = () => {}
+  /** Called when a service reads a request, after the authentication of its caller. */
+  onRead: (node: NodeId, request: ApiRequest, arrival: Arrival) => void = () => {}
   /** The probability that a response is delayed, and the maximum delay. */
   slowResponses = { chance: 0, msMax: 0 }
   /** The probability that a node learns late of a client's disconnect, and the maximum delay. */
@@ -150,9 +162,12 @@ export class Frontend {
       // Serializing the request removes its undefined fields, as on the wire.
       const { params = {}, query = {}, body }: ApiRequest = JSON.parse(JSON.stringify(request))
       const input = { params, query, body, idempotencyKey: request.idempotencyKey, apiVersion: newestClusterVersion }
-      this.services.logIn(end.machine, identity, (service, caller) =>
-        service.run(operations[request.operation], caller, input, responder),
-      )
+      this.services.logIn(end.machine, identity, (service, caller) => {
+        const { process, hasCallerLeft } = end
+        const stallEndedAt = this.services.stallEndedAt(service, process)
+        this.onRead(node, request, { readAt: process.now(), hasCallerLeft, stallEndedAt })
+        service.run(operations[request.operation], caller, input, responder)
+      })
     })
   }
 
@@ -235,6 +250,8 @@ export class Frontend {
     this.#connections.add(connection)
     const end: ServerEnd<Response> = {
       machine,
+      process,
+      hasCallerLeft: false,
       isOpen: () => process.alive && this.#connections.has(connection),
       respond: (given) => {
         if (!process.alive || !this.#connections.delete(connection)) return false
@@ -254,7 +271,10 @@ export class Frontend {
         hasHungUp = true
         if (!end.isOpen()) return
         const close = () => this.#connections.delete(connection) && end.onClose()
-        timeline.after(this.#delay(this.slowHangUps), () => process.arrive(close))
+        timeline.after(this.#delay(this.slowHangUps), () => {
+          end.hasCallerLeft = true
+          process.arrive(close)
+        })
       },
     }
   }

@@ -37,11 +37,15 @@ interface LoopTimer {
 
 /** The phases of the event loop: timers, poll, and deferred callbacks. */
 const phases = 3
+const longGapMs = 5000
 
 export class SimProcess implements Host {
   alive = true
   /** The number of I/O calls until a planned crash; null if none is planned. */
   crashCountdown: number | null = null
+  /** When the loop last ran again after five seconds or more, on the process's own clock. */
+  longGapEndedAt = -Infinity
+  #ranAt = Infinity
   /** Preset values that `random` returns first. */
   readonly #presetRandoms: number[]
   readonly #wallClock: (() => number) | null
@@ -230,6 +234,9 @@ export class SimProcess implements Host {
   }
 
   #guarded(phase: number): void {
+    const now = this.now()
+    if (now - this.#ranAt >= longGapMs) this.longGapEndedAt = now
+    this.#ranAt = now
     try {
       if (phase === 0) this.#fireTimers()
       else if (phase === 1) this.#poll()

@@ -7,6 +7,7 @@ import type { AccessFile, IdentityEntry } from '../../../src/access/access-file.
 import { createKey } from '../../../src/access/access-keys.ts'
 import { Access } from '../../../src/access/access.ts'
 import type { Caller } from '../../../src/service/auth/authorizer.ts'
+import type { EventLoop } from '../../../src/service/core/time-slice.ts'
 import { Service } from '../../../src/service/service.ts'
 import { createLog } from '../../../src/telemetry/log.ts'
 import type { TestIdentity } from '../../../src/testing/test-identity.ts'
@@ -25,7 +26,10 @@ type LoggedIn = (service: Service, caller: Caller) => void
 export class Services {
   /** Set once the cluster may replicate its identities, after which a change of the file would have no effect. */
   isFileFinal = false
+  /** Whether the services use the event loops of their processes, which they need to recognize abandoned commands. */
+  usesEventLoops = false
   readonly #timeline: Timeline
+  readonly #startedAt = new WeakMap<Service, number>()
   readonly #keys = new Map<string, string>()
   readonly #entries: Record<string, IdentityEntry> = {}
   /** Null until a process loads it, and again after a change. */
@@ -72,6 +76,11 @@ export class Services {
     service.authorizer.identify(key && `Bearer ${key}`, null, (caller) => then(service, caller))
   }
 
+  /** When the last long stall of a service ended. A service starts with its first call, and knows of no earlier stall. */
+  stallEndedAt(service: Service, { longGapEndedAt }: SimProcess): number {
+    return longGapEndedAt > (this.#startedAt.get(service) ?? Infinity) ? longGapEndedAt : -Infinity
+  }
+
   processEnded(process: SimProcess): void {
     for (const services of [this.#open, this.#enforcing]) {
       services.get(process)?.close()
@@ -92,7 +101,9 @@ export class Services {
       wallClock: now,
       randomBytes: this.#nextBytes,
       after: (ms, fire) => process.setTimer(ms, fire),
+      loop: this.usesEventLoops ? loopOf(process) : undefined,
     })
+    this.#startedAt.set(service, process.now())
     services.set(process, service)
     return service
   }
@@ -107,4 +118,8 @@ export class Services {
     for (const [process, { authorizer }] of this.#enforcing)
       process.arrive(() => authorizer.access?.update(this.#read()))
   }
+}
+
+function loopOf(process: SimProcess): EventLoop {
+  return { now: () => process.now(), defer: (run) => process.defer(run), afterTicks: (run) => run() }
 }

@@ -55,14 +55,30 @@ export function withDenseProfile(drawn: Scenario, random: Random): Scenario {
     clocks: drawn.faults.includes('clockJump') ? 'wild' : 'good',
     stallMsMax: 300,
     restores: 0,
+    checksOperatorCalls: true,
     // Only the recovery shows whether a node with a replaced disk works again.
     skipsRecovery: !random.chance(drawn.faults.includes('loseDisk') ? 0.2 : 0.02),
     ...(random.chance(0.8) && { bootstrapCrashes: 0, bootstrapWipes: 0, bootstrapNetworkFaults: false }),
   }
   if (!isLong && random.chance(0.08)) return withRestores(isSingle ? withSingleMember(dense, random) : dense, random)
+  if (random.fork('stalls').chance(0.05)) return withLongStalls(isSingle ? withSingleMember(dense, random) : dense)
   const leased = dense.skipsRecovery && !isLong && random.chance(0.12) ? withLongLeases(dense) : dense
   const sized = isSingle ? withSingleMember(leased, random) : leased
   return sized.style.habits.redisKey < 0.5 && random.chance(0.45) ? withinModel(sized) : sized
+}
+
+/** Nodes stall for longer than the timeouts of clients and operators, whose requests wait in the sockets meanwhile. */
+function withLongStalls(dense: Scenario): Scenario {
+  const habits = { ...dense.style.habits, break: 0.15, revoke: 0.15, pause: 0.15, operate: 0.15 }
+  return {
+    ...dense,
+    style: { ...dense.style, tasks: 1, thinkMs: 400, habits },
+    faults: ['pause', 'pauseLeader', 'pauseAll'],
+    faultsMs: 30_000,
+    faultPauseMs: 5000,
+    faultMs: 8000,
+    slowHangUpChance: 0.5,
+  }
 }
 
 /** These leases outlast the run, but an error in the allowance for clock drift exceeds the latency of a call only with them. */

@@ -75,4 +75,6 @@ export interface Scenario {
   readonly skipsRecovery?: boolean
   /** Clients have no identities, and every outcome is compared with the reference model of the lock table. */
   readonly isModeled?: boolean
+  /** Services watch their event loops for stalls, and the commands of operators are checked against their calls. */
+  readonly checksOperatorCalls?: boolean
 }

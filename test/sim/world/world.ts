@@ -188,6 +188,7 @@ export class World {
       beginCall: (machine, operation) => this.#beginCall(machine, operation),
     })
     this.frontend.onResponse = (from, { kind, index = 0 }) => this.trace.response(from, kind, index)
+    if (scenario.checksOperatorCalls === true) this.#checkOperatorCalls()
     this.hasIdentities = scenario.isModeled !== true && this.random.fork('identities').chance(0.4)
     for (const [name, permissions] of Object.entries(sharedIdentities))
       this.frontend.services.addIdentity(name, permissions)
@@ -290,6 +291,11 @@ export class World {
     }
   }
 
+  #checkOperatorCalls(): void {
+    this.frontend.services.usesEventLoops = true
+    this.frontend.onRead = (node, request, arrival) => this.lockChecks.operatorCalls.read(node, request, arrival)
+  }
+
   #noteVoters({ node }: Machine): void {
     const raft = node?.replica?.core.raft
     if (raft?.role.kind === 'leader') this.#causality.leads(raft.voters)
@@ -370,6 +376,7 @@ export class World {
       checkEpochs(frame, sender.node?.replica?.table)
       this.lockChecks.commandOrder.sent(frame)
       this.lockChecks.forwarding.sent(frame)
+      if (sender.process !== null) this.lockChecks.operatorCalls.sent(frame, sender.process.now())
     }
     if (frame.kind === 'forwardRefused') this.lockChecks.forwarding.rejected(frame)
     if (frame.kind === 'hello' || frame.kind === 'welcome')
