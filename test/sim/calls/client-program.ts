@@ -1,5 +1,6 @@
 // A program that runs the real lock client in a simulated process, on the simulation's connections.
 import { assert } from '../../../src/base/assert.ts'
+import type { Address } from '../../../src/client/calls/connections.ts'
 import { exchangeOverHttp, ExchangeError } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
 import { Transports } from '../../../src/client/calls/transport.ts'
@@ -45,6 +46,15 @@ const quickMs = (delayMs: number): number => 500 + 30 * delayMs
 /** The allowed lateness of a timeout, because timers fire on whole milliseconds. */
 const lateMs = 2
 
+interface OpenCall {
+  readonly thread: VirtualProcess
+  readonly since: number
+  /** The time that the whole call had left at `since`. */
+  readonly callLeftMs: number
+  /** A wait in the queue for a connection counts only toward the limit of the whole call. */
+  wasQueued: boolean
+}
+
 export class ClientProgram {
   readonly name: string
   readonly process: ClientProcess
@@ -55,7 +65,7 @@ export class ClientProgram {
   readonly lateResponses: LateResponses
   #requests = 0
   readonly #deps: ClientProgramDeps
-  readonly #open = new Map<ExchangeRequest, { readonly thread: VirtualProcess; readonly since: number }>()
+  readonly #open = new Map<ExchangeRequest, OpenCall>()
   #isClosed = false
 
   constructor(deps: ClientProgramDeps) {
@@ -132,6 +142,7 @@ export class ClientProgram {
     const { network, proxy, isUnmultiplexed } = this.#deps
     const deps = network.depsFor(thread, proxy)
     const { addresses } = deps
+    for (const endpoint of this.#deps.endpoints) this.#watchQueue(thread, endpoint, addresses.of(endpoint))
     const exchanges = new Transports(deps)
     const alone: Exchange = (request) => exchangeOverHttp(request, addresses.of(request.endpoint), deps)
     const exchange: Exchange = isUnmultiplexed ? alone : (request) => exchanges.exchange(request)
@@ -141,13 +152,29 @@ export class ClientProgram {
     }
   }
 
+  #watchQueue(thread: VirtualProcess, endpoint: string, address: Address): void {
+    const sendUnwatched = address.send
+    const send: Address['send'] = (options, ticket) => {
+      const sent = sendUnwatched(options, ticket)
+      for (const [request, call] of this.#open) {
+        const isSameCall = call.thread === thread && request.endpoint === endpoint && request.path === options.path
+        if (isSameCall && ticket.wasQueued) call.wasQueued = true
+      }
+      return sent
+    }
+    Object.assign(address, { send })
+  }
+
   async #watch(thread: VirtualProcess, request: ExchangeRequest, exchange: Exchange): Promise<ExchangeResponse> {
     const { broken, trace, endpoints, isCalm, network } = this.#deps
     const hasReason = !isCalm() || request.timeoutMs < quickMs(network.delayMs)
     const call = `${thread.name} n${endpoints.indexOf(request.endpoint) + 1} ${request.method} ${request.path}`
     trace.note(call)
     if (this.#isClosed) broken(new Error(`${call}, although the client is closed`))
-    this.#open.set(request, { thread, since: thread.now() })
+    const since = thread.now()
+    const { callLimit } = request
+    const callLeftMs = callLimit === undefined ? 0 : callLimit.from.monotonicMs + callLimit.ms - since
+    this.#open.set(request, { thread, since, callLeftMs, wasQueued: false })
     try {
       const answer = await exchange(request)
       trace.note(`${call}: ${answer.status} ${codeIn(answer)}`)
@@ -172,11 +199,12 @@ export class ClientProgram {
   /** Checks that every call ends within its timeout or, if the process was paused, as soon as it resumes. */
   check(): void {
     const { network } = this.#deps
-    for (const [{ endpoint, method, path, timeoutMs }, { thread, since }] of this.#open) {
+    for (const [{ endpoint, method, path, timeoutMs }, { thread, since, callLeftMs, wasQueued }] of this.#open) {
       if (!thread.isRunning || thread.now() === thread.resumedAt) continue
       const passedMs = thread.now() - since
       const call = `${thread.name}: ${method} ${path}`
-      assert(passedMs <= timeoutMs + lateMs, () => `${call} has no end after ${passedMs} of ${timeoutMs} ms`)
+      const limitMs = wasQueued ? Math.max(timeoutMs, callLeftMs) : timeoutMs
+      assert(passedMs <= limitMs + lateMs, () => `${call} has no end after ${passedMs} of ${limitMs} ms`)
       assert(network.has(thread, endpoint), () => `${call} waits, although its connection has ended`)
     }
   }
