@@ -58,12 +58,16 @@ def test_while_calls_complete_only_a_slow_network_justifies_concurrent_handshake
     assert rounds[:4] == expected
 
 
-@pytest.mark.parametrize(("count", "sleep"), [(2, 0.1), (100, 0.5)])
-def test_a_long_queue_does_not_wake_up_together_for_an_overdue_handshake(clock, count, sleep):
-    queue = queue_with(count)
+def test_the_calls_of_a_stalled_queue_wake_up_one_after_the_other(clock):
+    queue = queue_with(400)
     queue.begin_handshake()
     clock.advance(0.9)
-    assert queue.next_check(queue.calls[-1]) == pytest.approx(sleep)
+    first, second, hurried, *_ = queue.calls
+    hurried.until = holdfast.now() + 3
+    assert [queue.next_check(call) for call in (first, second, hurried)] == pytest.approx([0.1, 10, 1.5])
+    queue.remove(first)
+    assert [call for call in queue.calls if call.woken.is_set()] == [second]
+    assert queue.next_check(second) == pytest.approx(0.1)
 
 
 def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
@@ -76,6 +80,24 @@ def test_only_its_deadline_ends_the_wait_of_a_call_in_a_moving_queue(clock):
         clock.advance(1.5)
         queue.offer(NEW)
     assert waits == pytest.approx([2, 3.5, 4])
+
+
+def test_a_moving_queue_does_not_keep_a_renewal_from_the_next_endpoint(clock):
+    queue = queue_with(1)
+    call = WaitingCall(is_urgent=True, patience=2, until=math.inf)
+    queue.add(call)
+    clock.advance(1.5)
+    queue.offer(NEW)
+    assert queue.deadline_of(call) == call.arrived_at + 2
+
+
+@pytest.mark.parametrize(("stalled_for", "left"), [(0.1, 8), (1, 0)])
+def test_a_failed_handshake_ends_only_one_call_of_a_moving_queue(clock, stalled_for, left):
+    queue = queue_with(10)
+    queue.offer(NEW)
+    clock.advance(stalled_for)
+    queue.fail_calls(ConnectionResetError())
+    assert len(queue.calls) == left
 
 
 def pool_of(client):
@@ -145,14 +167,30 @@ def test_a_release_does_not_wait_behind_the_handshakes_of_other_calls(client, na
     assert holdfast.now() == began
 
 
-def test_only_a_caller_that_has_no_lease_and_handles_no_signals_sleeps_long(client, name):
+def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(client, name, monkeypatch):
     held = client.acquire(name)._request
     in_thread(client.acquire, name)
     until(lambda: any(each.name == name and each is not held for each in open_requests()))
     [waiting] = [each for each in open_requests() if each.name == name and each is not held]
-    assert in_thread(waiting.next_check).result(TIMEOUT) == 10
-    assert in_thread(held.next_check).result(TIMEOUT) == 0.5
-    assert waiting.next_check() == 0.5
+    assert in_thread(waiting.next_check).result(TIMEOUT) == 0.5
+    with monkeypatch.context() as patch:
+        patch.setattr("holdfast._activity._running", set(range(200)))
+        assert in_thread(waiting.next_check).result(TIMEOUT) == 5
+        assert in_thread(held.next_check).result(TIMEOUT) == 0.5
+        assert waiting.next_check() == 0.5
+
+
+def test_after_a_202_no_queued_call_takes_the_connection_from_the_next_poll(serve, on_connect, hang):
+    held = []
+    node = serve(held.append)
+    with holdfast.Client(node.url) as client:
+        in_thread(client.leader, "a")
+        until(lambda: held)
+        on_connect(hang)
+        start_queued_calls(client, 3)
+        held[0].respond(202, b'{"lock": "a", "holders": []}')
+        until(lambda: pool_of(client)._idle or len(held) == 2)
+        assert len(pool_of(client)._ordinary_queue.calls) == 3
 
 
 def test_a_late_response_costs_neither_an_idle_connection_nor_that_of_the_hedge(serve, clock, monkeypatch):

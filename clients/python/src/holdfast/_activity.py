@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 
 from ._cancellation import Forked, ProcessCancellation
-from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now
+from ._clock import CLOCK_CHECK_INTERVAL, check_interval, now, waiting_check_interval
 from ._thread_cache import ThreadCache
 from ._transport import Json, Transport
 
@@ -27,6 +27,11 @@ def open_activities() -> list["Activity"]:
 def background_interval() -> float:
     """Returns how long the thread of an activity may sleep between two readings of the clock."""
     return check_interval(threads=len(_running))
+
+
+def waiting_interval() -> float:
+    """Returns how long a caller may sleep while it waits for a lock. Frameworks can interrupt it only awake."""
+    return waiting_check_interval(threads=len(_running))
 
 
 class Activity(ABC):

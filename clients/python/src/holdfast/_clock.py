@@ -27,6 +27,11 @@ def check_interval(*, threads: int) -> float:
     return CLOCK_CHECK_INTERVAL * max(1, threads / 200)
 
 
+def waiting_check_interval(*, threads: int) -> float:
+    """Like `check_interval`, for threads that are notified of every change, and wake up only as a precaution."""
+    return check_interval(threads=10 * threads)
+
+
 def seconds(option: str, duration: Duration, minimum: float = 0, maximum: float = 86_400) -> float:
     """Converts the value of an option to seconds, and checks its range."""
     value = duration.total_seconds() if isinstance(duration, timedelta) else duration

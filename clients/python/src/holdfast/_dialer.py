@@ -13,9 +13,6 @@ from ._handshakes import Handshake
 from ._http import Connection
 from ._settings import Endpoint
 
-# It is longer than the patience of a call, because repeating a slow handshake would make the node slower still.
-_HANDSHAKE_TIMEOUT = 5.0
-
 
 class Dialer:
     def __init__(self, endpoint: Endpoint, credentials: CredentialReader) -> None:
@@ -81,7 +78,7 @@ class Dialer:
     def _open(self, family: int, address: Any, handshake: Handshake) -> socket.socket:
         with contextlib.ExitStack() as cleanup:
             opened = cleanup.enter_context(socket.socket(family))
-            opened.settimeout(_HANDSHAKE_TIMEOUT)
+            opened.settimeout(handshake.timeout)
             opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             began = now()
             opened.connect(address)

@@ -4,7 +4,7 @@ Each handshake makes a busy node slower, so the limit is low. Over a slow networ
 reconnecting waiters their queue positions. The limit therefore grows as long as more handshakes take no longer.
 `docs/guides/writing-a-client.md` states the rule for all clients.
 
-Python goes further. A handshake costs it as much CPU time as several calls, and in a busy process even the fastest one
+A handshake costs as much CPU time as several calls, and in a busy process even the fastest one
 is slow. While freed connections keep the queue moving, only the network's round trip justifies more than one at a time.
 """
 
@@ -13,7 +13,7 @@ import threading
 from collections import deque
 from dataclasses import dataclass, field
 
-from ._clock import check_interval, now
+from ._clock import CLOCK_CHECK_INTERVAL, now, waiting_check_interval
 from ._http import Connection
 
 _LIMIT_MIN = 4
@@ -23,6 +23,8 @@ _OVERDUE_AFTER = 1.0
 _JITTER = 0.02
 # A lookup, TCP and TLS 1.2 need this many.
 _ROUND_TRIPS = 4
+# A queue counts as moving for this long after a call got a connection.
+_MOVING = 0.25
 
 
 @dataclass(eq=False)
@@ -34,6 +36,7 @@ class WaitingCall:
     until: float
     arrived_at: float = field(default_factory=now)
     result: Connection | Exception | None = None
+    is_first: bool = False
     has_taken_result: bool = False
     woken: threading.Event = field(default_factory=threading.Event)
 
@@ -44,6 +47,8 @@ class Handshake:
 
     patience: float
     began_at: float = field(default_factory=now)
+    # It is longer than the patience, because repeating a slow handshake would make the node slower still.
+    timeout: float = 5.0
     address: object = None
     # The duration of the TCP handshake, which the kernel of a busy node completes without delay.
     round_trip: float = math.inf
@@ -70,7 +75,14 @@ class ConnectionQueue:
         if not self.calls and not self._counted:
             self._limit = _LIMIT_MIN
             self._fastest = math.inf
+        call.is_first = not self.calls
         self.calls.append(call)
+
+    def remove(self, call: WaitingCall) -> None:
+        self.calls.remove(call)
+        if call.is_first and self.calls:
+            self.calls[0].is_first = True
+            self.calls[0].woken.set()
 
     def offer(self, connection: Connection) -> bool:
         """Gives the connection to the first call. Returns False if none waits."""
@@ -83,17 +95,28 @@ class ConnectionQueue:
         return True
 
     def fail_calls(self, error: Exception) -> None:
+        """All calls leave a dead node together. If the queue moves, a load balancer still has working nodes."""
+        is_moving = now() - self._moved_at < _MOVING
         while self.calls:
             self._wake_first(error)
+            if is_moving:
+                break
 
     def deadline_of(self, call: WaitingCall) -> float:
+        if call.is_urgent:
+            return call.arrived_at + call.patience
         return max(call.arrived_at + call.patience, min(self._moved_at + call.patience, call.until))
 
     def next_check(self, call: WaitingCall) -> float:
-        """Returns how long a call may sleep. Hundreds of calls that wake up often, or together, would fill the GIL."""
-        waiting = len(self.calls)
-        sleep = min(self.deadline_of(call) - now(), check_interval(threads=waiting))
-        return min(sleep, self._next_due_time() - now()) if waiting <= _LIMIT_MIN else sleep
+        """Returns how long a call may sleep.
+
+        Hundreds of calls that woke up together would fill the GIL for seconds. So the first call keeps the time for
+        the queue, and wakes the next when it leaves. The others wake up only in time for their own deadlines.
+        """
+        left = self.deadline_of(call) - now()
+        if call.is_first or call.is_urgent:
+            return min(left, self._next_due_time() - now(), CLOCK_CHECK_INTERVAL)
+        return min(max(left, (call.until - now()) / 2), waiting_check_interval(threads=len(self.calls)))
 
     def needs_attention(self) -> bool:
         """Whether a handshake should begin, or has become overdue."""
@@ -136,6 +159,7 @@ class ConnectionQueue:
         return next((oldest.due_at for oldest in self._counted), math.inf)
 
     def _wake_first(self, result: Connection | Exception) -> None:
-        call = self.calls.popleft()
+        call = self.calls[0]
+        self.remove(call)
         call.result = result
         call.woken.set()

@@ -1,6 +1,7 @@
 """HTTP/1.1 on one connection: writes requests and parses responses."""
 
 import contextlib
+import functools
 import http.client
 import io
 import re
@@ -98,10 +99,15 @@ class Connection:
         """
         if not self._uses_tls:
             return
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        unconnected = context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
+        unconnected = _empty_context(ssl.SSLContext).wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_side=True)
         with contextlib.suppress(ssl.SSLError):
             unconnected.do_handshake()
+
+
+@functools.cache
+def _empty_context(kind: type[ssl.SSLContext]) -> ssl.SSLContext:
+    """Creating one is slow, and hundreds of connections fail together. The class is the key, as gevent replaces it."""
+    return kind(ssl.PROTOCOL_TLS_SERVER)
 
 
 def parse_simple_response(received: bytes) -> HttpResponse | None:

@@ -14,7 +14,7 @@ import math
 import threading
 from datetime import datetime
 
-from ._activity import Activity, open_activities
+from ._activity import Activity, open_activities, waiting_interval
 from ._clock import CLOCK_CHECK_INTERVAL, now
 from ._errors import ClientClosed, HoldfastError, LockLost, Unavailable, logger
 from ._garbage import collector
@@ -28,8 +28,6 @@ from ._transport import Json, Transport, lock_path
 
 # How long a failed or interrupted acquire waits for its withdrawal, which then continues in the background.
 _WITHDRAWAL_GRACE = 3.0
-# Hundreds of waiting threads that wake up often would fill the GIL, and delay the renewals of the others.
-_WAITING_CHECK_INTERVAL = 10.0
 # A successful exit cannot complete a run, because a SIGTERM handler exits in the same way.
 _EXIT_WARNING = (
     "run %r of job %r is not done and can be executed again, because sys.exit() interrupted its work. "
@@ -163,7 +161,7 @@ class Request(Activity):
     def next_check(self) -> float:
         # A waiting caller relies on no lease, and is notified of every change. The main thread also handles signals.
         if not self.grant and threading.get_ident() != threading.main_thread().ident:
-            return _WAITING_CHECK_INTERVAL
+            return waiting_interval()
         return min(CLOCK_CHECK_INTERVAL, self.remaining() or math.inf)
 
     def add_user(self) -> None:
