@@ -50,7 +50,9 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 			timeout = attemptTimeout
 		}
 		dialing, cancel := context.WithTimeout(ctx, timeout)
+		began := time.Now()
 		c.socket, err = d.network.dial(dialing, "tcp", net.JoinHostPort(ips[c.ipIndex], port))
+		c.tcpHandshake = time.Since(began)
 		cancel()
 		if err == nil {
 			break
@@ -112,10 +114,13 @@ type conn struct {
 	host   string // the Host header
 	prefix string // it precedes every path
 	route
+	tcpHandshake time.Duration // the kernel of a busy node completes it without delay
 
 	isReusable bool // whether the last response was read to its end
 	wasUsed    bool // whether it has carried a request
 	idleTimer  *time.Timer
+	// hasCompletedCall is false after a response whose caller soon needs a connection again.
+	hasCompletedCall bool
 }
 
 // A route says which other connections may share the fate of one that fails.
@@ -161,6 +166,7 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 		if resp.StatusCode >= http.StatusOK {
 			err = read(resp)
 			c.isReusable = err == nil && !resp.Close && c.reader.Buffered() == 0
+			c.hasCompletedCall = resp.StatusCode == http.StatusOK
 			return err
 		}
 	}

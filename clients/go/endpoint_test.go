@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -50,6 +51,39 @@ func TestBusyNodeGetsFewHandshakesAtOnce(t *testing.T) {
 		advance(6 * time.Second)
 		wantEqual(t, "most handshakes at once", slices.Max(counts.all()), 6)
 		wantEqual(t, "calls that left a moving queue", strings.Count(f.nodesOf("acquire"), "b"), 0)
+	})
+}
+
+func TestWhileCallsCompleteOnlyDistanceJustifiesConcurrentDials(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]int{time.Millisecond: 1, 100 * time.Millisecond: 14} {
+		var l lane
+		for range 100 {
+			l.join(claim{})
+		}
+		for range 10 {
+			l.beginDial()
+			l.serve(&conn{hasCompletedCall: true})
+			l.endDial(300*time.Millisecond, &conn{tcpHandshake: roundTrip})
+		}
+		wantEqual(t, "limit", l.limit, want)
+	}
+}
+
+func TestDeadNodeBehindALoadBalancerDelaysOnlySomeCalls(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var dials atomic.Int32
+		f.failToConnect("dial", func(ctx context.Context) error {
+			sleep(ctx, 10*time.Millisecond)
+			if n := dials.Add(1); n > 10 && n%3 == 0 {
+				return syscall.ECONNRESET
+			}
+			return nil
+		})
+		f.fail(0, "", always)
+		f.startWaiters(f.client(Config{}, "a"), 300)
+		advance(500 * time.Millisecond)
+		wantEqual(t, "most waiters have arrived", len(f.received("acquire")) > 250, true)
+		f.heal()
 	})
 }
 

@@ -12,6 +12,10 @@ const (
 	dialJitter = 20 * time.Millisecond
 	// After dialOverdue, a dial continues outside the limit, so that hung ones block no others.
 	dialOverdue = time.Second
+	// dialRoundTrips covers a lookup, TCP and TLS 1.2.
+	dialRoundTrips = 4
+	// A queue counts as moving for this long after a claim got a connection.
+	queueMoving = 250 * time.Millisecond
 )
 
 // A lane queues the calls of one priority that wait for a connection to an endpoint,
@@ -20,14 +24,17 @@ const (
 // Handshakes make a slow node slower, so few run at once. But each waiter for a lock
 // needs its own connection, and at a round trip of 100 ms, four dials at a time would
 // reconnect a thousand in 50 seconds. The limit therefore grows for as long as more
-// dials do not make each of them slower.
+// dials do not make each of them slower. While completed calls keep the queue moving, only
+// the network's round trip justifies more than one, because even the fastest dial may be slow.
 type lane struct {
-	queue    []*queuedClaim // the oldest call is first
-	servedAt time.Time      // when a claim last got a connection
-	undialed int            // how many claims have not caused a dial yet
-	dials    int            // those that count toward the limit
-	limit    int
-	fastest  time.Duration // the shortest dial since the lane was last idle
+	queue     []*queuedClaim // the oldest call is first
+	servedAt  time.Time      // when a claim last got a connection
+	reusedAt  time.Time      // when that connection came from a completed call
+	undialed  int            // how many claims have not caused a dial yet
+	dials     int            // those that count toward the limit
+	limit     int
+	fastest   time.Duration // the shortest dial since the lane was last idle
+	roundTrip time.Duration // the shortest TCP handshake since then
 }
 
 type queuedClaim struct {
@@ -42,7 +49,7 @@ type dialResult struct {
 
 func (l *lane) join(claim claim) *queuedClaim {
 	if len(l.queue) == 0 && l.dials == 0 {
-		l.limit, l.fastest = dialLimitMin, dialOverdue
+		l.limit, l.fastest, l.roundTrip = dialLimitMin, dialOverdue, dialOverdue
 	}
 	position := len(l.queue)
 	for position > 0 && l.queue[position-1].callBegan.After(claim.callBegan) {
@@ -67,18 +74,26 @@ func (l *lane) serve(c *conn) bool {
 	if len(l.queue) == 0 {
 		return false
 	}
+	if c.hasCompletedCall {
+		l.reusedAt = time.Now()
+	}
 	l.queue[0].result <- dialResult{conn: c}
 	l.queue = l.queue[1:]
 	l.servedAt = time.Now()
 	return true
 }
 
-// failAll ends all claims, which would otherwise learn only a few at a time that a node is down.
-func (l *lane) failAll(err error) {
-	for _, queued := range l.queue {
+// fail ends all claims, which would otherwise learn only a few at a time that a node is down.
+// In a moving queue it ends only the first, because a load balancer still has working nodes.
+func (l *lane) fail(err error) {
+	count := len(l.queue)
+	if time.Since(l.servedAt) < queueMoving {
+		count = min(count, 1)
+	}
+	for _, queued := range l.queue[:count] {
 		queued.result <- dialResult{err: err}
 	}
-	l.queue = nil
+	l.queue = l.queue[count:]
 }
 
 // beginDial reports whether another dial is due, and counts it until endDial.
@@ -91,12 +106,20 @@ func (l *lane) beginDial() bool {
 	return true
 }
 
-func (l *lane) endDial(took time.Duration, hasConnected bool) {
+// endDial adjusts the limit. The connection is nil if the dial has failed or is overdue.
+func (l *lane) endDial(took time.Duration, opened *conn) {
 	l.dials--
-	if hasConnected && took <= 2*l.fastest+dialJitter {
+	if opened != nil {
 		l.fastest = min(l.fastest, took)
+		l.roundTrip = min(l.roundTrip, opened.tcpHandshake)
+	}
+	expected, lowest := 2*l.fastest, dialLimitMin
+	if time.Since(l.reusedAt) < took {
+		expected, lowest = dialRoundTrips*l.roundTrip, 1
+	}
+	if opened != nil && took <= expected+dialJitter {
 		l.limit = min(l.limit+1, dialLimitMax)
 	} else {
-		l.limit = max(l.limit-1, dialLimitMin)
+		l.limit = max(l.limit-1, lowest)
 	}
 }
