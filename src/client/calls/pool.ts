@@ -58,7 +58,8 @@ interface Lane {
 }
 
 export class Pool {
-  readonly #time: PoolTime
+  /** Its timers do not keep the process alive. The sockets and timers of pending requests do. */
+  readonly #time: Time
   readonly #connector: Connector
   readonly #lanes: Readonly<Record<LaneName, Lane>>
   readonly #sockets = new Set<Duplex>()
@@ -69,7 +70,10 @@ export class Pool {
   readonly #abandoned = new Map<Duplex, Timer>()
 
   constructor(time: PoolTime, connector: Connector) {
-    this.#time = time
+    this.#time = {
+      clock: time.clock,
+      setTimer: (delayMs, run) => time.setBackgroundTimer?.(delayMs, run) ?? time.setTimer(delayMs, run),
+    }
     this.#connector = connector
     this.#lanes = { urgent: this.#createLane(), ordinary: this.#createLane() }
   }
@@ -90,9 +94,11 @@ export class Pool {
     if (socket !== null) this.#onFree(socket)
   }
 
-  /** Ends the wait of a request. Its handshake continues, for the next request. */
+  /** Ends the wait of a request. Its handshake continues, for the next request, but does not keep the process alive. */
   cancel(ticket: Ticket): void {
-    if (this.#isWaiting(ticket)) this.#settle(ticket, new Error('the request was canceled before it had a connection'))
+    if (!this.#isWaiting(ticket)) return
+    if (ticket.socket instanceof Socket) ticket.socket.unref()
+    this.#settle(ticket, new Error('the request was canceled before it had a connection'))
   }
 
   /** A number that grows for as long as the request's queue moves. */
@@ -119,8 +125,7 @@ export class Pool {
   abandon(socket: Duplex): void {
     const close = (): void => void socket.destroy()
     if (socket instanceof Socket) socket.unref()
-    const timer = this.#time.setBackgroundTimer?.(lateResponseMs, close) ?? this.#time.setTimer(lateResponseMs, close)
-    this.#abandoned.set(socket, timer)
+    this.#abandoned.set(socket, this.#time.setTimer(lateResponseMs, close))
   }
 
   close(): void {
