@@ -69,7 +69,7 @@ func TestWhileCallsCompleteOnlyDistanceJustifiesConcurrentDials(t *testing.T) {
 	}
 }
 
-func TestDeadNodeBehindALoadBalancerDelaysOnlySomeCalls(t *testing.T) {
+func TestDeadNodeBehindALoadBalancerDelaysNoCall(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		var dials atomic.Int32
 		f.failToConnect("dial", func(ctx context.Context) error {
@@ -82,7 +82,7 @@ func TestDeadNodeBehindALoadBalancerDelaysOnlySomeCalls(t *testing.T) {
 		f.fail(0, "", always)
 		f.startWaiters(f.client(Config{}, "a"), 300)
 		advance(500 * time.Millisecond)
-		wantEqual(t, "most waiters have arrived", len(f.received("acquire")) > 250, true)
+		wantEqual(t, "waiters that have arrived", len(f.received("acquire")), 300)
 		f.heal()
 	})
 }

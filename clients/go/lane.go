@@ -14,8 +14,6 @@ const (
 	dialOverdue = time.Second
 	// dialRoundTrips covers a lookup, TCP and TLS 1.2.
 	dialRoundTrips = 4
-	// A queue counts as moving for this long after a claim got a connection.
-	queueMoving = 250 * time.Millisecond
 )
 
 // A lane queues the calls of one priority that wait for a connection to an endpoint,
@@ -32,6 +30,7 @@ type lane struct {
 	reusedAt  time.Time      // when that connection came from a completed call
 	undialed  int            // how many claims have not caused a dial yet
 	dials     int            // those that count toward the limit
+	redials   int            // how many failed dials may still be repeated
 	limit     int
 	fastest   time.Duration // the shortest dial since the lane was last idle
 	roundTrip time.Duration // the shortest TCP handshake since then
@@ -50,6 +49,7 @@ type dialResult struct {
 func (l *lane) join(claim claim) *queuedClaim {
 	if len(l.queue) == 0 && l.dials == 0 {
 		l.limit, l.fastest, l.roundTrip = dialLimitMin, dialOverdue, dialOverdue
+		l.redials = 0
 	}
 	position := len(l.queue)
 	for position > 0 && l.queue[position-1].callBegan.After(claim.callBegan) {
@@ -84,16 +84,17 @@ func (l *lane) serve(c *conn) bool {
 }
 
 // fail ends all claims, which would otherwise learn only a few at a time that a node is down.
-// In a moving queue it ends only the first, because a load balancer still has working nodes.
+// Just after a successful dial it repeats the failed one, as a load balancer has working nodes.
 func (l *lane) fail(err error) {
-	count := len(l.queue)
-	if time.Since(l.servedAt) < queueMoving {
-		count = min(count, 1)
+	if l.redials > 0 {
+		l.redials--
+		l.undialed++
+		return
 	}
-	for _, queued := range l.queue[:count] {
+	for _, queued := range l.queue {
 		queued.result <- dialResult{err: err}
 	}
-	l.queue = l.queue[count:]
+	l.queue = nil
 }
 
 // beginDial reports whether another dial is due, and counts it until endDial.
@@ -110,6 +111,7 @@ func (l *lane) beginDial() bool {
 func (l *lane) endDial(took time.Duration, opened *conn) {
 	l.dials--
 	if opened != nil {
+		l.redials = l.limit
 		l.fastest = min(l.fastest, took)
 		l.roundTrip = min(l.roundTrip, opened.tcpHandshake)
 	}
