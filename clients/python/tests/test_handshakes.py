@@ -180,6 +180,14 @@ def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(
         assert waiting.next_check() == 0.5
 
 
+def test_wakeups_and_unchanged_responses_do_not_queue_for_the_mutex_of_the_router(client, name):
+    client.acquire(name)
+    router = client._process.transport.router
+    with router._mutex:
+        assert in_thread(router.claim_refresh).result(TIMEOUT) is False
+        assert in_thread(client.leader, name).result(TIMEOUT) is not None
+
+
 def test_after_a_202_no_queued_call_takes_the_connection_from_the_next_poll(serve, on_connect, hang):
     held = []
     node = serve(held.append)

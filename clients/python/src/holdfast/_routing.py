@@ -52,6 +52,7 @@ class Router:
         # Former members, and learned members that have never responded.
         self._doubtful: set[Endpoint] = set()
         self._refresh_at = math.inf
+        self._last_response: tuple[Endpoint, str | None, str | None] | None = None
         self.pools = {endpoint: Pool(endpoint, credentials, threads) for endpoint in endpoints}
         # All calls use this pool until it fails, or until a response names another leader.
         self.current = self.pools[random.choice(endpoints)]
@@ -83,13 +84,16 @@ class Router:
         leader = _parse_advertised(url)
         if not self._follow_leader or leader is None or leader == self.current.endpoint:
             return
-        with self._mutex:
-            pool = self.pools.get(leader)
-            if pool and leader not in self._doubtful and now() - pool.failed_at > _SKIP_FAILED_LEADER:
-                self.current = pool
+        if self._may_follow(leader):
+            with self._mutex:
+                if self._may_follow(leader):
+                    self.current = self.pools[leader]
 
     def claim_refresh(self) -> bool:
         """Returns True to one caller when the member list is old. That caller should make a call, of any kind."""
+        # Every held lock asks whenever its thread wakes up. Renewals must not queue for the mutex behind all those.
+        if now() < self._refresh_at:
+            return False
         with self._mutex:
             if now() < self._refresh_at:
                 return False
@@ -102,13 +106,21 @@ class Router:
 
     def record_response(self, endpoint: Endpoint, *, cluster: str | None, members: str | None) -> None:
         """Learns from the headers of a response. Raises ValueError if the response must not be used."""
-        with self._mutex:
-            self._check_cluster(endpoint, cluster)
-            if self._follow_members and cluster and members:
-                self._learn_members(endpoint, members)
-            if endpoint in self._members:
-                self._doubtful.discard(endpoint)
-            self._refresh_at = now() + _REFRESH_INTERVAL if self._members else math.inf
+        # Most responses repeat the previous one, and a burst of them must not queue for the mutex.
+        if (endpoint, cluster, members) != self._last_response:
+            with self._mutex:
+                self._last_response = None
+                self._check_cluster(endpoint, cluster)
+                if self._follow_members and cluster and members:
+                    self._learn_members(endpoint, members)
+                if endpoint in self._members:
+                    self._doubtful.discard(endpoint)
+                self._last_response = (endpoint, cluster, members)
+        self._refresh_at = now() + _REFRESH_INTERVAL if self._members else math.inf
+
+    def _may_follow(self, leader: Endpoint) -> bool:
+        pool = self.pools.get(leader)
+        return pool is not None and leader not in self._doubtful and now() - pool.failed_at > _SKIP_FAILED_LEADER
 
     def _check_cluster(self, endpoint: Endpoint, cluster: str | None) -> None:
         """Rejects a node of another cluster, whose locks would protect nothing."""
