@@ -2,12 +2,15 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import type { Socket } from 'node:net'
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import type { AddressInfo, Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import type { Worker } from 'node:worker_threads'
 import { ExchangeError } from '../../src/client/calls/exchange.ts'
+import { Transports } from '../../src/client/calls/transport.ts'
 import { processEnvironment } from '../../src/client/environment.ts'
 import { LockClient } from '../../src/client/index.ts'
 import { ManualLeaseManager } from '../support/client/client-world.ts'
@@ -190,4 +193,22 @@ t.test('forgotten clients are reclaimed without a forced garbage collection', as
   for (let count = 0; count < 20; count++) await use()
   await until('a client is reclaimed', async () => counts.openThreads < counts.threads)
   t.equal(counts.threads, 20)
+})
+
+t.test('the handshake of a canceled call does not keep the process alive', async (t) => {
+  const silent = createServer((socket) => socket.resume().unref()).unref()
+  await once(silent.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => void silent.close())
+  const { port } = silent.address() as AddressInfo
+  const transports = new Transports()
+  t.teardown(() => transports.close())
+  const countActive = (): number => process.getActiveResourcesInfo().filter((name) => /Timeout|TCP/.test(name)).length
+  const before = countActive()
+  const stopper = new AbortController()
+  const request = { method: 'GET', path: '/v1/cluster', timeoutMs: 60_000, signal: stopper.signal } as const
+  const call = transports.exchange({ ...request, endpoint: `https://127.0.0.1:${port}` })
+  await once(silent, 'connection')
+  stopper.abort()
+  await t.rejects(call)
+  t.ok(countActive() <= before)
 })
