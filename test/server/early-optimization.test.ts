@@ -1,8 +1,7 @@
 import { execFileSync } from 'node:child_process'
-import { cachedDataVersionTag as hashOfFlags } from 'node:v8'
 import t from 'tap'
-import { optimizationThresholds, optimizeEarlyWhileCalm } from '../../src/server/early-optimization.ts'
-import { until } from '../support/processes/process-cluster.ts'
+import { optimizationThresholds } from '../../src/server/early-optimization.ts'
+import { compiled } from '../support/compiled.ts'
 
 const thresholds = optimizationThresholds(process.versions.v8)
 const skip = thresholds.length === 0 && 'this version of V8 keeps its defaults'
@@ -19,20 +18,7 @@ t.test('Node.js 20 to 26 optimize early, and untested versions of V8 keep their 
 })
 
 t.test('L5 a node optimizes early only after the replay, and not while its event loop is busy', { skip }, async (t) => {
-  const standard = hashOfFlags()
-  const isEarly = async (): Promise<boolean> => hashOfFlags() !== standard
-  let isReplayed = false
-  optimizeEarlyWhileCalm(() => isReplayed)
-  t.equal(await isEarly(), false)
-  isReplayed = true
-  await until('the calm process optimizes early', isEarly)
-
-  // An event loop with a pending immediate is never idle.
-  let work = setImmediate(function repeat() {
-    work = setImmediate(repeat)
-  })
-  t.teardown(() => clearImmediate(work))
-  await until('the busy process has the standard flags', async () => !(await isEarly()))
-  clearImmediate(work)
-  await until('it optimizes early again', isEarly)
+  const program = compiled('test/server/early-optimization-phases.js')
+  const output = execFileSync(process.execPath, [program], { encoding: 'utf8', timeout: 60_000 })
+  t.same(output.trim().split('\n'), ['replay: standard', 'calm: early', 'busy: standard', 'calm: early'])
 })
