@@ -94,15 +94,6 @@ class Activity(ABC):
                 self._changed.wait(min(until - now(), self.next_check()))
         return True
 
-    def wait_for_change(self, timeout: Callable[[], float]) -> None:
-        """Computes the timeout under the mutex, so that no change goes unnoticed."""
-        with self._changed:
-            self._changed.wait(timeout())
-
-    def wake_readers(self) -> None:
-        with self._changed:
-            self._changed.notify_all()
-
     def next_check(self) -> float:
         """Returns how long a reader may sleep before it must read the clock again."""
         return CLOCK_CHECK_INTERVAL
@@ -120,7 +111,8 @@ class Activity(ABC):
             self._listeners.discard(listener)
 
     def _notify(self) -> None:
-        self.wake_readers()
+        with self._changed:
+            self._changed.notify_all()
         for listener in list(self._listeners):
             listener()
 

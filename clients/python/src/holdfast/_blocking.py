@@ -17,7 +17,6 @@ from ._core import BaseClient, BaseLock, OnceResult, T, done_elsewhere
 from ._election import Campaign, ErrorHandler, Leader, leader_in, leaders
 from ._errors import ClientClosed, HoldfastError, LockBusy
 from ._inspection import LockInfo, lock_info, read_call
-from ._loss_waits import LossWait
 from ._options import (
     HoldOptions,
     LockOptions,
@@ -53,7 +52,7 @@ class LostEvent:
 
     def wait(self, timeout: Duration | None = None) -> bool:
         """Returns True as soon as the event is set, or False after the timeout."""
-        return LossWait(self._request).run(wait_seconds(timeout))
+        return self._request.wait_for(self.is_set, wait_seconds(timeout))
 
 
 class Lock(BaseLock):
