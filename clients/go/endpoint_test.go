@@ -69,6 +69,21 @@ func TestWhileCallsCompleteOnlyDistanceJustifiesConcurrentDials(t *testing.T) {
 	}
 }
 
+func TestNodeThatDiesAfterADialFailsTheQueueAfterFewRedials(t *testing.T) {
+	var l lane
+	for range 100 {
+		l.join(claim{})
+	}
+	l.beginDial()
+	l.endDial(time.Millisecond, &conn{})
+	for range dialLimitMin {
+		l.fail(syscall.ECONNREFUSED)
+	}
+	wantEqual(t, "claims after the last redial has begun", len(l.queue), 100)
+	l.fail(syscall.ECONNREFUSED)
+	wantEqual(t, "claims after it has failed", len(l.queue), 0)
+}
+
 func TestDeadNodeBehindALoadBalancerDelaysNoCall(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		var dials atomic.Int32
