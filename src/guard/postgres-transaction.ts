@@ -55,7 +55,7 @@ const idleMaxMs = 2_147_483_647
  *
  * The connection must not be in a transaction already. Any other object with a `query` method must be a single
  * connection. The guard probes it, which can take 200 ms behind PgBouncer. The probe misses a pool with only one
- * available connection, and a rollback can then undo unrelated writes.
+ * available connection, or one that delays a query by more than 200 ms. A rollback can then undo unrelated writes.
  *
  * If the token check has a serialization failure (40001), the guard rolls back and begins again, for up to 1,000 attempts.
  * It never repeats `work`. If `work` rejects, the transaction is rolled back and the error is rethrown. After 40001 or
