@@ -58,6 +58,14 @@ def test_while_calls_complete_only_a_slow_network_justifies_concurrent_handshake
     assert rounds[:4] == expected
 
 
+def test_an_idle_queue_forgets_its_round_trip(clock):
+    queue = queue_with(4)
+    connect_all(queue, clock, lambda _count: 0.01, round_trip=0.001)
+    for call in queue_with(100).calls:
+        queue.add(call)
+    assert connect_all(queue, clock, lambda _count: 0.2, round_trip=0.1, freed_per_round=2)[:3] == [4, 8, 16]
+
+
 def test_the_calls_of_a_stalled_queue_wake_up_one_after_the_other(clock):
     queue = queue_with(400)
     queue.begin_handshake()

@@ -75,6 +75,7 @@ class ConnectionQueue:
         if not self.calls and not self._counted:
             self._limit = _LIMIT_MIN
             self._fastest = math.inf
+            self._round_trip = math.inf
         call.is_first = not self.calls
         self.calls.append(call)
 
