@@ -42,7 +42,7 @@ export function configurationPage(): string {
     `All clients read these variables. A [client option](node-api.md#interface-clientoptions) or a flag takes
 precedence, and an empty variable counts as unset.
 
-Replace a file atomically. Keys and headers are reread within about a second, and certificates for each new connection. While a file is missing or
+Replace a file atomically, because a client cannot detect a truncated header value. Keys and headers are reread within about a second, and certificates for each new connection. While a file is missing or
 invalid, the last good value stays in use, with one warning. Keep the files on a local disk: a read that hangs, as on a lost network mount,
 can cost a client its locks and delay its exit. Its work is still told to stop in time.`,
     table(
