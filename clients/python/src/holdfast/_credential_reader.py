@@ -91,4 +91,7 @@ class _Reader(Generic[T]):
             if read.ended.wait(CLOCK_CHECK_INTERVAL) or read.is_overdue:
                 return
         read.is_overdue = True
-        logger.warning("a read of the %s is slow or hangs; keep that file on a local disk", self._description)
+        logger.warning(
+            "a read of the %s is late: either the process is overloaded, or the file should be on a local disk",
+            self._description,
+        )
