@@ -64,6 +64,10 @@ function use(site: Site, random: Random): Withheld {
       site.checkpoint()
       leases.clear()
     }
+    // After the backup, a session may have acquired a lock that its identity is sure to be permitted.
+    for (const { identity, deadline } of state.sessions.values())
+      for (const lock of locks.filter((name) => name.startsWith(`${identity}/`)))
+        raise(leases, lock, deadline - state.time)
     for (const grant of [...state.locks.values()].flatMap(holdersIn)) {
       const { lockDelayMs, minHoldMs } = grant.options
       const freeAt = Math.max(expiryOf(grant) + lockDelayMs, grant.since + minHoldMs)

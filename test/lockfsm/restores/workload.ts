@@ -31,7 +31,7 @@ interface Draw {
 /** Returns undefined if the table lacks a target. */
 type Action = (draw: Draw) => Command | undefined
 
-const creations: readonly Action[] = [
+const sessionActions: readonly Action[] = [
   ({ table: { state }, random }) =>
     openSession({
       ttlMs: drawMs(random),
@@ -39,6 +39,10 @@ const creations: readonly Action[] = [
       submittedAt: state.time,
       supportsRevoke: random.chance(0.7),
     }),
+  ({ session, random }) => session && { kind: 'renewSessions', renewals: [{ session, ttlMs: drawMs(random) }] },
+]
+
+const creations: readonly Action[] = [
   (draw) => acquire(draw, draw.random.pick<AcquireOptions>([{}, { mode: 'shared' }, { limit: 2 }])),
   (draw) => acquire(draw, { others: locksOf(draw.identity).filter((lock) => lock !== draw.lock) }),
   requestRun,
@@ -55,7 +59,6 @@ const changes: readonly Action[] = [
   ({ grant, random }) => grant && { kind: 'renewGrant', ...grant, ttlMs: drawMs(random) },
   ({ grant }) => grant && { kind: 'breakLock', ...grant, reason: null },
   ({ grant }) => grant && { kind: 'revokeLock', ...grant, reason: null, mayRevokeAnySession: true },
-  ({ session, random }) => session && { kind: 'renewSessions', renewals: [{ session, ttlMs: drawMs(random) }] },
   ({ session }) => session && { kind: 'closeSession', session },
   ({ lock, random }) => ({ kind: 'forgetRuns', lock, run: random.pick(runNames) }),
   ({ lock }) => ({ kind: 'retryRun', lock, run: null }),
@@ -76,6 +79,7 @@ const changes: readonly Action[] = [
 /** Returns a function that sends one command. Each workload has only a few kinds of commands, so that they meet often. */
 export function createWorkload(table: Table, random: Random): () => void {
   const actions = [random.pick(creations), random.pick(creations), ...changes.filter(() => random.chance(0.25))]
+  if (random.chance(0.4)) actions.push(...sessionActions)
   const gapMsMax = random.pick([100, 5000, 100_000])
   return () => {
     const { state } = table
