@@ -1,9 +1,9 @@
-// Draws the identities of a seed, and their changes: it replaces roles, and adds, revokes and removes keys.
+// Draws the identities of a seed, and their changes: it replaces roles, and adds, revokes and removes keys. Some keys expire.
 import type { AccessFile } from '../../../src/access/access-file.ts'
 import { createKey } from '../../../src/access/access-keys.ts'
 import type { Random } from '../../support/random.ts'
 import type { ApiRequest } from '../machines/api.ts'
-import { randomBytesFrom } from '../service/cluster.ts'
+import { randomBytesFrom, startsAt } from '../service/cluster.ts'
 import { noRole } from './policy.ts'
 import type { AccessKey, Policy, Role } from './policy.ts'
 import { scopes } from './secrets.ts'
@@ -22,9 +22,9 @@ export class Administrator {
 
   constructor(random: Random) {
     this.#random = random
-    const own = this.#createKey('root')
+    const own = { ...this.#createKey('root', 0), expiresAt: Infinity }
     this.key = own.key
-    this.issued.push(...identities.map((identity) => this.#createKey(identity)))
+    this.issued.push(...identities.map((identity) => this.#createKey(identity, 0)))
     const roles = Object.fromEntries(identities.map((identity) => [identity, this.#drawRole()]))
     this.policy = { roles: { ...roles, root: { ...noRole, administer: true } }, keys: [own, ...this.issued] }
   }
@@ -32,7 +32,14 @@ export class Administrator {
   get file(): AccessFile {
     const { roles, keys } = this.policy
     const keysOf = (name: string) =>
-      keys.filter(({ identity }) => identity === name).map(({ id, sha256, revoked }) => ({ id, sha256, revoked }))
+      keys
+        .filter(({ identity }) => identity === name)
+        .map(({ id, sha256, revoked, expiresAt }) => ({
+          id,
+          sha256,
+          revoked,
+          ...(expiresAt < Infinity && { expires: new Date(startsAt + expiresAt).toISOString() }),
+        }))
     return {
       identities: Object.fromEntries(
         Object.entries(roles).map(([name, role]) => [name, { ...role, keys: keysOf(name) }]),
@@ -41,13 +48,13 @@ export class Administrator {
   }
 
   /** Changes `policy`. Returns a request that makes the same change, and that is safe to retry. */
-  change(): ApiRequest {
+  change(now: number): ApiRequest {
     const random = this.#random
     const { roles, keys } = this.policy
     const identity = random.pick(identities)
     const own = keys.filter((key) => key.identity === identity)
-    if (own.every(({ revoked }) => revoked) || random.chance(0.1)) {
-      const key = this.#createKey(identity)
+    if (own.every(({ revoked, expiresAt }) => revoked || expiresAt <= now) || random.chance(0.1)) {
+      const key = this.#createKey(identity, now)
       this.issued.push(key)
       this.policy = { roles, keys: [...keys, key] }
       return { operation: 'applyIdentities', body: { ...this.file, prune: true } }
@@ -81,7 +88,8 @@ export class Administrator {
     }
   }
 
-  #createKey(identity: string): AccessKey {
-    return { identity, revoked: false, ...createKey(randomBytesFrom(this.#random)) }
+  #createKey(identity: string, now: number): AccessKey {
+    const expiresAt = this.#random.chance(0.3) ? Math.ceil(now) + this.#random.whole(2000, 20_000) : Infinity
+    return { identity, expiresAt, revoked: false, ...createKey(randomBytesFrom(this.#random)) }
   }
 }

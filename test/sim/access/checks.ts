@@ -8,7 +8,7 @@ import type { Response } from '../service/request.ts'
 import type { Effect, EffectListener } from './effects.ts'
 import type { CallName, DrawnCall } from './operations.ts'
 import type { PolicyHistory } from './policy-history.ts'
-import type { Principal } from './policy.ts'
+import { Principal } from './policy.ts'
 import type { Secrets } from './secrets.ts'
 
 export interface Call extends DrawnCall {
@@ -61,7 +61,7 @@ export class AccessChecks implements EffectListener {
     checkNoInternalError(response)
     const { code, body } = response
     const principals = this.#principalsOf(call)
-    if (this.#lasting.delete(call) && (call.name === 'listen' || denials.includes(code)))
+    if (this.#lasting.delete(call) && ((call.name === 'listen' && code === 'ok') || denials.includes(code)))
       this.reached.add(`${call.name} ended early`)
     // A wait can be ended, and a heartbeat can fail, while a command of theirs is on its way.
     const isCutShort = (isAcquire(call) || call.name === 'heartbeat') && [...denials, ...outages].includes(code)
@@ -82,10 +82,13 @@ export class AccessChecks implements EffectListener {
     for (const call of this.#lasting) this.#checkServed(call, this.#currentPrincipalsOf(call), 'is still open')
   }
 
-  /** So must a wait in a session that has no open call. */
+  /** So must a wait in a session that has no open call. The lock table does not know its key, so an expiry does not end it. */
   granted(owner: string | null): void {
     const call = this.#acquiresByOwner.get(owner)
-    if (call !== undefined) this.#checkServed(call, this.#currentPrincipalsOf(call), 'is granted')
+    if (call === undefined) return
+    const policies = this.#history.policiesSince(this.#history.horizon({ isLocal: true }))
+    const principals = policies.map((policy) => new Principal(policy, call.key, call.sentAt))
+    this.#checkServed(call, principals, 'is granted')
   }
 
   commandApplied(command: Command, effects: readonly Effect[]): void {

@@ -53,8 +53,15 @@ export class PolicyHistory {
     return this.#faults.some(({ until }) => time <= until)
   }
 
-  /** The caller under each policy that has applied since that time. */
+  /** The caller under each policy that has applied since that time, before and after the expiry of its key. */
   principals(key: string | null, since: number): readonly Principal[] {
-    return this.#versions.filter(({ until }) => until >= since).map(({ policy }) => new Principal(policy, key))
+    return this.policiesSince(since).flatMap((policy) => {
+      const [earlier, current] = [new Principal(policy, key, since), new Principal(policy, key, this.#now())]
+      return earlier.isRevoked === current.isRevoked ? [current] : [earlier, current]
+    })
+  }
+
+  policiesSince(time: number): readonly Policy[] {
+    return this.#versions.filter(({ until }) => until >= time).map(({ policy }) => policy)
   }
 }

@@ -13,6 +13,8 @@ export interface AccessKey {
   readonly id: string
   readonly sha256: string
   readonly revoked: boolean
+  /** In virtual time; Infinity if the key never expires. */
+  readonly expiresAt: number
 }
 
 export interface Policy {
@@ -22,17 +24,18 @@ export interface Policy {
 
 export const noRole: Role = { read: [], hold: [], operate: [], administer: false }
 
-/** What one policy says about the caller with one key. */
+/** What one policy says about the caller with one key, at one time. */
 export class Principal {
   /** Null if the caller has no key, or an unknown one. */
   readonly identity: string | null
+  /** A key that has expired counts as revoked. */
   readonly isRevoked: boolean
   readonly #role: Role
 
-  constructor({ roles, keys }: Policy, key: string | null) {
+  constructor({ roles, keys }: Policy, key: string | null, time: number) {
     const found = keys.find((each) => each.key === key)
     this.identity = found?.identity ?? null
-    this.isRevoked = found?.revoked ?? false
+    this.isRevoked = found !== undefined && (found.revoked || time >= found.expiresAt)
     this.#role = (found && roles[found.identity]) ?? noRole
   }
 

@@ -8,6 +8,7 @@ import { createRandom } from '../../support/random.ts'
 import type { Random } from '../../support/random.ts'
 import type { ApiRequest } from '../machines/api.ts'
 import { ServiceCluster } from '../service/cluster.ts'
+import type { ConnectionOptions } from '../service/cluster.ts'
 import type { Request, Response } from '../service/request.ts'
 import { Administrator } from './administrator.ts'
 import { AccessChecks } from './checks.ts'
@@ -21,6 +22,8 @@ import { Secrets } from './secrets.ts'
 import { Targets } from './targets.ts'
 
 const runMs = 25_000
+/** Longer than the last fault, and than any call that it has delayed. */
+const drainMs = 60_000
 const creatingCalls: readonly CallName[] = [
   'acquireLock',
   'acquireLock',
@@ -56,12 +59,16 @@ class AccessWorld {
   readonly #watched = new WeakSet<Replica>()
   /** Otherwise, each node loads the identities from its access file. */
   readonly #isReplicated: boolean
+  /** An abandoned call can explain any later effect, which weakens that check, so most seeds have none. */
+  readonly #disconnectChance: number
   readonly #failures: unknown[] = []
+  #isOver = false
 
   constructor(deps: WorldDeps) {
     const { random, administrator, cluster } = deps
     this.#deps = deps
     this.#isReplicated = random.chance(0.75)
+    this.#disconnectChance = random.pick([0, 0, 0.2])
     this.#history = new PolicyHistory(administrator.policy, () => cluster.time.now())
     this.#checks = new AccessChecks(this.#history, this.#secrets)
     const replica = cluster.members.leader?.node?.replica ?? null
@@ -89,31 +96,50 @@ class AccessWorld {
       if (this.#failures.length > 0) throw this.#failures[0]
       this.#checks.checkOpenCalls()
     }
+    await this.#checkQuotasReturned()
     return this.#checks.reached
   }
 
+  /** However its calls have ended, an identity without calls uses no quota of a node (C32). */
+  async #checkQuotasReturned(): Promise<void> {
+    const { cluster } = this.#deps
+    this.#isOver = true
+    cluster.disconnectAll()
+    for (let passedMs = 0; cluster.usedQuotas.length > 0; passedMs += 100) {
+      assert(passedMs < drainMs, () => `32: without calls, these quotas are in use: ${cluster.usedQuotas.join(', ')}`)
+      await cluster.time.advance(100)
+      this.#watchReplicas()
+      if (this.#failures.length > 0) throw this.#failures[0]
+    }
+  }
+
   #call(name: CallName): void {
-    const { random, administrator } = this.#deps
+    const { random, administrator, cluster } = this.#deps
     const { policy, issued } = administrator
     const { key = null, identity = null } = random.chance(0.03)
       ? {}
       : random.pick(random.chance(0.8) ? policy.keys : issued)
-    const caller = new Principal(policy, key)
+    const caller = new Principal(policy, key, cluster.time.now())
     const targets = new Targets({ random, identity, caller, secrets: this.#secrets, table: this.#effects.table })
     const drawn = calls[name](targets)
-    this.#send({ ...drawn, name, key, isOwn: targets.areOwn }).catch(this.#fail)
+    const connection = {
+      isReused: random.chance(0.5),
+      closesAfterMs: targets.sometimes(() => random.exponential(random.pick([1, 1000])), this.#disconnectChance),
+    }
+    this.#send({ ...drawn, name, key, isOwn: targets.areOwn }, connection).catch(this.#fail)
   }
 
-  async #send(drawn: Omit<Call, 'sentAt' | 'horizon'>): Promise<Response> {
+  async #send(drawn: Omit<Call, 'sentAt' | 'horizon'>, connection: ConnectionOptions = {}): Promise<Response> {
     const { random, cluster, administrator } = this.#deps
     const checks = this.#checks
     const isLocal = drawn.isLocal === true || drawn.query?.['consistency'] === 'stale'
     const call: Call = { ...drawn, sentAt: cluster.time.now(), horizon: this.#history.horizon({ isLocal }) }
     const member = random.pick(cluster.members.all)
-    const title = `${call.name} by ${new Principal(administrator.policy, call.key).identity} at ${member.id}`
+    const title = `${call.name} by ${new Principal(administrator.policy, call.key, call.sentAt).identity} at ${member.id}`
     this.#note(() => `${title} ${JSON.stringify({ ...call.params, ...call.query, ...call.body })}`)
     checks.sent(call)
     const response = await cluster.call(member, requestOf(call), {
+      ...connection,
       onQueued: () => checks.queued(call),
       onPage: (page) => this.#guard(() => checks.pageReceived(call, page)),
     })
@@ -125,11 +151,12 @@ class AccessWorld {
   }
 
   async #changePolicies(): Promise<void> {
-    const { random, administrator } = this.#deps
+    const { random, administrator, cluster } = this.#deps
     const meanMs = random.pick([500, 1500])
     for (;;) {
       await this.#sleep(random.exponential(meanMs))
-      const request = administrator.change()
+      if (this.#isOver) return
+      const request = administrator.change(cluster.time.now())
       const end = this.#history.beginChange(administrator.policy)
       this.#note(() => `the policy changes: ${JSON.stringify(request)}`)
       await (this.#isReplicated ? this.#administer(request) : this.#distributeFile())
@@ -176,6 +203,7 @@ class AccessWorld {
     const { all } = cluster.members
     for (;;) {
       await this.#sleep(random.between(2000, 8000))
+      if (this.#isOver) return
       const member = random.pick(all)
       const kind = random.pick(['isolate', 'isolate', 'hangDisk', 'crash'] as const)
       this.#note(() => `fault: ${kind}, ${member.id}`)

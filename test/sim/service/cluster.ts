@@ -6,6 +6,7 @@ import { Access } from '../../../src/access/access.ts'
 import type { NodeId } from '../../../src/base/ids.ts'
 import type { Restorable } from '../../../src/node/membership/restore.ts'
 import { defaultRaftOptions } from '../../../src/raft/options.ts'
+import type { Caller } from '../../../src/service/auth/authorizer.ts'
 import { Service } from '../../../src/service/service.ts'
 import { createLog } from '../../../src/telemetry/log.ts'
 import type { Member } from '../../../src/testing/member.ts'
@@ -19,7 +20,8 @@ import { send } from './request.ts'
 import type { Listeners, Request, Response } from './request.ts'
 
 const log = createLog('simulation', 'silent')
-const startsAt = Date.UTC(2030, 0)
+/** The wall clock at virtual time 0. */
+export const startsAt = Date.UTC(2030, 0)
 
 export interface ServiceClusterOptions {
   readonly nodes: number
@@ -29,10 +31,18 @@ export interface ServiceClusterOptions {
   readonly restored?: Restorable
 }
 
+export interface ConnectionOptions {
+  /** The call uses the authentication of an earlier call with its key, as on a multiplexed or Redis connection. */
+  readonly isReused?: boolean
+  readonly closesAfterMs?: number | undefined
+}
+
 interface RunningService {
   readonly service: Service
   /** Each function ends an open call, as a reset connection does. */
   readonly resets: Set<() => void>
+  /** The callers of the lasting connections, by their keys. */
+  readonly callers: Map<string | null, Caller>
 }
 
 export class ServiceCluster implements AsyncDisposable {
@@ -61,22 +71,46 @@ export class ServiceCluster implements AsyncDisposable {
     return this.#members
   }
 
-  /** Resolves with the code `broken` if the node is down, or crashes before it responds. */
-  call({ id }: Member, request: Request, listeners: Listeners = {}): Promise<Response> {
+  /** The pools that the running nodes count as used. Audit lines are counted per period, and not per open call. */
+  get usedQuotas(): readonly string[] {
+    return [...this.#running].flatMap(([id, { service }]) =>
+      Object.entries(service.quotas.pools)
+        .filter(([name, { total, identities }]) => name !== 'audit_lines' && (total !== 0 || identities.length > 0))
+        .map(([name, { total, identities }]) => `${total} ${name} at ${id} (${identities.join(', ')})`),
+    )
+  }
+
+  /** Resolves with the code `broken` if the node is down, or if the connection ends before the response. */
+  call({ id }: Member, request: Request, options: Listeners & ConnectionOptions = {}): Promise<Response> {
+    const { isReused = false, closesAfterMs, ...listeners } = options
     const running = this.#running.get(id)
     return new Promise((resolve) => {
+      let disconnect: (() => void) | undefined
       const end = (response: Response): void => {
         running?.resets.delete(reset)
         this.time.noteActivity()
         resolve(response)
       }
-      const reset = (): void => end({ code: 'broken', body: {} })
+      const isOpen = (): boolean => running?.resets.has(reset) === true
+      const reset = (): void => {
+        const isNoticed = isOpen() && this.#running.get(id) === running
+        end({ code: 'broken', body: {} })
+        if (isNoticed) disconnect?.()
+      }
       if (running === undefined) return reset()
       running.resets.add(reset)
+      if (closesAfterMs !== undefined) this.time.setTimer(closesAfterMs, reset)
+      const start = (caller: Caller): void => {
+        if (isOpen()) disconnect = send(running.service, caller, request, { end, ...listeners })
+      }
       this.time.soon(() => {
-        if (running.resets.has(reset)) send(running.service, request, listeners, end)
+        if (isOpen()) logIn(running, { key: request.key, isReused }, start)
       })
     })
+  }
+
+  disconnectAll(): void {
+    for (const { resets } of this.#running.values()) for (const reset of resets) reset()
   }
 
   /** Lets time pass until the work has ended. */
@@ -157,8 +191,21 @@ export class ServiceCluster implements AsyncDisposable {
       randomBytes: this.#randomBytes,
       after: (delayMs, fire) => void this.time.setTimer(delayMs, fire),
     })
-    this.#running.set(id, { service, resets: new Set() })
+    this.#running.set(id, { service, resets: new Set(), callers: new Map() })
   }
+}
+
+function logIn(
+  { service: { authorizer }, callers }: RunningService,
+  { key, isReused }: { readonly key: string | null; readonly isReused: boolean },
+  then: (caller: Caller) => void,
+): void {
+  const known = isReused ? callers.get(key) : undefined
+  if (known !== undefined) return then(known)
+  authorizer.identify(key === null ? undefined : `Bearer ${key}`, null, (caller) => {
+    if (isReused && authorizer.authenticate(caller).kind === 'proven') callers.set(key, caller)
+    then(caller)
+  })
 }
 
 /** Access keys enter the log, so they must be the same in every run of a seed. */

@@ -47,27 +47,39 @@ export interface Schema {
 
 type End = (response: Response) => void
 
-export function send(service: Service, request: Request, listeners: Listeners, end: End): void {
-  service.authorizer.identify(request.key === null ? undefined : `Bearer ${request.key}`, null, (caller) => {
-    if ('transaction' in request) return transact(service, caller, request, end)
-    // Serializing the request removes its undefined fields, as on the wire.
-    const { params = {}, query = {}, body }: ApiRequest = JSON.parse(JSON.stringify(request))
-    const input = { params, query, body, apiVersion: newestClusterVersion }
-    service.run(operations[request.operation], caller, input, {
-      isOpen: true,
-      hasFailed: false,
-      whenGone: () => {},
-      queued: () => listeners.onQueued?.(),
-      respond: (result) => end(responseTo(request, result)),
-      fail: (error) => end(internalError(error)),
-      openStream: () => ({
-        isFull: false,
-        whenDrained: () => {},
-        send: (page) => listeners.onPage?.(page),
-        end: () => end({ code: 'ok', body: {} }),
-      }),
-    })
+/** Returns a function that disconnects the client. */
+export function send(
+  service: Service,
+  caller: Caller,
+  request: Request,
+  { end, ...listeners }: Listeners & { readonly end: End },
+): () => void {
+  if ('transaction' in request) return transact(service, caller, request, end)
+  // Serializing the request removes its undefined fields, as on the wire.
+  const { params = {}, query = {}, body }: ApiRequest = JSON.parse(JSON.stringify(request))
+  const input = { params, query, body, apiVersion: newestClusterVersion }
+  let isOpen = true
+  let onGone: (() => void) | undefined
+  service.run(operations[request.operation], caller, input, {
+    get isOpen() {
+      return isOpen
+    },
+    hasFailed: false,
+    whenGone: (gone) => void (onGone = gone),
+    queued: () => listeners.onQueued?.(),
+    respond: (result) => end(responseTo(request, result)),
+    fail: (error) => end(internalError(error)),
+    openStream: () => ({
+      isFull: false,
+      whenDrained: () => {},
+      send: (page) => listeners.onPage?.(page),
+      end: () => end({ code: 'ok', body: {} }),
+    }),
   })
+  return () => {
+    isOpen = false
+    onGone?.()
+  }
 }
 
 export function checkNoInternalError({ code, body }: Response): void {
@@ -78,8 +90,8 @@ function internalError(error: unknown): Response {
   return { code: 'internal', body: { detail: error instanceof Error ? error.stack : error } }
 }
 
-function transact(service: Service, caller: Caller, { transaction }: KeysRequest, end: End): void {
-  service.transact(caller, { owner: null }, transaction, (result) => {
+function transact(service: Service, caller: Caller, { transaction }: KeysRequest, end: End): () => void {
+  return service.transact(caller, { owner: null }, transaction, (result) => {
     if (result.kind === 'done') end({ code: 'ok', body: { value: result.value } })
     else if (result.kind !== 'failed') end({ code: 'outcome_unknown', body: {} })
     else if (result.error instanceof ProblemError)
