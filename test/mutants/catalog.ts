@@ -9,7 +9,7 @@ import type { Edit, Mutant } from './mutant.ts'
 const directory = join(root, 'test/mutants/catalog')
 const editPattern = /(?:@ (.+)\n)?((?:-(?: .*|".*")\n)+)((?:\+(?: .*|".*")\n)*)/gy
 const tagPattern =
-  /^(?:past fix|safety|search(?: table| calls| access| limits)?|no search: .+|known miss: .+|number \d+|tests .+)$/
+  /^(?:past fix|safety|search(?: table| calls| access| limits| redis)?|no search: .+|known miss: .+|number \d+|tests .+)$/
 
 export const mutants = readdirSync(directory).flatMap((name) =>
   parseMutants(readFileSync(join(directory, name), 'utf8')),

@@ -6,7 +6,7 @@ import { patientMs } from './client.ts'
 import type { ClientDeps } from './client.ts'
 import type { RedisNode } from './cluster.ts'
 
-type ReaderDeps = Omit<ClientDeps, 'key'>
+export type ReaderDeps = Omit<ClientDeps, 'key'>
 
 interface Read {
   readonly commands: readonly (readonly Word[])[]
@@ -58,7 +58,7 @@ export class Readers {
 
   async #create(key: string): Promise<void> {
     const { cluster, random, value } = this.#deps
-    const reply = await this.#call(random.pick(cluster.nodes), [['SET', key, value, 'NX', 'EX', 600]])
+    const [reply] = await callInTurn(this.#deps, random.pick(cluster.nodes), [['SET', key, value, 'NX', 'EX', 600]])
     if (reply === '+OK') this.#created.add(key)
   }
 
@@ -66,21 +66,25 @@ export class Readers {
     const { random, value } = this.#deps
     const { commands, absent } = random.pick(readsOf({ key, value }))
     const exists = this.#created.has(key)
-    const reply = await this.#call(node, commands)
+    const reply = (await callInTurn(this.#deps, node, commands)).at(-1)
     assert(!exists || reply !== absent, () => `S6: ${commands.flat().join(' ')} misses a key that was created before`)
   }
+}
 
-  /** Sends the commands one by one on a new connection, and returns the last reply. */
-  async #call(node: RedisNode, commands: Read['commands']): Promise<string> {
-    const { cluster, log, value } = this.#deps
-    const wire = cluster.connect(node)
-    let reply = ''
-    for (const words of commands) {
-      reply = await wire.call(words, patientMs)
-      log(`${value} at ${node.member.id}: ${words.join(' ')}: ${reply}`)
-      if (reply === 'timeout') break
-    }
-    wire.close('sent')
-    return reply
+/** Sends the commands one by one on a new connection, and returns their replies. It stops at a timeout. */
+export async function callInTurn(
+  { cluster, log, value }: ReaderDeps,
+  node: RedisNode,
+  commands: Read['commands'],
+): Promise<readonly string[]> {
+  const wire = cluster.connect(node)
+  const replies: string[] = []
+  for (const words of commands) {
+    const reply = await wire.call(words, patientMs)
+    replies.push(reply)
+    log(`${value} at ${node.member.id}: ${words.join(' ')}: ${reply}`)
+    if (reply === 'timeout') break
   }
+  wire.close('sent')
+  return replies
 }

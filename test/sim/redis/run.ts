@@ -10,6 +10,7 @@ import { LockLibrary, patientMs } from './client.ts'
 import { RedisCluster, stallDisk } from './cluster.ts'
 import { OneShotClient } from './one-shot-client.ts'
 import { Readers } from './readers.ts'
+import { runTransactions } from './transactions.ts'
 
 export type RedisCounts = LockLibrary['counts'] & { failedCalls: number; stuckKeys: number; checkedReplies: number }
 
@@ -111,7 +112,10 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
     if (random.fork('reads').chance(0.5)) {
       // Without a latency, a read barrier would end before the next command could arrive.
       cluster.latencyMs = random.fork('latency').pick([1, 3])
-      new Readers(depsOf('readers')).run().catch((error: unknown) => violations.push(error))
+      const bursts = random.fork('bursts').chance(0.5)
+        ? new Readers(depsOf('readers')).run()
+        : runTransactions(depsOf('transactions'))
+      bursts.catch((error: unknown) => violations.push(error))
     }
     await pass(300)
     for (let count = 0; count < faultsPerSeed; count++) {
