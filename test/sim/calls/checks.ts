@@ -4,7 +4,7 @@ import type { ExchangeResponse, ExchangeRequest } from '../../../src/client/call
 import { assert } from '../../../src/base/assert.ts'
 import { isRevocation } from '../../../src/client/shared/errors.ts'
 import type { ClientLock, Lock, OnLost } from '../../../src/client/shared/types.ts'
-import { asLockName } from '../../../src/base/ids.ts'
+import { asLockName, asSessionId } from '../../../src/base/ids.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { viewLock } from '../../../src/lockfsm/views/queries.ts'
 import type { Replica } from '../../../src/node/replica.ts'
@@ -80,6 +80,12 @@ export class HolderChecks {
   /** Records that the client releases the lock. */
   ends(lock: Belief['lock']): void {
     this.#held = this.#held.filter((belief) => belief.lock !== lock)
+  }
+
+  /** The owners of the requests that a session has in the cluster. */
+  requestsOf(session: string): readonly (string | null)[] {
+    const requests = this.#newest?.table.sessions.get(asSessionId(session))?.requests.values() ?? []
+    return [...requests].map(({ owner }) => owner)
   }
 
   holds(process: ClientProcess): boolean {

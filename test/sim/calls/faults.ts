@@ -22,7 +22,7 @@ export const callsFaultKinds = [
 
 export const leaseFaultKinds = ['blockMain', 'blockRenewals', 'suspendClient', 'cutClient', 'swallowRenewals'] as const
 
-export type CallsFault = (typeof callsFaultKinds)[number] | (typeof leaseFaultKinds)[number]
+export type CallsFault = (typeof callsFaultKinds)[number] | (typeof leaseFaultKinds)[number] | 'cutMain'
 
 export interface FaultDeps {
   readonly random: Random
@@ -90,6 +90,9 @@ export class CallsFaults {
       case 'handOver':
         host.member.node?.replica?.operators.transfer({ to: null, done: () => {} })
         return
+      case 'cutMain':
+        // The renewal thread has its own connections, so leases outlive this outage.
+        return this.#cut([random.pick(this.#deps.clients()).main])
       case 'stopClient':
       case 'killClient':
         return this.#injectAtClient(kind, random.pick(this.#deps.clients()))

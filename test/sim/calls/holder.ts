@@ -1,8 +1,9 @@
 // What the callers in methods.ts have in common: random options for their calls, and work that holds locks for a random time and
 // tells the checks what it believes. The work does not react to the loss of a lock.
+import { assert } from '../../../src/base/assert.ts'
 import { ExchangeError } from '../../../src/client/calls/exchange.ts'
 import { isHoldfastError } from '../../../src/client/shared/errors.ts'
-import type { AcquireOptions, ClientLock, Lock, ShareOptions } from '../../../src/client/shared/types.ts'
+import type { AcquireOptions, ClientLock, Lock, LockSession, ShareOptions } from '../../../src/client/shared/types.ts'
 import type { Random } from '../../support/random.ts'
 import type { Handle, HolderChecks } from './checks.ts'
 import type { ClientProgram } from './client-program.ts'
@@ -26,6 +27,10 @@ const expectedCodes: ReadonlySet<string> = new Set([
 /** Error codes which guarantee that the request neither holds the lock nor is queued. */
 const noEffectCodes: ReadonlySet<string> = new Set(['wait_timeout', 'lock_held', 'unreachable', 'no_leader'])
 
+/** After the faults, a call in the background may still time out (5 s) and back off (1 s) before its retry succeeds. */
+const cleanupMs = 15_000
+const cleanupCheckMs = 250
+
 export interface HolderDeps {
   readonly program: ClientProgram
   readonly random: Random
@@ -34,6 +39,9 @@ export interface HolderDeps {
   readonly endpoints: readonly string[]
   /** The mean hold times to choose from. */
   readonly holdsMs: readonly number[]
+  readonly isLongLived: boolean
+  /** Whether all faults have ended. */
+  readonly isCalm: () => boolean
   /** Receives a failure in a callback, which the client would swallow. */
   readonly broken: (error: unknown) => void
 }
@@ -157,6 +165,20 @@ export class Holder {
       for (const lock of locks) beliefs.ends(lock)
     } catch (error) {
       broken(error)
+    }
+  }
+
+  /**
+   * Call it when all calls of the session have ended. Its renewals would keep an abandoned request or grant alive forever, so
+   * the client must end them, however long an outage lasts (L1). Closing the session at once would hide them.
+   */
+  async keepUntilEmpty({ id, signal }: LockSession): Promise<void> {
+    const { beliefs, isLongLived, isCalm } = this.#deps
+    if (!isLongLived) return
+    for (let calmMs = 0; !signal.aborted && beliefs.requestsOf(id).length > 0;) {
+      assert(calmMs < cleanupMs, () => `L1: session ${id} keeps the abandoned ${beliefs.requestsOf(id).join(', ')}`)
+      await this.sleep(cleanupCheckMs)
+      if (isCalm()) calmMs += cleanupCheckMs
     }
   }
 

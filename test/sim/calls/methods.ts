@@ -57,6 +57,7 @@ export const clientCallers: Readonly<Record<ClientMethod, Caller<LockClient>>> =
     await using session = await client.session({ name, signal })
     const methods = Array.from({ length: holder.random.whole(1, 4) }, () => holder.random.pick(sessionMethods))
     await holder.all(methods.map((method) => sessionCallers[method](session, holder.through(`session.${method}`))))
+    await holder.keepUntilEmpty(session)
   },
   async elect(client, holder) {
     const election = client.elect(holder.lock(), { owner: holder.options().owner, onError: holder.onError })

@@ -24,6 +24,7 @@ import { ClientProgram } from './client-program.ts'
 import type { SharedServers } from './servers.ts'
 import { ClientNetwork } from './network.ts'
 import type { Host } from './network.ts'
+import { EventLog } from './watches.ts'
 import { Workload } from './workload.ts'
 
 export interface CallsRun {
@@ -129,6 +130,7 @@ class CallsWorld {
   readonly #deps: WorldDeps
   readonly #party: VirtualProcess
   readonly #network: ClientNetwork
+  readonly #eventLog = new EventLog()
   #running: RunningProgram[] = []
   #names = 0
   /** True once all faults have ended. */
@@ -211,6 +213,7 @@ class CallsWorld {
     let checkedIndex = 0
     party.afterCallback = () => {
       const replica = member.node?.replica ?? null
+      if (replica !== null && this.#deps.scenario.isLongLived) this.#eventLog.follow(replica)
       if (replica === null || !replica.hasState || replica.appliedIndex === checkedIndex) return
       checkedIndex = replica.appliedIndex
       this.#guard(() => this.beliefs.checkNotified(replica))
@@ -245,11 +248,14 @@ class CallsWorld {
       ...{ program, random: own.fork('work'), beliefs: this.beliefs, locks: scenario.locks },
       holdsMs: scenario.holdsMs,
       methods: scenario.methods,
+      isLongLived: scenario.isLongLived,
+      isCalm: () => this.#isHealed,
       endpoints: cluster.endpoints,
       broken,
       isOver: () => this.#isFinishing,
     })
     const tasks = Array.from({ length: scenario.tasks }, () => work.run().catch(broken))
+    if (scenario.isLongLived) tasks.push(work.watch(this.#eventLog).catch(broken))
     this.#running.push({ program, work, done: Promise.all(tasks).then(() => {}) })
   }
 

@@ -29,11 +29,14 @@ export interface CallsScenario {
   readonly onLost: readonly OnLost[]
   /** Whether the clients' clocks drift, and count suspended time. */
   readonly hasRealClocks: boolean
+  /** Whether programs watch locks, and keep each session open until it is empty. */
+  readonly isLongLived: boolean
 }
 
-/** Of four seeds, one is about leases, one about late responses, and two about connections. */
+/** Of eight seeds, two are about leases, two about late responses, one about outages, and three about connections. */
 export function drawCallsScenario(seed: number, random: Random): CallsScenario {
   const scenario = drawConnections(random)
+  if (seed % 8 === 2) return { ...scenario, ...drawOutages(random) }
   if (seed % 4 === 3) return { ...scenario, ...drawLateResponses(random) }
   return seed % 4 === 0 ? { ...scenario, ...drawLeases(random) } : scenario
 }
@@ -74,6 +77,22 @@ function drawLateResponses(random: Random): Partial<CallsScenario> {
   }
 }
 
+/** Sessions and watches outlive outages that are longer than the timeout of a call. */
+function drawOutages(random: Random): Partial<CallsScenario> {
+  return {
+    clients: 3,
+    tasks: 3,
+    locks: Array.from({ length: random.whole(2, 6) }, (_, number) => `lock ${number}`),
+    methods: ['session', 'session', random.pick(clientMethods)],
+    faults: ['cutMain', 'breakAll', 'breakAll', 'break', 'break', 'handOver', random.pick(callsFaultKinds)],
+    faultPauseMs: 500,
+    faultMs: 12_000,
+    faultsMs: 18_000,
+    holdsMs: [50, 500],
+    isLongLived: true,
+  }
+}
+
 function drawConnections(random: Random): CallsScenario {
   return {
     clients: random.whole(2, 3),
@@ -96,6 +115,7 @@ function drawConnections(random: Random): CallsScenario {
     renewalDelaysMs: [0],
     onLost: ['abort'],
     hasRealClocks: false,
+    isLongLived: false,
     methods: Array.from({ length: random.pick([2, 4, 12]) }, () =>
       random.pick(random.chance(0.2) ? ['session'] : clientMethods),
     ),

@@ -1,9 +1,11 @@
 // The workload of a client program: it holds locks through the methods that its seed has chosen, singly and concurrently, and
-// revokes locks.
+// revokes and watches locks.
 import { Holder } from './holder.ts'
 import type { CallCounts, HolderDeps } from './holder.ts'
 import { clientCallers } from './methods.ts'
 import type { ClientMethod } from './methods.ts'
+import { watchLocks } from './watches.ts'
+import type { EventLog } from './watches.ts'
 
 export interface WorkloadDeps extends HolderDeps {
   readonly methods: readonly ClientMethod[]
@@ -27,6 +29,12 @@ export class Workload {
       await this.#holder.sleep(random.exponential(100))
       await this.#holder.all(this.#startCalls())
     }
+  }
+
+  /** Like `run`, for a task that only watches. */
+  async watch(log: EventLog): Promise<void> {
+    const { program, isOver } = this.#deps
+    while (!isOver()) await watchLocks(program.client, this.#holder, log)
   }
 
   #startCalls(): readonly Promise<unknown>[] {
