@@ -109,12 +109,11 @@ export async function runRedisSeed(seed: number, print: (line: string) => void =
   }
   try {
     for (const client of [...clients, ...oneShots]) void client.run()
-    if (random.fork('reads').chance(0.5)) {
+    const hasReaders = random.fork('reads').chance(0.5)
+    if (hasReaders || random.fork('bursts').chance(0.5)) {
       // Without a latency, a read barrier would end before the next command could arrive.
       cluster.latencyMs = random.fork('latency').pick([1, 3])
-      const bursts = random.fork('bursts').chance(0.5)
-        ? new Readers(depsOf('readers')).run()
-        : runTransactions(depsOf('transactions'))
+      const bursts = hasReaders ? new Readers(depsOf('readers')).run() : runTransactions(depsOf('transactions'))
       bursts.catch((error: unknown) => violations.push(error))
     }
     await pass(300)
