@@ -230,6 +230,16 @@ t.test('a transaction gives up after eight conflicts', async (t) => {
   t.equal(await leader.transact(valueOf('a')), 'mine')
 })
 
+t.test('S6 a transaction runs again if a key that it only reads has changed', async (t) => {
+  const { leader, follower, until } = await startKeyCluster(t)
+  const heal = follower.isolate()
+  await leader.transact(acquire('a', 'theirs'))
+  const { result } = follower.begin((keys) => keys.get('a') === undefined && acquire('b', 'mine')(keys))
+  heal()
+  t.equal(await until(result), false)
+  t.equal(await leader.transact(valueOf('b')), null)
+})
+
 t.test('a transaction does nothing if a watched key has changed, even if its node has not seen that yet', async (t) => {
   const { leader, follower, until } = await startKeyCluster(t)
   await leader.transact(acquire('a', 'mine'))
