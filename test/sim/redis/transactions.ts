@@ -40,9 +40,11 @@ export async function runTransactions(deps: ReaderDeps): Promise<never> {
   const { cluster, random, value } = deps
   for (let round = 0; ; round++) {
     const keys = Array.from({ length: random.whole(2, 3) }, (_, number) => `${value}.${round}.${number}`)
-    const withinMs = random.pick([2, 20])
+    const withinMs = random.pick([0, 2, 20])
     // `WATCH` does not notice that a missing key was created and deleted again (docs/reference/redis.md).
     const mayDelete = random.chance(0.5)
+    // Transactions of the same form take equally long to arrive.
+    const form = random.pick<Form>(['script', mayDelete ? 'multi' : 'watch'])
     const running = Array.from({ length: random.whole(3, 5) }, async (_, client) => {
       await cluster.sleep(random.between(0, withinMs))
       const steps = Array.from({ length: random.whole(1, 2) }, (_step, step) =>
@@ -50,8 +52,9 @@ export async function runTransactions(deps: ReaderDeps): Promise<never> {
           stepsOn(random.pick(keys), `${client}.${step}`).filter(({ words }) => mayDelete || words[0] !== 'DEL'),
         ),
       )
-      const form = random.pick<Form>(['script', mayDelete ? 'multi' : 'watch'])
-      return transact(deps, form, [get(random.pick(keys)), ...steps])
+      // The more a transaction reads, the fewer orders explain it.
+      const reads = random.chance(0.8) ? keys : [random.pick(keys)]
+      return transact(deps, form, [...reads.map(get), ...steps])
     })
     const results = await Promise.all(running)
     const last = await transact(deps, 'multi', keys.map(get))
@@ -61,7 +64,7 @@ export async function runTransactions(deps: ReaderDeps): Promise<never> {
         hasSerialOrder(new Map(), known, last),
         () => `S6: these transactions have no serial order:\n${[...known, last].map(describe).join('\n')}`,
       )
-    await cluster.sleep(random.exponential(300))
+    await cluster.sleep(random.exponential(150))
   }
 }
 
@@ -70,27 +73,19 @@ async function transact(deps: ReaderDeps, form: Form, steps: readonly Step[]): P
   const { cluster, random } = deps
   const all = steps.map(({ words }) => words)
   const [read = [], ...others] = all
+  const calls = all.map((words) => `redis.call('${words.join("', '")}')`)
   const forms = {
-    script: [['EVAL', script, 0, ...all.map((words) => words.join(' '))]],
+    script: [['EVAL', `return {${calls.join(', ')}}`, 0]],
     multi: [['MULTI'], ...all, ['EXEC']],
     watch: [['WATCH', ...read.slice(1)], read, ['MULTI'], ...others, ['EXEC']],
   }
   const replies = await callInTurn(deps, random.pick(cluster.nodes), forms[form])
+  assert(!replies.join().includes('attempt to'), () => `a valid script ends with a Lua error: ${replies.join()}`)
   if (replies.some((reply) => /^(-|timeout|closed)/.test(reply))) return null
   const [count, ...results] = (replies.at(-1) ?? '').split(' ')
   if (count === '*-1') return { steps: [], replies: '' }
   return { steps, replies: (form === 'watch' ? [replies[1], ...results] : results).join(' ') }
 }
-
-/** Runs each argument as a command. */
-const script = `
-  local replies = {}
-  for index, command in ipairs(ARGV) do
-    local words = {}
-    for word in string.gmatch(command, '%S+') do table.insert(words, word) end
-    replies[index] = redis.call(unpack(words))
-  end
-  return replies`
 
 function hasSerialOrder(before: Values, concurrent: readonly Transaction[], last: Transaction): boolean {
   if (concurrent.length === 0) return replay(before, last)
