@@ -24,12 +24,15 @@ function get(key: string): Step {
   return { words: ['GET', key], run: (values) => bulk(values.get(key)) }
 }
 
-function stepsOn(key: string, value: string): readonly Step[] {
+function stepsOn(key: string, value: string, form: Form): readonly Step[] {
   const set = (values: Values): string => (values.set(key, value), '+OK')
   return [
     get(key),
     { words: ['EXISTS', key], run: (values) => `:${Number(values.has(key))}` },
-    { words: ['SET', key, value], run: set },
+    // Only a script may set a key unconditionally.
+    form === 'script'
+      ? { words: ['SET', key, value], run: set }
+      : { words: ['SET', key, value, 'XX'], run: (values) => (values.has(key) ? set(values) : bulk(undefined)) },
     { words: ['SET', key, value, 'NX'], run: (values) => (values.has(key) ? bulk(undefined) : set(values)) },
     { words: ['DEL', key], run: (values) => `:${Number(values.delete(key))}` },
   ]
@@ -49,7 +52,7 @@ export async function runTransactions(deps: ReaderDeps): Promise<never> {
       await cluster.sleep(random.between(0, withinMs))
       const steps = Array.from({ length: random.whole(1, 2) }, (_step, step) =>
         random.pick(
-          stepsOn(random.pick(keys), `${client}.${step}`).filter(({ words }) => mayDelete || words[0] !== 'DEL'),
+          stepsOn(random.pick(keys), `${client}.${step}`, form).filter(({ words }) => mayDelete || words[0] !== 'DEL'),
         ),
       )
       // The more a transaction reads, the fewer orders explain it.
@@ -80,7 +83,7 @@ async function transact(deps: ReaderDeps, form: Form, steps: readonly Step[]): P
     watch: [['WATCH', ...read.slice(1)], read, ['MULTI'], ...others, ['EXEC']],
   }
   const replies = await callInTurn(deps, random.pick(cluster.nodes), forms[form])
-  assert(!replies.join().includes('attempt to'), () => `a valid script ends with a Lua error: ${replies.join()}`)
+  assert(!/attempt to|EXECABORT/.test(replies.join()), () => `a valid transaction is rejected: ${replies.join()}`)
   if (replies.some((reply) => /^(-|timeout|closed)/.test(reply))) return null
   const [count, ...results] = (replies.at(-1) ?? '').split(' ')
   if (count === '*-1') return { steps: [], replies: '' }
