@@ -61,7 +61,8 @@ t.test('the release has the same jar, with its POM, sources and Javadoc', { ...o
   t.ok(readFileSync(`${base}.jar`).equals(readFileSync(join(libraries, `holdfast-client-${version}.jar`))))
   t.match(await run(['jar', 'tf', `${base}-sources.jar`]), /^holdfast\/HoldfastClient\.java$/m)
   t.match(await run(['jar', 'tf', `${base}-javadoc.jar`]), /holdfast\/HoldfastClient\.html$/m)
-  t.notMatch(await run(['jar', 'tf', `${base}.jar`]), /^(?!holdfast\/).*\.class$/m, 'no class can conflict')
+  const otherClasses = (await run(['jar', 'tf', `${base}.jar`])).match(/^(?!holdfast\/).*\.class$/gm)
+  t.same(otherClasses, ['module-info.class'], 'no class can conflict')
   t.notMatch(readFileSync(`${base}.pom`, 'utf8'), /<artifactId>(gson|httpcore5)</)
 })
 
