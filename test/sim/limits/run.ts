@@ -107,10 +107,13 @@ class LimitsNode {
   /** A backup is the checkpoint and the log as they are on disk, so it must give the lock table that is in memory. */
   async checkBackup(): Promise<StateRebuilder> {
     this.#log('backup')
+    const { appliedIndex } = replicaOf(this.#cluster)
     const { code, body } = await this.#send({ operation: 'backup', key: this.#drawKey() })
     assert(body['content'] instanceof Readable, () => `a backup fails with ${code}`)
     // Virtual time stands still meanwhile, so the table does not change.
     const rebuilder = await rebuild(await buffer(body['content']))
+    // An entry that became due during the call, such as an expiry, may be later than the backup's last one.
+    if (replicaOf(this.#cluster).appliedIndex > appliedIndex) return this.checkBackup()
     const { table } = replicaOf(this.#cluster)
     const { state } = rebuilder
     assert(state !== null, 'S3: a backup is empty')
