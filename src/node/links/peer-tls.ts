@@ -68,6 +68,8 @@ export class PeerTls {
     }
     // Set `rejectUnauthorized` explicitly, so that NODE_TLS_REJECT_UNAUTHORIZED cannot turn verification off.
     const socket = connectTls({ ...options, ca, cert, key, checkServerIdentity, rejectUnauthorized: true })
+    // `tls.connect` ignores `noDelay`, and a message would then wait up to 40 ms for the previous one's acknowledgment.
+    socket.once('secureConnect', () => socket.setNoDelay())
     return { socket: this.#track(socket), isSecure: true }
   }
 

@@ -1,7 +1,7 @@
 import { EventEmitter, once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
-import { connect as connectTls } from 'node:tls'
+import { connect as connectTls, TLSSocket } from 'node:tls'
 import t, { type Test } from 'tap'
 import { asNodeId } from '../../../src/base/ids.ts'
 import type { Report } from '../../../src/node/host/host.ts'
@@ -78,6 +78,22 @@ t.test('members talk over TLS, and each certificate must name its member', async
     why: 'unreachable',
     detail: /does not name n2, but DNS:n3/,
   })
+})
+
+t.test("a dialed TLS link turns off Nagle's algorithm", async (t) => {
+  t.testdir()
+  const ours = await authority()
+  const ca = ours.certificate
+  const second = await open(t, 'n2', { own: await certificate(ours, ['n2']), ca })
+  const first = await open(t, 'n1', { own: await certificate(ours, ['n1']), ca }, second.wire.port)
+  // Node.js cannot read the option back from a socket.
+  const remotePorts: unknown[] = []
+  t.capture(TLSSocket.prototype, 'setNoDelay', function (this: TLSSocket, isOn = true) {
+    if (isOn) remotePorts.push(this.remotePort)
+    return this
+  })
+  t.equal(await greet(first), 'hello')
+  t.ok(remotePorts.includes(second.wire.port))
 })
 
 t.test('a node without a valid member certificate gets no link, and the log says why', async (t) => {
