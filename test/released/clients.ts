@@ -225,8 +225,8 @@ async function usePrimitives(t: Test, { client, build }: User): Promise<void> {
 
   await client.withLocks(['multi-a', 'multi-b'], async () => t.equal(await client.tryAcquire('multi-b'), null))
 
-  t.same(await client.once('job', build.version, () => 'result'), { ran: true, result: 'result' })
-  t.has(await client.once('job', build.version, () => 'again'), { ran: false, run: { state: 'done' } })
+  t.same(await client.once('job', labelOf(build), () => 'result'), { ran: true, result: 'result' })
+  t.has(await client.once('job', labelOf(build), () => 'again'), { ran: false, run: { state: 'done' } })
 }
 
 async function useEvents(t: Test, { client, cluster }: User): Promise<void> {
@@ -253,7 +253,7 @@ async function useRevocation(t: Test, { client, cluster, build }: User): Promise
   await (await client.acquire(revoked.name, { waitMs: 0 })).release()
   t.doesNotThrow(() => kept.assertHeld())
 
-  await client.once('kept', build.version, () => {}, { keep: true })
+  await client.once('kept', labelOf(build), () => {}, { keep: true })
   t.has((await cluster.member(0).get('/v1/jobs/kept')).body, { runs: { 0: { state: 'done', keep: true } } })
 }
 
@@ -285,7 +285,7 @@ async function usePartitions(t: Test, { client }: User): Promise<void> {
 }
 
 async function useRequestedRuns(t: Test, { client, cluster, build }: User): Promise<void> {
-  const job = `requested-${build.version}`
+  const job = `requested-${labelOf(build)}`
   const holdfast = (...args: readonly string[]) => cluster.startCli(build, args).exit
   const runs: string[] = []
   const due = new Date(Date.now() + 3_600_000)
@@ -327,10 +327,10 @@ async function usePauseCommands(t: Test, { cluster, build }: User): Promise<void
 }
 
 async function useOperatorCommands(t: Test, { cluster, build }: User): Promise<void> {
-  const backup = join(cluster.directory, `${build.version}.backup`)
+  const backup = join(cluster.directory, `${labelOf(build)}.backup`)
   for (const [command, out] of [
-    [`run cli-job --once ${build.version} -- echo ran`, /^ran\n$/],
-    ['runs cli-job --json', build.version],
+    [`run cli-job --once ${labelOf(build)} -- echo ran`, /^ran\n$/],
+    ['runs cli-job --json', labelOf(build)],
     ['run cli-a --also cli-b -- echo both', /^both\n$/],
     ['run cli-semaphore --limit 2 -- echo permit', /^permit\n$/],
     ['whoami', 'admin'],
@@ -434,4 +434,9 @@ async function shareLocks(t: Test, { client: older, cluster, build }: User, { cl
     if (leader !== null && leader.token !== leadership.token) return void t.equal(leader.token, (await successor).token)
     await leadership.release()
   }
+}
+
+/** Names a build's runs and files. Until its release, the current build has the version of the previous one. */
+function labelOf(build: Build): string {
+  return build === current ? 'current' : build.version
 }
