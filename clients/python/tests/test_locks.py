@@ -141,7 +141,9 @@ def test_ctrl_c_leaves_no_request_wherever_it_interrupts_an_acquire(client, oper
     for step in itertools.count():
         has_entered = enter_with_interrupt(client, name, step)
         for thread in set(threading.enumerate()) - earlier_threads:
-            thread.join(TIMEOUT)
+            # The request's thread may just be starting another for its handshake, which cannot be joined yet.
+            if thread.is_alive():
+                thread.join(TIMEOUT)
         assert operator.is_free(name), step
         if has_entered:
             break
