@@ -142,7 +142,8 @@ def test_ctrl_c_leaves_no_request_wherever_it_interrupts_an_acquire(client, oper
         has_entered = enter_with_interrupt(client, name, step)
         for thread in set(threading.enumerate()) - earlier_threads:
             # The request's thread may just be starting another for its handshake, which cannot be joined yet.
-            if thread.is_alive():
+            # The thread that expires idle connections does not end while the clock stands still.
+            if thread.is_alive() and thread.name != "holdfast idle connections":
                 thread.join(TIMEOUT)
         assert operator.is_free(name), step
         if has_entered:
