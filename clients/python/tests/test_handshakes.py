@@ -7,6 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 import holdfast
+from holdfast._cancellation import Cancellation
 from holdfast._handshakes import ConnectionQueue, WaitingCall
 from holdfast._request import open_requests
 from support.stubs import Request
@@ -125,6 +126,32 @@ def hang(gate):
         raise ConnectionRefusedError
 
     return hang
+
+
+def test_the_queue_learns_the_round_trip_from_the_tcp_handshake(serve, clock, on_connect):
+    on_connect(lambda _port: clock.advance(0.125))
+    with holdfast.Client(serve(Request.succeed).url) as client:
+        client.leader("a")
+        assert pool_of(client)._ordinary_queue._round_trip == pytest.approx(0.125)
+
+
+@pytest.mark.parametrize(("status", "expected"), [(200, True), (202, False)])
+def test_only_a_result_counts_as_a_completed_call(serve, status, expected):
+    node = serve(lambda request: request.respond(status, b'{"lock": "a", "holders": []}'))
+    with holdfast.Client(node.url) as client:
+        client.leader("a")
+        [connection] = pool_of(client)._idle.take_all()
+        connection.close()
+    assert connection.has_completed_call is expected
+
+
+def test_a_call_that_was_woken_without_a_connection_sleeps_again(serve, on_connect, hang):
+    on_connect(hang)
+    call = WaitingCall(is_urgent=False, patience=2, until=math.inf)
+    with holdfast.Client(serve(Request.succeed).url) as client, pool_of(client).queued(call):
+        call.woken.set()
+        assert pool_of(client).wait(call, Cancellation(), timeout=0) is None
+        assert not call.woken.is_set()
 
 
 def test_hung_handshakes_make_room_for_one_connection_that_serves_all_calls(serve, clock, on_connect, hang):
