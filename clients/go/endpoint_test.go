@@ -69,6 +69,26 @@ func TestWhileCallsCompleteOnlyDistanceJustifiesConcurrentDials(t *testing.T) {
 	}
 }
 
+func TestConnectionRecordsItsRoundTripAndWhetherItsCallIsComplete(t *testing.T) {
+	for status, want := range map[int]bool{http.StatusOK: true, http.StatusAccepted: false} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			f.delayDials(100 * time.Millisecond)
+			f.fail(status, "", always)
+			c, err := f.client(Config{}, "a").transport.router.endpoints[0].connect(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.close()
+			wantEqual(t, "TCP handshake", c.tcpHandshake, 100*time.Millisecond)
+
+			req := request{method: http.MethodGet, path: "/v1/locks/a"}
+			err = c.roundTrip(t.Context(), req, func(resp *http.Response) error { return resp.Body.Close() })
+			wantEqual(t, "error", err, nil)
+			wantEqual(t, "call is complete", c.hasCompletedCall, want)
+		})
+	}
+}
+
 func TestNodeThatDiesAfterADialFailsTheQueueAfterFewRedials(t *testing.T) {
 	var l lane
 	for range 100 {
