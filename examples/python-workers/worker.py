@@ -24,10 +24,12 @@ def report(lock: holdfast.Lock) -> None:
     say(run=lock.run)
 
 
-# Leaving the `with` statement lets a run finish, and hands over each shard as soon as its work has returned.
 for number in signal.SIGTERM, signal.SIGINT:
     signal.signal(number, lambda *_: sys.exit(0))
 
 with holdfast.Client(owner=sys.argv[1], ttl=6) as client:
-    client.schedule("shard-report", "*/2 * * * * *", report, drain=60)
-    client.partitions("shards", 4, consume).wait()
+    reports = client.schedule("shard-report", "*/2 * * * * *", report, drain=60)
+    shards = client.partitions("shards", 4, consume)
+    with shards, reports:  # Leaving this block lets a run finish, and then waits for the current batches.
+        while not (reports.wait(1) or shards.wait(1)):  # Raises the error that ends either worker.
+            pass
