@@ -16,17 +16,22 @@ import { copyClient, jdk, quickStart, readProgram, run, startProgram, version } 
 t.setTimeout(1_800_000)
 const options = { timeout: 900_000 }
 
-const guide = readFileSync(join(root, 'docs/guides/java.md'), 'utf8').replaceAll('30 2 * * *', '*/2 * * * * *')
+const guide = readFileSync(join(root, 'docs/guides/java.md'), 'utf8')
 const blocks = [...guide.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, text = '']) => text)
 const code = (start: RegExp): string => blocks.filter((text) => start.test(text)).join('\n')
 const fill = (file: string, start: RegExp): string => readProgram(file).replace(/.*THE GUIDE'S CODE.*/, code(start))
+
+const nightly = '30 2 * * *'
+const startedAt = new Date()
+/** A new job catches up with this one run. With a frequent schedule, a JVM that starts slowly would miss its first. */
+const justDue = `${startedAt.getUTCMinutes()} ${startedAt.getUTCHours()} * * *`
 
 const parent = temporaryDirectory(t)
 const project = createProject('maven', {
   'pom.xml': fill('pom.xml', /^<dependency>/),
   'src/main/java/Invoices.java': code(/^import/),
-  'src/main/java/Guide.java': fill('Guide.java', /^(static|@Test)/),
-  'src/main/java/Application.java': fill('Application.java', /^@Configuration/),
+  'src/main/java/Guide.java': fill('Guide.java', /^(static|@Test)/).replaceAll(nightly, '*/2 * * * * *'),
+  'src/main/java/Application.java': fill('Application.java', /^@Configuration/).replaceAll(nightly, justDue),
 })
 const libraries = join(project, 'target/dependency')
 copyClient(join(parent, 'holdfast/clients/java'))
