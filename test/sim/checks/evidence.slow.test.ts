@@ -86,6 +86,18 @@ t.test('S4 an attempt is not done only once every forwarded copy was rejected', 
   t.doesNotThrow(() => checks.checkNotDone('tag'))
 })
 
+t.test('H15 an attempt may become another command only once its sender has applied the first', async (t) => {
+  const sender = new ObservedTable()
+  sender.hold({ owner: 'tag' })
+  const first = sender.entries.flatMap(({ commands }) => commands)
+  const second = first.map(({ commandId, command }) => ({ commandId: { ...commandId, number: 99 }, command }))
+  const checks = new ForwardingChecks(new Table().state)
+  checks.sent({ kind: 'forward', batch: 1, commands: first.map(encodeCommand) })
+  const retry = { kind: 'forward', batch: 2, commands: second.map(encodeCommand) } as const
+  t.throws(() => checks.sent(retry, new Table().state), /^33: attempt tag is sent again as another command/)
+  t.doesNotThrow(() => checks.sent(retry, sender.state))
+})
+
 t.test('S4 a release that was executed and is reported as not done is detected', async (t) => {
   const table = new ObservedTable()
   const checks = new ExecutionChecks()

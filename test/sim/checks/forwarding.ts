@@ -23,8 +23,11 @@ export class ForwardingChecks {
     this.#state = state
   }
 
-  /** H15: the lock table recognizes a late copy by its time, so a copy that is sent again must not look newer. */
-  sent({ batch, commands }: Forward): void {
+  /**
+   * H15: the lock table recognizes a late copy by its time, so a copy that is sent again must not look newer.
+   * The first node that applies an entry can retry a command of it in the same turn, before the reference has that entry.
+   */
+  sent({ batch, commands }: Forward, senderTable: LockState = this.#state): void {
     for (const { commandId, command } of commands.map(decodeCommand)) {
       const tag = attemptTagOf(command)
       // All transactions of a Redis client have the same tag.
@@ -32,8 +35,9 @@ export class ForwardingChecks {
       const { submittedAt } = command
       const isSameCommand = (copy: Copy): boolean =>
         copy.commandId.number === commandId.number && copy.submittedAt === submittedAt
-      assert(this.#openCopies(tag).every(isSameCommand), () => `33: attempt ${tag} is sent again as another command`)
-      this.#copiesByTag.set(tag, [...this.#openCopies(tag), { commandId, batch, submittedAt }])
+      const open = this.#openCopies(tag).filter((copy) => !hasPassed(senderTable, copy.commandId))
+      assert(open.every(isSameCommand), () => `33: attempt ${tag} is sent again as another command`)
+      this.#copiesByTag.set(tag, [...open, { commandId, batch, submittedAt }])
     }
   }
 
@@ -49,10 +53,14 @@ export class ForwardingChecks {
   }
 
   #openCopies(tag: string): readonly Copy[] {
-    return (this.#copiesByTag.get(tag) ?? []).filter(({ batch, commandId: { node, epoch, number } }) => {
-      const last = this.#state.epochs.get(node)
-      const isPassed = last !== undefined && (last.epoch === epoch ? last.number >= number : last.epoch > epoch)
-      return !isPassed && !this.#rejected.has(`${batch} ${number}`)
-    })
+    return (this.#copiesByTag.get(tag) ?? []).filter(
+      ({ batch, commandId }) =>
+        !hasPassed(this.#state, commandId) && !this.#rejected.has(`${batch} ${commandId.number}`),
+    )
   }
+}
+
+function hasPassed({ epochs }: LockState, { node, epoch, number }: CommandId): boolean {
+  const last = epochs.get(node)
+  return last !== undefined && (last.epoch === epoch ? last.number >= number : last.epoch > epoch)
 }

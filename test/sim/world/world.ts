@@ -375,7 +375,7 @@ export class World {
     if (frame.kind === 'forward') {
       checkEpochs(frame, sender.node?.replica?.table)
       this.lockChecks.commandOrder.sent(frame)
-      this.lockChecks.forwarding.sent(frame)
+      this.lockChecks.forwarding.sent(frame, sender.node?.replica?.table)
       if (sender.process !== null) this.lockChecks.operatorCalls.sent(frame, sender.process.now())
     }
     if (frame.kind === 'forwardRefused') this.lockChecks.forwarding.rejected(frame)
