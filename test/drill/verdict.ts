@@ -121,7 +121,7 @@ export function unreportedRuns(
       SELECT id::timestamptz AS due FROM invoices WHERE id ~ '^[\\d-]+T[\\d:]+Z$'
     ), reported AS (
       SELECT run[1]::timestamptz AS first, coalesce(run[2], run[1])::timestamptz AS last
-      FROM regexp_matches($1, '/report (?:may have )?missed (?:run|\\d+ runs from) (\\S+Z)(?: to (\\S+Z))?', 'g') AS run
+      FROM regexp_matches($1, '/report (?:may have )?missed (?:run|(?:more than )?\\d+ runs from) (\\S+Z)(?: to (\\S+Z))?', 'g') AS run
     )
     SELECT due
     FROM generate_series((SELECT min(due) FROM executed), (SELECT max(due) FROM executed), $2 * interval '1 s') AS due
