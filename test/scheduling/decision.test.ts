@@ -2,8 +2,9 @@
 // testing/schedule-faults.slow.test.ts, which runs the real client.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { closeRun, decide, initialProgress, runsNamedMax } from '../../src/scheduling/jobs/decision.ts'
+import { closeRun, decide, initialProgress } from '../../src/scheduling/jobs/decision.ts'
 import type { Decision, Progress } from '../../src/scheduling/jobs/decision.ts'
+import { runsNamedMax } from '../../src/scheduling/jobs/gaps.ts'
 import type { History } from '../../src/scheduling/jobs/history.ts'
 import type { Plan } from '../../src/scheduling/jobs/plan.ts'
 import { runNameOf } from '../../src/scheduling/jobs/timetable.ts'

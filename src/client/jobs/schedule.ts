@@ -13,10 +13,10 @@ import {
   gapsOf,
   initialProgress,
   jobCheckMs,
-  runsNamedMax,
   upcomingStarts,
 } from '../../scheduling/jobs/decision.ts'
 import type { Decision, MissedRuns, Observation, Progress } from '../../scheduling/jobs/decision.ts'
+import { runsNamedMax } from '../../scheduling/jobs/gaps.ts'
 import type { History } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf } from '../../scheduling/jobs/periods.ts'

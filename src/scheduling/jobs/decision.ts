@@ -15,6 +15,8 @@ import { isSameExpression } from '../../base/schedule-expression.ts'
 import { isOwnDueTime, movedFrom, runTimeFor } from './changes.ts'
 import { outlastsRollout, trackDisagreement } from './disagreement.ts'
 import type { Disagreement } from './disagreement.ts'
+import { knownFrom, partsOf, pausedFrom, runsIn } from './gaps.ts'
+import type { Gap, ListedRun } from './gaps.ts'
 import { announcedAt } from './history.ts'
 import type { History, RunInfo } from './history.ts'
 import { latestTime, runBefore } from './periods.ts'
@@ -28,8 +30,6 @@ const handoverMs = 30_000
 const earlyMs = 5 * 60_000
 /** How often the job is read, to find a run that an operator requested or that another process left unfinished. */
 export const jobCheckMs = 10_000
-/** The most runs that one report names. A clock may jump by years. */
-export const runsNamedMax = 10_000
 
 /** What a scheduler remembers between decisions. */
 export interface Progress {
@@ -74,12 +74,6 @@ export interface Decision {
   readonly wakeAt: number
 }
 
-/** The time after `after` and up to `until`, in which runs may have been missed. */
-export interface Gap {
-  readonly after: number
-  readonly until: number
-}
-
 /** The time from the latest scheduled time to the next. */
 interface Period {
   readonly planned: number
@@ -87,9 +81,6 @@ interface Period {
   /** The run that stands for the period. It has another time in its name only after a change of the schedule. */
   readonly run: string
 }
-
-/** Names of runs, of which only the first and the last may be listed. */
-type RunList = Pick<MissedRuns, 'runs' | 'isAbridged'>
 
 const noHistory: History = { runs: [], isPartial: false }
 
@@ -116,16 +107,18 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const due = dueRuns(plan, before, { now, period, history, isInheriting })
   const exhausted = isStopping ? [] : exhaustedExtraRuns(due.open, history)
   const wanted = [...exhausted, ...wantedRuns(plan, before, { now, period, history, open: due.open })]
-  const others = [...new Set([...due.past.runs, ...due.open])].filter((name) => !wanted.includes(name))
+  const others = [...new Set([...due.past.map(({ name }) => name), ...due.open])].filter(
+    (name) => !wanted.includes(name),
+  )
   const { running, late, early } = classify(others, history)
   const isAbandoned = (name: string): boolean =>
     name === period?.run && now >= period.start && !hasBegun(history, name) && !isHandedOver(plan, period, history, now)
   const missed: MissedRuns[] = [
-    ...splitAtPause(plan, history, {
+    ...splitAtPause(plan, history, late).map((part): MissedRuns => ({
+      ...part,
       reason: isKnown ? 'late' : 'unknown',
-      runs: late,
-      isAbridged: due.past.isAbridged,
-    }),
+      isAbridged: due.past.some(({ name, followsOmission }) => followsOmission && part.runs.includes(name)),
+    })),
     { reason: 'early', runs: early, isAbridged: false },
     { reason: 'stopped', runs: isStopping ? wanted.filter(isAbandoned) : [], isAbridged: false },
   ]
@@ -201,19 +194,20 @@ function dueRuns(
   plan: Plan,
   { checkedUntil, open: earlier }: Progress,
   { now, period, history, isInheriting }: Situation & { readonly isInheriting: boolean },
-): { readonly open: readonly string[]; readonly past: RunList } {
-  if (period === null) return { open: [], past: { runs: [], isAbridged: false } }
+): { readonly open: readonly string[]; readonly past: readonly ListedRun[] } {
+  if (period === null) return { open: [], past: [] }
   const standIn = (name: string): string => (name === runNameOf(period.planned) ? period.run : name)
   // After the clock was set back, the runs that seemed due are opened again when their time comes.
   const open = earlier
     .map(standIn)
     .filter((name) => name === period.run || !isScheduledName(name) || Date.parse(name) <= now)
   if (period.planned > checkedUntil || (isInheriting && isInherited(plan, period, history))) open.push(period.run)
-  const skipped = runsIn(plan, { after: checkedUntil, until: period.planned - 1 })
+  const known = { history, current: [runNameOf(period.planned), period.run] }
+  const skipped = runsIn(plan, { after: checkedUntil, until: period.planned - 1 }, known)
   if (!isInheriting) return { open, past: skipped }
-  const expected = runsIn(plan, inheritedGap(plan, history, now))
-  const runs = [...unfinishedRuns(timelyHistory(history), now), ...expected.runs, ...skipped.runs].map(standIn)
-  return { open, past: { runs, isAbridged: expected.isAbridged || skipped.isAbridged } }
+  const unfinished = unfinishedRuns(timelyHistory(history), now).map((name) => ({ name, followsOmission: false }))
+  const expected = runsIn(plan, inheritedGap(plan, history, now), known)
+  return { open, past: [...unfinished, ...expected, ...skipped].map((run) => ({ ...run, name: standIn(run.name) })) }
 }
 
 /** The gaps whose runs the next decision may name. After a long outage, that takes thousands of calls of the timetable. */
@@ -223,7 +217,9 @@ export function gapsOf(
   { now, history }: Pick<Observation, 'now' | 'history'>,
 ): readonly Gap[] {
   const skipped = { after: before.checkedUntil, until: now }
-  return typeof history === 'string' || before.hasInherited ? [skipped] : [skipped, inheritedGap(plan, history, now)]
+  if (typeof history === 'string') return [skipped]
+  const gaps = before.hasInherited ? [skipped] : [skipped, inheritedGap(plan, history, now)]
+  return gaps.flatMap((gap) => partsOf(plan, history, gap))
 }
 
 function inheritedGap(plan: Plan, history: History, now: number): Gap {
@@ -266,39 +262,30 @@ function exhaustedExtraRuns(open: readonly string[], history: History): readonly
 /** Sorts the runs that are no longer requested by what became of them. Runs that were done in time are left out. */
 function classify(names: readonly string[], history: History): Record<'running' | 'late' | 'early', readonly string[]> {
   const records = new Map(history.runs.map((run) => [run.name, run]))
-  // Other schedulers have executed many runs since, so they have also accounted for the runs before those.
-  const times = history.runs.filter(({ name }) => isScheduledName(name)).map(timeOf)
-  const knownFrom = history.isPartial && times.length > 0 ? Math.min(...times) : -Infinity
+  const from = knownFrom(history)
   const result = { running: [] as string[], late: [] as string[], early: [] as string[] }
   for (const name of names.toSorted((a, b) => Date.parse(a) - Date.parse(b))) {
     const run = records.get(name)
     if (run?.state === 'running') result.running.push(name)
     else if (run?.state === 'done') {
       if (isEarly(run)) result.early.push(name)
-    } else if (run !== undefined || Date.parse(name) >= knownFrom) result.late.push(name)
+    } else if (run !== undefined || Date.parse(name) >= from) result.late.push(name)
   }
   return result
 }
 
 /** Separates the runs that were missed before a pause from those whose periods it has overlapped. */
-function splitAtPause({ timetable }: Plan, { pause }: History, missed: MissedRuns): readonly MissedRuns[] {
-  if (pause === undefined || missed.runs.length === 0) return [missed]
-  const from = latestTime(timetable, Date.parse(pause.pausedAt)) ?? -Infinity
-  const skipped = missed.runs.filter((name) => Date.parse(name) >= from)
-  const earlier = missed.runs.filter((name) => Date.parse(name) < from)
-  return [
-    { ...missed, runs: earlier, isAbridged: missed.isAbridged && skipped.length === 0 },
-    { ...missed, runs: skipped, pause },
-  ]
-}
-
-function runsIn({ timetable, namedMax = runsNamedMax }: Plan, { after, until }: Gap): RunList {
-  const runs: string[] = []
-  if (after >= until) return { runs, isAbridged: false }
-  let time = timetable(after)
-  for (; time !== null && time <= until && runs.length < namedMax; time = timetable(time)) runs.push(runNameOf(time))
-  const isAbridged = time !== null && time <= until
-  return { runs: isAbridged ? runs.with(-1, runNameOf(latestTime(timetable, until) ?? until)) : runs, isAbridged }
+function splitAtPause(
+  plan: Plan,
+  history: History,
+  runs: readonly string[],
+): readonly Pick<MissedRuns, 'runs' | 'pause'>[] {
+  const { pause } = history
+  if (pause === undefined || runs.length === 0) return [{ runs }]
+  const from = pausedFrom(plan, history)
+  const skipped = runs.filter((name) => Date.parse(name) >= from)
+  const earlier = runs.filter((name) => Date.parse(name) < from)
+  return [{ runs: earlier }, { runs: skipped, pause }]
 }
 
 /** The scheduled runs since the last that was completed. */
