@@ -122,6 +122,7 @@ export class TlsGateway {
     incoming.pipe(outgoing)
     const [reply] = (await once(outgoing, 'response')) as [IncomingMessage]
     if (this.responseDelayMs > 0) await setTimeout(this.responseDelayMs)
+    if (response.destroyed) return void reply.destroy()
     const status = reply.statusCode ?? 502
     const headers = this.#advertise(reply.headers)
     if (this.editResponse !== null && headers['content-type']?.startsWith('application/json') === true) {
@@ -144,6 +145,8 @@ export class TlsGateway {
     const outgoing = this.#forward(incoming).on('error', () => socket.destroy())
     outgoing.on('response', (reply) => decline(reply.resume().statusCode))
     outgoing.on('upgrade', (_reply, upstream, first) => {
+      // Newer versions of Node.js throw if a pipeline ends in a closed stream.
+      if (socket.destroyed) return void upstream.destroy()
       socket.write('HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: holdfast-calls\r\n\r\n')
       socket.write(first)
       pipeline(socket, upstream, socket, () => {})
