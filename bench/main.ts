@@ -243,6 +243,11 @@ async function run({ measure }: Benchmark): Promise<Report> {
   const collector = new Collector()
   await measure(settings, collector)
   const results = collector.report(new Date())
+  const hasMeasured = results.figures.length > 0 || results.failures.length > 0
+  checkFlag(
+    hasMeasured || flags.only === '',
+    `Nothing was measured, because no available load has "${flags.only}" in its name`,
+  )
   writeReport(flags.json, results)
   if (collector.abandoned.length > 0) {
     console.error(`These loads lack samples, because every attempt failed: ${collector.abandoned.join('; ')}`)
