@@ -31,9 +31,11 @@ interface Outage extends Partial<History> {
   readonly start: number
   readonly read: number
   readonly requested?: readonly string[]
+  /** Runs that the scheduler opened before its clock was set back. */
+  readonly open?: readonly string[]
 }
 
-function decideAfter({ start, read, requested = [], ...recorded }: Outage, namedMax = 10) {
+function decideAfter({ start, read, requested = [], open = [], ...recorded }: Outage, namedMax = 10) {
   let calls = 0
   const plan = {
     timetable: (after: number) => {
@@ -49,7 +51,9 @@ function decideAfter({ start, read, requested = [], ...recorded }: Outage, named
     namedMax,
   }
   const history = { runs: [], isPartial: false, schedule: { dueAt: nameOf(0), requested }, ...recorded }
-  const decision = decide(plan, initialProgress(plan), { now: timeOf(read) + 2000, history, isStopping: false })
+  const initial = initialProgress(plan)
+  const progress = { ...initial, open: [...initial.open, ...open] }
+  const decision = decide(plan, progress, { now: timeOf(read) + 2000, history, isStopping: false })
   return { decision, calls }
 }
 
@@ -93,6 +97,7 @@ const outages = fc.record({
     .uniqueArray(fc.tuple(periods, states), { selector: ([period]) => period })
     .map((records) => records.map(([period, state]) => recordOf(period, state))),
   requested: fc.uniqueArray(periods.map(nameOf), { maxLength: 3 }),
+  open: fc.uniqueArray(periods.map(nameOf), { maxLength: 3 }),
   pause: fc.option(fc.nat(19).map(pauseIn), { nil: undefined, freq: 2 }),
   isPartial: fc.boolean(),
 })

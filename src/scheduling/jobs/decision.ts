@@ -202,7 +202,7 @@ function dueRuns(
     .map(standIn)
     .filter((name) => name === period.run || !isScheduledName(name) || Date.parse(name) <= now)
   if (period.planned > checkedUntil || (isInheriting && isInherited(plan, period, history))) open.push(period.run)
-  const known = { history, current: [runNameOf(period.planned), period.run] }
+  const known = { history, current: [runNameOf(period.planned), period.run, ...open] }
   const skipped = runsIn(plan, { after: checkedUntil, until: period.planned - 1 }, known)
   if (!isInheriting) return { open, past: skipped }
   const unfinished = unfinishedRuns(timelyHistory(history), now).map((name) => ({ name, followsOmission: false }))
@@ -264,12 +264,13 @@ function classify(names: readonly string[], history: History): Record<'running' 
   const records = new Map(history.runs.map((run) => [run.name, run]))
   const from = knownFrom(history)
   const result = { running: [] as string[], late: [] as string[], early: [] as string[] }
-  for (const name of names.toSorted((a, b) => Date.parse(a) - Date.parse(b))) {
+  const timed = names.map((name) => ({ name, time: Date.parse(name) }))
+  for (const { name, time } of timed.sort((a, b) => a.time - b.time)) {
     const run = records.get(name)
     if (run?.state === 'running') result.running.push(name)
     else if (run?.state === 'done') {
       if (isEarly(run)) result.early.push(name)
-    } else if (run !== undefined || Date.parse(name) >= from) result.late.push(name)
+    } else if (run !== undefined || time >= from) result.late.push(name)
   }
   return result
 }

@@ -1,14 +1,14 @@
 // Lists the runs that became due while a scheduler was not watching. A clock may jump by years, so a list can be abridged.
 //
 // A report must still have the true first and last run. A list therefore omits a run only between two others that get the
-// same report, and never one that the history says anything about.
+// same report, and never a recorded or requested run.
 import { isScheduledName } from '../../base/run-names.ts'
 import type { History } from './history.ts'
 import { latestTime } from './periods.ts'
 import type { Plan } from './plan.ts'
 import { runNameOf } from './timetable.ts'
 
-/** The most runs without a record that are named for one gap. */
+/** The most runs without a record that are named for one part of a gap. */
 export const runsNamedMax = 10_000
 
 /** The time after `after` and up to `until`, in which runs may have been missed. */
@@ -23,7 +23,7 @@ export interface ListedRun {
   readonly followsOmission: boolean
 }
 
-/** Lists the runs in no particular order. It never omits the `current` runs, which the scheduler may still execute. */
+/** Lists the runs in no particular order. It never omits the `current` runs, which the scheduler may still execute or watch. */
 export function runsIn(
   plan: Plan,
   gap: Gap,
@@ -37,8 +37,8 @@ export function runsIn(
 
 /** Divides a gap into the parts that are reported separately: before a pause, and during it. */
 export function partsOf(plan: Plan, history: History, gap: Gap): readonly Gap[] {
+  if (gap.after >= gap.until) return []
   const after = Math.max(gap.after, knownFrom(history) - 1)
-  if (after >= gap.until) return []
   const boundary = pausedFrom(plan, history) - 1
   return [
     { after, until: Math.min(boundary, gap.until) },

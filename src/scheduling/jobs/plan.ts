@@ -15,7 +15,7 @@ export interface Plan {
   readonly startedAt: number
   readonly catchUpMs: number | undefined
   readonly startDeadlineMs: number
-  /** The most runs without a record that are named for one gap. Default: `runsNamedMax`. */
+  /** The most runs without a record that are named for one part of a gap. Default: `runsNamedMax`. */
   readonly namedMax?: number
 }
 
