@@ -9,6 +9,7 @@ import { tableEntry } from '../../../src/node/core/table-entry.ts'
 import type { Entry } from '../../../src/raft/entry.ts'
 import { toRecords } from '../../support/lockfsm/records.ts'
 import type { EffectKind } from './operations.ts'
+import { SessionLocks } from './session-locks.ts'
 import { requestsIn } from './targets.ts'
 
 interface Fact {
@@ -44,6 +45,7 @@ const commandsOfNodes: ReadonlySet<Command['kind']> = new Set([
 
 export class EffectFinder {
   readonly table: LockState
+  readonly sessionLocks = new SessionLocks()
   readonly #listener: EffectListener
   #index: number
 
@@ -60,6 +62,7 @@ export class EffectFinder {
     const entry = tableEntry(this.table, logged)
     const step = (commands: typeof entry.commands): void => {
       apply(this.table, { ...entry, commands })
+      this.sessionLocks.observe(this.table)
       for (const { type, owner } of this.table.events) if (type === 'granted') this.#listener.granted(owner)
     }
     step([])

@@ -120,7 +120,8 @@ class AccessWorld {
       ? {}
       : random.pick(random.chance(0.8) ? policy.keys : issued)
     const caller = new Principal(policy, key, cluster.time.now())
-    const targets = new Targets({ random, identity, caller, secrets: this.#secrets, table: this.#effects.table })
+    const { table, sessionLocks } = this.#effects
+    const targets = new Targets({ random, identity, caller, secrets: this.#secrets, table, sessionLocks })
     const drawn = calls[name](targets)
     const connection = {
       isReused: random.chance(0.5),

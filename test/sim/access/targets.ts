@@ -6,6 +6,7 @@ import type { Random } from '../../support/random.ts'
 import type { Principal } from './policy.ts'
 import { lockNames } from './secrets.ts'
 import type { Secrets } from './secrets.ts'
+import type { SessionLocks } from './session-locks.ts'
 
 export class Targets {
   readonly random: Random
@@ -15,6 +16,7 @@ export class Targets {
   /** Whether all chosen requests and sessions are the caller's own. */
   areOwn = true
   readonly #table: LockState
+  readonly #sessionLocks: SessionLocks
   readonly #caller: Principal
 
   constructor(deps: {
@@ -22,12 +24,14 @@ export class Targets {
     secrets: Secrets
     identity: string | null
     table: LockState
+    sessionLocks: SessionLocks
     caller: Principal
   }) {
     this.random = deps.random
     this.secrets = deps.secrets
     this.identity = deps.identity
     this.#table = deps.table
+    this.#sessionLocks = deps.sessionLocks
     this.#caller = deps.caller
   }
 
@@ -71,11 +75,9 @@ export class Targets {
     return this.random.chance(probability) ? draw() : undefined
   }
 
-  /** Whether the session with this name has a request for a lock that the principal may read. */
+  /** Whether the session with this name has had a request for a lock that the principal may read. */
   showsLockTo(who: Principal, sessionName: string): boolean {
-    return requestsIn(this.#table).some(
-      ({ session, lock }) => session?.name === sessionName && who.may('read', lock.name),
-    )
+    return this.#sessionLocks.of(sessionName).some((lock) => who.may('read', lock))
   }
 
   #oneOf(requests: readonly Request[]): Request | undefined {

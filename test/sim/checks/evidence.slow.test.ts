@@ -86,7 +86,7 @@ t.test('S4 an attempt is not done only once every forwarded copy was rejected', 
   t.doesNotThrow(() => checks.checkNotDone('tag'))
 })
 
-t.test('H15 an attempt may become another command only once its sender has applied the first', async (t) => {
+t.test('H15 an attempt may become another command once its sender has applied the first', async (t) => {
   const sender = new ObservedTable()
   sender.hold({ owner: 'tag' })
   const first = sender.entries.flatMap(({ commands }) => commands)
