@@ -24,8 +24,14 @@ def report(lock: holdfast.Lock) -> None:
     say(run=lock.run)
 
 
+def stop(*_: object) -> None:
+    for number in signal.SIGTERM, signal.SIGINT:
+        signal.signal(number, lambda *_: None)  # A second exit would end the drain.
+    sys.exit(0)
+
+
 for number in signal.SIGTERM, signal.SIGINT:
-    signal.signal(number, lambda *_: sys.exit(0))
+    signal.signal(number, stop)
 
 with holdfast.Client(owner=sys.argv[1], ttl=6) as client:
     reports = client.schedule("shard-report", "*/2 * * * * *", report, drain=60)
