@@ -25,6 +25,8 @@ export class KeyJob {
   readonly #ttlMs: number
   /** The value of this job's keys. It names their identity, if they have one. */
   readonly #value: string
+  /** Such an extension can still set its TTL, because only the real port in redis/ drops abandoned commands. */
+  #hasAbandonedExtension = false
 
   constructor(deps: JobDeps) {
     this.#deps = deps
@@ -87,6 +89,7 @@ export class KeyJob {
       if (!held.every((key) => this.#isMine(keys, key))) throw new ScriptError('a key is lost')
       for (const { lock } of held) keys.expire(lock, this.#ttlMs)
     })
+    if (result.kind === 'unknown') this.#hasAbandonedExtension = true
     if (result.kind === 'done') for (const key of held) this.#rely(key, sentAt, this.#ttlMs)
   }
 
@@ -113,7 +116,8 @@ export class KeyJob {
     const { random, timeline, style } = this.#deps
     const [sentAt, holdMs] = [timeline.now, random.exponential(style.holdMs) + Math.min(this.#ttlMs, 2000)]
     const result = yield* this.#transact((keys) => this.#isMine(keys, key) && keys.expire(key.lock, Infinity))
-    if (result.kind === 'done' && result.value) this.#rely(key, sentAt, holdMs)
+    const validForMs = this.#hasAbandonedExtension ? Math.min(holdMs, this.#ttlMs) : holdMs
+    if (result.kind === 'done' && result.value) this.#rely(key, sentAt, validForMs)
     yield* sleep(timeline, holdMs)
     while (!(yield* this.#release(key))) yield* sleep(timeline, 1000)
   }
