@@ -75,6 +75,7 @@ export class AccessChecks implements EffectListener {
       assert(!call.isOwn, () => describe(call, principals, 'is not accepted as the owner'))
     // The owner of a session sees all of it.
     if (call.name !== 'readSession' || !call.isOwn) this.#checkData(call, principals, body)
+    if (call.name === 'readSession' && code === 'ok') checkSessionShown(call, principals, body)
   }
 
   /** Waits and streams must end when their callers lose the permission. */
@@ -136,6 +137,18 @@ export class AccessChecks implements EffectListener {
   #currentPrincipalsOf({ key }: Call): readonly Principal[] {
     return this.#history.principals(key, this.#history.horizon({ isLocal: true }))
   }
+}
+
+/** Another identity's session is visible only while it has a lock that the caller may read. */
+function checkSessionShown(
+  call: Call,
+  principals: readonly Principal[],
+  { identity, holds, waits }: Response['body'],
+): void {
+  const listsLock = [holds, waits].some((list) => Array.isArray(list) && list.length > 0)
+  assert(listsLock || principals.some((who) => who.identity === identity || who.may('read', '*')), () =>
+    describe(call, principals, 'shows a session without a readable lock'),
+  )
 }
 
 function isAcquire({ name }: Call): boolean {

@@ -25,7 +25,7 @@ export class KeyJob {
   readonly #ttlMs: number
   /** The value of this job's keys. It names their identity, if they have one. */
   readonly #value: string
-  /** Such an extension can still set its TTL, because only the real port in redis/ drops abandoned commands. */
+  /** An abandoned extension can still set its TTL. The Redis port would drop it, but only `--redis` runs that port. */
   #hasAbandonedExtension = false
 
   constructor(deps: JobDeps) {
