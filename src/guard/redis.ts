@@ -1,6 +1,6 @@
 // The fencing guard for Redis. One script compares the token, records it and runs the guarded commands, so a former
 // holder's write cannot be applied after a newer holder's. The guard is only as durable as the Redis server;
-// docs/guides/fencing.md lists the required settings.
+// docs/guides/fencing/redis.md lists the required settings.
 //
 // Redis errors pass through unchanged, except those raised by the guard's script.
 import { checkFenceOptions, invalidOption } from './arguments.ts'

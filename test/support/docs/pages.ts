@@ -38,6 +38,9 @@ export const productionGuide = 'docs/operations/production.md'
 /** The reference pages that continue a guide for developers. */
 const developerReference = ['jobs', 'redis', 'run'].map((name) => `docs/reference/${name}.md`)
 
+/** The pages of the stores whose programs are complete. test/guards-real runs the recipes of the other stores. */
+const fencingPages = ['postgresql', 'redis', 'files'].map((name) => `docs/guides/fencing/${name}.md`)
+
 /** Returns the runnable blocks of the other pages for developers. They are written for the cluster of `./cluster.sh up`. */
 export function developerBlocks(): readonly Block[] {
   const pagesIn = (directory: string): string[] =>
@@ -46,7 +49,7 @@ export function developerBlocks(): readonly Block[] {
       .toSorted()
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
-  const blocks = [...pages, ...developerReference]
+  const blocks = [...pages, ...fencingPages, ...developerReference]
     .filter((page) => ![redisGuide, deploymentGuide, transactionGuide].includes(page))
     .flatMap(blocksOf)
   // test/generators runs the commands that generate clients.
