@@ -23,6 +23,11 @@ export type GuardErrorCode =
    * transaction itself, so its later writes were not guarded.
    */
   | 'transaction_ended'
+  /**
+   * A PostgreSQL table requires the guard, and the transaction wrote to it without having passed the guard for that
+   * table's lock. The write was rejected.
+   */
+  | 'guard_required'
 
 /** The HTTP status for each error code. It also applies when the error reaches the framework's error handler. */
 export const statuses: Readonly<Record<GuardErrorCode, number>> = {
@@ -34,6 +39,7 @@ export const statuses: Readonly<Record<GuardErrorCode, number>> = {
   memory_damaged: 500,
   not_committed: 500,
   transaction_ended: 500,
+  guard_required: 500,
 }
 
 export interface GuardErrorDetails {
