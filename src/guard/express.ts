@@ -15,7 +15,8 @@ export type Middleware<Request> = (request: Request, response: ResponseLike, nex
 
 /**
  * Returns middleware that admits a request only if its `Fencing-Token` is at least the highest seen for its resource.
- * Other requests get an RFC 9457 problem response and do not reach later handlers. See `fastifyFencing`.
+ * Other requests get an RFC 9457 problem response and do not reach later handlers. See `fastifyFencing`. Put it after
+ * authentication and after the body parser, or a former holder can pass the check and send its body later.
  */
 export function expressFencing<Request extends RequestWithHeaders>(
   options: FencingOptions<Request>,

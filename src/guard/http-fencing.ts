@@ -3,8 +3,7 @@
 // problems, like those of Holdfast itself.
 //
 // The check runs when the request arrives. A higher token may arrive while the request is still being handled, so
-// either the write must also be guarded in the data store, or the handler must call `fencing.confirm()` right before
-// it.
+// a handler that awaits anything must also pass the token to the guard of its data store.
 import { checkMethods, checkOptions, invalidOption } from './arguments.ts'
 import { GuardError, statuses } from './errors.ts'
 import { assertAdmitted, parseToken, checkAgainstStore } from './fence.ts'
@@ -12,8 +11,8 @@ import type { Fence, HighestTokens } from './fence.ts'
 
 export interface FencingOptions<Request> {
   /**
-   * Returns the resource that the request acts on, or null to leave the request unguarded. GET requests are not exempt
-   * by default, because some GET handlers write.
+   * Returns the resource that the request acts on, or null to leave the request unguarded. Do not exempt a read on
+   * which a write depends, or the former holder can still write after that read.
    */
   readonly resource: (request: Request) => string | null
   /** The store of highest tokens. Use `memoryTokens` only for data in the same process. */
@@ -24,7 +23,7 @@ export interface FencingOptions<Request> {
 export interface Fencing extends Fence {
   /**
    * Checks the token again, and rejects with `token_stale` if a higher token has arrived since the request was
-   * admitted.
+   * admitted. This makes a late write less likely. Only a guard in the data store prevents it.
    */
   confirm(): Promise<void>
 }

@@ -1,6 +1,6 @@
 // Guards a PostgreSQL transaction, opened either by us or by the caller's library. The token is compared and recorded
 // in the same transaction as the write, so a former holder's write cannot commit after a newer holder's, wherever a
-// process pauses. The SQL is in postgres-sql.ts.
+// process pauses. The SQL is in guards/postgres.sql.
 //
 // We ask the server, not the client library, whether a transaction was already open, whether ours is still open after
 // the work, and whether it committed.
@@ -28,14 +28,16 @@ import type { PooledConnection, PostgresDatabase, TypeOrmDataSource } from './po
 
 export interface GuardedTransaction extends Fence {
   /**
-   * The server aborts the transaction if the client sends no statement, or reads no results, for this many
+   * The server aborts the transaction if the client sends no statement, reads no results or is unreachable for this many
    * milliseconds. Otherwise a former holder paused mid-transaction would block the next holder. 0 disables it. Default:
-   * 10,000. Unread results are detected only over TCP, and with a Linux server.
+   * 10,000. Unread results and lost hosts are detected only over TCP, and with a Linux server. A holder that is paused
+   * inside a batch, a `COPY` or a cursor is not detected.
    */
   readonly idleMs?: number | undefined
 }
 
 const idleMaxMs = 2_147_483_647
+const keepaliveMaxSeconds = 32_767
 
 /**
  * Runs `work` in a guarded transaction. If a higher token was seen for the resource, rejects with `token_stale` without
@@ -46,8 +48,8 @@ const idleMaxMs = 2_147_483_647
  *
  * Once the transaction ends, the object that `work` received rejects statements with `transaction_ended`. That does not
  * cover a driver's client inside it, or the methods of your own wrapper other than `query`. The object can be a proxy, so do
- * not compare it with your connection or use it as the key of a map. Create a wrapper of it, such as `drizzle(client)`, in
- * each transaction.
+ * not compare it with your connection or use it as the key of a map or `WeakSet`: prepare connections in the pool's `connect`
+ * event instead. Create a wrapper of it, such as `drizzle(client)`, in each transaction.
  *
  * A query through the pool is not guarded. If `work` waits for one while the pool is exhausted, the server ends the
  * transaction after `idleMs`. The guard then frees its connection, so the query runs late, and rejects with the error of
@@ -280,24 +282,33 @@ interface GuardCall {
 /** Calls `holdfast_guard` and returns the transaction id, or null if `onlyIf` is false. */
 async function callGuard(queries: PostgresQueries, { fence, idleMs, mark, onlyIf }: GuardCall): Promise<string | null> {
   const { resource, token } = fence
-  // If the holder pauses while results are in transit, the server is blocked on sending and does not count the session
-  // as idle. `tcp_user_timeout` covers that case.
-  const limits = ['idle_in_transaction_session_timeout', 'tcp_user_timeout'].map(
-    (name) => `set_config('${name}', $4, true)`,
-  )
-  const given = idleMs === undefined ? [] : [`${Math.ceil(idleMs)}ms`]
   const wanted = [
     "set_config('holdfast.guarded', 'yes', true)",
-    ...(idleMs === undefined ? [] : limits),
+    ...(idleMs === undefined ? [] : stallLimits(idleMs)),
     // Prisma rejects a column of type void.
     'holdfast_guard($2, $3)::text',
     'pg_current_xact_id()::text AS transaction',
   ]
   const text = `SELECT ${wanted.join(', ')} WHERE ${onlyIf}`
-  const row = await queryRow(queries, text, [mark, resource, token, ...given]).catch((error: unknown) => {
+  const row = await queryRow(queries, text, [mark, resource, token]).catch((error: unknown) => {
     throw guardErrorOf(error, fence)
   })
   return row === null ? null : String(row['transaction'])
+}
+
+/**
+ * Returns the calls that make the server end a session whose holder has stalled. `holdfast_guard_transaction` explains
+ * them. We do not call that function, because a database may have only the guard of an earlier release.
+ */
+function stallLimits(idleMs: number): string[] {
+  const timeoutMs = Math.ceil(idleMs)
+  const keepaliveSeconds = Math.min(Math.ceil(timeoutMs / 3000), keepaliveMaxSeconds)
+  const settings = {
+    idle_in_transaction_session_timeout: timeoutMs,
+    tcp_user_timeout: timeoutMs,
+    ...(timeoutMs === 0 ? {} : { tcp_keepalives_idle: keepaliveSeconds, tcp_keepalives_interval: keepaliveSeconds }),
+  }
+  return Object.entries(settings).map(([name, value]) => `set_config('${name}', '${value}', true)`)
 }
 
 async function commit(

@@ -7,7 +7,7 @@ import type { Fence, HighestTokens } from './fence.ts'
 import { errorWithState } from './postgres-connection.ts'
 import { queriesOf } from './postgres-libraries.ts'
 import type { PostgresDatabase } from './postgres-libraries.ts'
-import { invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
+import { guardRequiredState, invalidTokenState, postgresGuardSql, staleTokenState } from './postgres-sql.ts'
 
 /** Creates the guard's table and functions in the first schema of the search path. It is idempotent. */
 export async function installPostgresGuard(queries: PostgresDatabase): Promise<void> {
@@ -40,11 +40,13 @@ export function postgresTokens(queries: PostgresDatabase): HighestTokens {
 
 /**
  * Converts a PostgreSQL error raised by the guard to a `GuardError`, and returns any other error unchanged. Use it for
- * writes that only a trigger guards, and for calls of `holdfast_guard` in your own SQL.
+ * writes outside `guardedTransaction`, which a trigger can reject, and for calls of `holdfast_guard` in your own SQL.
  */
 export function guardErrorOf(error: unknown, fence: Fence): unknown {
   const invalid = errorWithState(invalidTokenState, error)
   if (invalid !== null) return new GuardError('invalid_token', invalid.message, { details: fence, cause: error })
+  const required = errorWithState(guardRequiredState, error)
+  if (required !== null) return new GuardError('guard_required', required.message, { details: fence, cause: error })
   const stale = errorWithState(staleTokenState, error)
   if (stale === null) return error
   return staleToken({ ...fence, highest: highestIn(stale.detail) }, error)

@@ -1,8 +1,7 @@
 // Lints the Go client, and runs its own tests and a few short conformance cells. The release tier runs all cells.
 import t from 'tap'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { postgresGuardSql } from '../../src/guard/index.ts'
 import { runConnectionCases, shortSelection } from '../conformance/external/connections/driver.ts'
 import { runMatrix, startTestbed } from '../conformance/external/driver.ts'
 import type { Plan } from '../conformance/external/driver.ts'
@@ -47,12 +46,6 @@ t.test('a program written for release 0.6.0 compiles, and prints what it printed
   const directory = join(moduleDirectory, 'internal/adapter')
   const program = await build(t, directory, { [join(directory, 'main.go')]: read('main.go') })
   t.equal(await run([program], root, { ...node.env, HOLDFAST_KEY: node.key }), read('output.txt'))
-})
-
-t.test("the module has the guard's SQL; UPDATE=1 copies it", async (t) => {
-  const file = join(moduleDirectory, 'guard.sql')
-  if (process.env['UPDATE'] === '1') writeFileSync(file, postgresGuardSql())
-  t.equal(readFileSync(file, 'utf8'), postgresGuardSql())
 })
 
 t.test('every mutant still applies', async (t) => {

@@ -1,7 +1,7 @@
 // Tests the Python client together with the Node.js client and its PostgreSQL guard.
 import t from 'tap'
 import type { Test } from 'tap'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LockClient } from '../../src/client/index.ts'
 import { guardedTransaction, postgresGuardSql } from '../../src/guard/index.ts'
@@ -47,12 +47,6 @@ print("closed")`,
   candidate.child.kill('SIGTERM')
   t.same(await candidate.rest(), ['closed'])
   t.equal(await observer.line(), 'None', 'a paused election has no leader, although a candidate waits')
-})
-
-t.test('both guards install the same SQL; UPDATE=1 copies it to the Python package', async (t) => {
-  const file = join(packageDirectory, 'src/holdfast/guard.sql')
-  if (process.env['UPDATE'] === '1') writeFileSync(file, postgresGuardSql())
-  t.equal(readFileSync(file, 'utf8'), postgresGuardSql())
 })
 
 t.test('each guard rejects a token below one that the other has seen', async (t) => {
