@@ -11,7 +11,7 @@ from django.db.migrations import RunSQL
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 import holdfast
-from holdfast.postgres import guard_sql, guard_transaction, guard_transaction_async
+from holdfast.postgres import guard_errors, guard_sql, guard_transaction, guard_transaction_async
 
 
 @pytest.fixture(autouse=True)
@@ -120,3 +120,49 @@ def test_an_idle_holder_does_not_block_the_next(postgres, connection, name):
             guard_transaction(connection, resource=name, token=2)
         with pytest.raises(psycopg.Error):
             paused.commit()
+
+
+@pytest.fixture
+def insert(connection):
+    """A statement that writes to a table which requires the guard for the lock `orders`."""
+    connection.execute("CREATE TABLE IF NOT EXISTS required (id int)")
+    connection.execute("SELECT holdfast_require_guard('required', 'orders')")
+    return "INSERT INTO required VALUES (1)"
+
+
+UNGUARDED = r"^guard_required: table required requires the guard: call holdfast_guard for 'orders' .* transaction$"
+
+
+def test_an_unguarded_write_is_named_with_each_blocking_driver(connection, engine, django_db, insert):
+    with pytest.raises(holdfast.GuardRequired, match=UNGUARDED), guard_errors():
+        connection.execute(insert)
+    with pytest.raises(holdfast.GuardRequired, match=UNGUARDED), guard_errors(), engine.begin() as session:
+        session.exec_driver_sql(insert)
+    with pytest.raises(holdfast.GuardRequired, match=UNGUARDED), guard_errors():
+        django_db.connection.cursor().execute(insert)
+
+
+async def test_an_unguarded_write_is_named_with_asyncpg(postgres, insert):
+    connection = await asyncpg.connect(postgres.url)
+    with pytest.raises(holdfast.GuardRequired, match=UNGUARDED), guard_errors():
+        await connection.execute(insert)
+    await connection.close()
+
+
+def test_a_guarded_write_and_other_errors_pass_through_guard_errors(connection, insert):
+    with guard_errors(), connection.transaction():
+        guard_transaction(connection, resource="orders", token=1)
+        assert connection.execute(insert).rowcount == 1
+    with pytest.raises(psycopg.errors.DivisionByZero), guard_errors():
+        connection.execute("SELECT 1 / 0")
+
+
+@pytest.mark.parametrize("timeout", [0, 0.4, 10, 86_400])
+def test_the_limits_are_those_of_the_sql_function(connection, name, timeout):
+    limits = "SELECT name, setting FROM pg_settings WHERE name ~ '^(tcp_|idle_in_)' ORDER BY name"
+    with connection.transaction():
+        connection.execute("SELECT holdfast_guard_transaction(%s, 1, make_interval(secs => %s))", [name, timeout])
+        expected = connection.execute(limits).fetchall()
+    with connection.transaction():
+        guard_transaction(connection, resource=name, token=1, idle_timeout=timeout)
+        assert connection.execute(limits).fetchall() == expected

@@ -81,6 +81,10 @@ class StaleToken(HoldfastError):
     """A guard has seen a higher fencing token, so another client has held the lock since. Stop the work."""
 
 
+class GuardRequired(HoldfastError):
+    """A table requires the PostgreSQL guard, and the transaction wrote to it without passing the guard for its lock."""
+
+
 _CLASSES: Mapping[str, type[HoldfastError]] = {
     "lock_held": LockBusy,
     "wait_timeout": LockBusy,

@@ -14,9 +14,9 @@ from typing import Any
 
 from ._clock import Duration, seconds
 from ._core import BaseLock
-from ._errors import HoldfastError, StaleToken
+from ._errors import GuardRequired, HoldfastError, StaleToken
 
-__all__ = ["guard_sql", "guard_transaction", "guard_transaction_async"]
+__all__ = ["guard_errors", "guard_sql", "guard_transaction", "guard_transaction_async"]
 
 # This setting lasts until the transaction ends. If the next statement still sees it, a transaction is open.
 _MARK_TRANSACTION = "SELECT set_config('holdfast.in_transaction', 'yes', true)"
@@ -39,18 +39,20 @@ def guard_transaction(
 
     Raises StaleToken if the resource has seen a higher token. Otherwise no other holder can pass the guard until the
     transaction ends. Statements after that end are not guarded, so wait for every thread or task that uses the
-    connection before you leave the transaction, also when one of them fails.
+    connection before you leave the transaction, also when one of them fails. Commit even if you only read, because a
+    rollback discards the token.
 
     Args:
         connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
         lock: An exclusive lock, whose name and token are the defaults for `resource` and `token`.
-        idle_timeout: The server ends a session that is idle in this transaction for this long, because a paused holder
-            would block the next one. None keeps the server's setting.
+        idle_timeout: The server ends a session that is idle or unreachable in this transaction for this long, because a
+            paused holder would block the next one. A pause inside `executemany` or `COPY` is not detected. None keeps
+            the server's settings.
     """
     statement = _guard_statement(lock, resource, token, idle_timeout)
     if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
         raise TypeError("this connection is asynchronous: await guard_transaction_async instead")
-    with _converting_errors():
+    with guard_errors():
         _fetch_row(connection, _MARK_TRANSACTION)
         _require_transaction(_fetch_row(connection, statement))
 
@@ -65,9 +67,34 @@ async def guard_transaction_async(
 ) -> None:
     """Like `guard_transaction`, for an asynchronous connection of psycopg, asyncpg or SQLAlchemy, or its session."""
     statement = _guard_statement(lock, resource, token, idle_timeout)
-    with _converting_errors():
+    with guard_errors():
         await _fetch_row_async(connection, _MARK_TRANSACTION)
         _require_transaction(await _fetch_row_async(connection, statement))
+
+
+@contextlib.contextmanager
+def guard_errors() -> Iterator[None]:
+    """Converts the driver's errors for the guard's SQLSTATEs. Put it around a transaction, including its commit.
+
+    Raises StaleToken for a stale token, and GuardRequired for an unguarded write to a table that requires the guard.
+    """
+    try:
+        yield
+    except Exception as error:
+        # Django and SQLAlchemy wrap the driver's exception.
+        for cause in (error, error.__cause__):
+            states = (getattr(cause, "sqlstate", None), getattr(cause, "pgcode", None))
+            if "LK412" in states:
+                raise StaleToken("token_stale", _message(r"token \d+ is stale for .*", cause)) from error
+            if "LK428" in states:
+                raise GuardRequired("guard_required", _message(r"table .* requires the guard.*", cause)) from error
+        raise
+
+
+def _message(pattern: str, error: object) -> str:
+    """Returns the server's message without the text that the driver has added."""
+    found = re.search(pattern, str(error))
+    return found[0] if found else str(error)
 
 
 def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | None, idle: Duration | None) -> str:
@@ -84,11 +111,17 @@ def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | N
     # Every driver has its own placeholders, so the values are written as digits, which need no quoting.
     calls = [f"holdfast_guard(convert_from(decode('{resource.encode().hex()}', 'hex'), 'UTF8'), {token})"]
     if idle is not None:
-        idle_ms = math.ceil(seconds("idle_timeout", idle) * 1000)
-        # A server that is sending results to a paused holder does not count as idle. The second setting covers that.
-        settings = ("idle_in_transaction_session_timeout", "tcp_user_timeout")
-        calls = [f"set_config('{setting}', '{idle_ms}', true)" for setting in settings] + calls
+        calls = _stall_limits(math.ceil(seconds("idle_timeout", idle) * 1000)) + calls
     return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
+
+
+def _stall_limits(timeout_ms: int) -> list[str]:
+    # These are the settings of holdfast_guard_transaction, which a database with an earlier guard does not have.
+    settings = {"idle_in_transaction_session_timeout": timeout_ms, "tcp_user_timeout": timeout_ms}
+    if timeout_ms > 0:
+        keepalive_seconds = math.ceil(timeout_ms / 3000)
+        settings |= {"tcp_keepalives_idle": keepalive_seconds, "tcp_keepalives_interval": keepalive_seconds}
+    return [f"set_config('{name}', '{value}', true)" for name, value in settings.items()]
 
 
 def _fetch_row(connection: Any, statement: str) -> object:
@@ -116,16 +149,3 @@ async def _fetch_row_async(connection: Any, statement: str) -> object:
 def _require_transaction(row: object) -> None:
     if row is None:
         raise HoldfastError("no_transaction", "the connection is in autocommit mode: begin a transaction to guard")
-
-
-@contextlib.contextmanager
-def _converting_errors() -> Iterator[None]:
-    try:
-        yield
-    except Exception as error:
-        # Django and SQLAlchemy wrap the driver's exception.
-        for cause in (error, error.__cause__):
-            if "LK412" in (getattr(cause, "sqlstate", None), getattr(cause, "pgcode", None)):
-                message = re.search(r"token \d+ is stale for .*", str(cause))
-                raise StaleToken("token_stale", message[0] if message else str(cause)) from error
-        raise
