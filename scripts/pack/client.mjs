@@ -12,6 +12,7 @@ const directory = 'build/client-package'
 
 rmSync(directory, { recursive: true, force: true })
 await bundleClient(join(directory, 'build'))
+cpSync('guards', join(directory, 'guards'), { recursive: true })
 cpSync('LICENSE', join(directory, 'LICENSE'))
 cpSync('scripts/pack/client-readme.md', join(directory, 'README.md'))
 writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)

@@ -3,7 +3,7 @@
 import { cpSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-const entryPoints = ['README.md', 'CHANGELOG.md', 'docs']
+const entryPoints = ['README.md', 'CHANGELOG.md', 'docs', 'guards']
 /** What running an example or a tool leaves in a directory. `files` in package.json omits the same names. */
 const leftover = /^(\..*|__pycache__|node_modules)$/
 

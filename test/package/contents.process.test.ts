@@ -42,6 +42,13 @@ t.test('the tarball includes all exports, commands and types', async (t) => {
 })
 
 for (const [name, tarball] of Object.entries({ holdfast: fullTarball, 'holdfast-client': clientTarball })) {
+  t.test(`the package ${name} contains the files of the guards`, async (t) => {
+    for (const file of readdirSync(join(root, 'guards'))) {
+      const packed = execFileSync('tar', ['-xzOf', tarball, `package/guards/${file}`], { encoding: 'utf8' })
+      t.equal(packed, readFileSync(join(root, 'guards', file), 'utf8'), file)
+    }
+  })
+
   t.test(`no page in the package ${name} has a dead link`, async (t) => {
     const { directory } = createProject(t)
     execFileSync('tar', ['-xzf', tarball, '-C', directory, '--strip-components=1', '--exclude=node_modules'])
