@@ -18,13 +18,13 @@ say({ holds: lock.token })
 // The worst moment for a pause: after the check of the lock and before the write.
 if (style === 'pauses') process.kill(process.pid, 'SIGSTOP')
 
-const write = 'UPDATE accounts SET written_by = $1, fencing_token = $2 WHERE id = 1'
+const write = 'UPDATE accounts SET written_by = $1 WHERE id = 1'
 try {
   if (guard === 'guarded') {
-    await guardedTransaction(database, { resource: 'account/1', token: lock.token }, () =>
-      database.query(write, [name, lock.token]),
+    await guardedTransaction(database, { resource: 'account/1', token: lock.token }, (transaction) =>
+      transaction.query(write, [name]),
     )
-  } else await database.query(write.replace(', fencing_token = $2', ', plain_token = $2'), [name, lock.token])
+  } else await database.query(write, [name])
   say({ wrote: lock.token })
 } catch (error) {
   say({ refused: error.code, token: lock.token })

@@ -10,14 +10,15 @@ const database = new pg.Client(process.env.DATABASE_URL)
 await database.connect()
 await installPostgresGuard(database)
 await database.query('DROP TABLE IF EXISTS accounts')
-await database.query('CREATE TABLE accounts (id integer PRIMARY KEY, written_by text, plain_token bigint)')
+await database.query('CREATE TABLE accounts (id integer PRIMARY KEY, written_by text)')
 await database.query("INSERT INTO accounts VALUES (1, 'nobody')")
 
 console.log('--- without a guard')
 assert.equal(await play('unguarded'), 'paul', 'the paused holder writes last')
 console.log('the paused former holder has overwritten the work of its successor')
 
-await database.query("SELECT holdfast_guard_table('accounts')")
+// From here on, a write that forgets the guard is an error.
+await database.query("SELECT holdfast_require_guard('accounts', 'account/')")
 console.log('--- with the guard')
 assert.equal(await play('guarded'), 'quick', 'the paused holder is refused')
 console.log('the paused former holder was refused, and the work of its successor is kept')

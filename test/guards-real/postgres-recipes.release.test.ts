@@ -134,7 +134,7 @@ function compileRecipes(): string {
   mkdirSync(join(directory, 'node_modules'), { recursive: true })
   symlinkSync(root, join(directory, 'node_modules/holdfast'))
   symlinkSync(packages, join(outer, 'node_modules'))
-  const page = readFileSync(join(root, 'docs/guides/fencing/postgresql.md'), 'utf8')
+  const page = readFileSync(join(root, 'docs/guides/fencing/postgresql-node.md'), 'utf8')
   const files = {
     'package.json': '{ "type": "module" }',
     'schema.prisma': schema,

@@ -18,8 +18,7 @@ class Billing {
   // Without rollbackFor, Spring would commit the first half of interrupted work.
   @Transactional(rollbackFor = Exception.class)
   public void bill(Grant grant, String invoice) throws IOException, InterruptedException {
-    jdbc.queryForList("SELECT set_config('idle_in_transaction_session_timeout', '30s', true), holdfast_guard(?, ?)",
-        grant.lockName(), grant.writingToken());
+    jdbc.queryForList("SELECT holdfast_guard_transaction(?, ?, '30s')", grant.lockName(), grant.writingToken());
     if (jdbc.update("INSERT INTO invoices VALUES (?, ?) ON CONFLICT DO NOTHING", invoice, grant.writingToken()) == 1) {
       jdbc.update("INSERT INTO charges VALUES (?, ?)", invoice, Prices.fetch(invoice));
     }
