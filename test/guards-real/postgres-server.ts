@@ -17,13 +17,15 @@ export interface PostgresServer {
   pool(): pg.Pool
 }
 
-export async function startPostgres(t: Test): Promise<PostgresServer> {
+/** `bin` is the directory of another PostgreSQL's programs. The default is Debian's. */
+export async function startPostgres(t: Test, { bin }: { bin?: string } = {}): Promise<PostgresServer> {
+  const program = (name: string): string => (bin === undefined ? postgresProgram(name) : join(bin, name))
   const folder = temporaryDirectory(t)
   const user = postgresUser()
   if (user !== undefined) chownSync(folder, user.uid, user.gid)
   const data = join(folder, 'data')
   const initdbArgs = ['-D', data, '-U', 'holdfast', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
-  execFileSync(postgresProgram('initdb'), initdbArgs, { stdio: ['ignore', 'ignore', 'inherit'], cwd: folder, ...user })
+  execFileSync(program('initdb'), initdbArgs, { stdio: ['ignore', 'ignore', 'inherit'], cwd: folder, ...user })
   const port = await freePort()
   const settings = [
     `port=${port}`,
@@ -35,7 +37,7 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
   const address = { host: '127.0.0.1', port, user: 'holdfast', database: 'postgres' }
   const server = new ServerProcess(t, {
     name: 'postgres',
-    program: postgresProgram('postgres'),
+    program: program('postgres'),
     args: ['-D', data, ...settings.flatMap((setting) => ['-c', setting])],
     folder,
     // SIGINT requests a fast shutdown, which terminates open connections.
@@ -68,14 +70,14 @@ export async function startPostgres(t: Test): Promise<PostgresServer> {
 }
 
 /** Starts PgBouncer in transaction mode, and returns its URL. It uses its server connections in turn. */
-export async function startPgBouncer(t: Test, server: PostgresServer): Promise<string> {
+export async function startPgBouncer(t: Test, server: PostgresServer, role = 'holdfast'): Promise<string> {
   const folder = temporaryDirectory(t)
   const user = postgresUser()
   if (user !== undefined) chownSync(folder, user.uid, user.gid)
   const port = await freePort()
   const settings = [
     '[databases]',
-    `postgres = host=127.0.0.1 port=${new URL(server.url).port} user=holdfast`,
+    `postgres = host=127.0.0.1 port=${new URL(server.url).port} user=${role}`,
     '[pgbouncer]',
     'listen_addr = 127.0.0.1',
     `listen_port = ${port}`,

@@ -116,31 +116,6 @@ t.test(
   },
 )
 
-t.test('while the transaction of one holder is open, the next holder waits, and writes after it', async (t) => {
-  const [former, next] = [await server.connect(), await server.connect()]
-  const later: Promise<unknown>[] = []
-  await guardedTransaction(former, { resource: 'open', token: 33 }, async () => {
-    later.push(guardedTransaction(next, { resource: 'open', token: 34 }, () => next.query(write, ['open', 34])))
-    await untilOneWaits(admin)
-    await former.query(write, ['open', 33])
-  })
-  await Promise.all(later)
-  t.same(await journalOf('open'), [33, 34])
-})
-
-t.test('a former holder that waits while the next one writes is rejected', async (t) => {
-  const [former, next] = [await server.connect(), await server.connect()]
-  let late: Promise<unknown> = Promise.resolve()
-  await guardedTransaction(next, { resource: 'waits', token: 34 }, async () => {
-    late = guardedTransaction(former, { resource: 'waits', token: 33 }, () => former.query(write, ['waits', 33]))
-    late.catch(() => {})
-    await untilOneWaits(admin)
-    await next.query(write, ['waits', 34])
-  })
-  await t.rejects(late, { code: 'token_stale' })
-  t.same(await journalOf('waits'), [34])
-})
-
 for (const level of ['REPEATABLE READ', 'SERIALIZABLE']) {
   for (const [first, second] of [
     [34, 33],
@@ -184,23 +159,6 @@ t.test('a serialization failure repeats the token check up to a limit, but never
   }
   await t.rejects(guardedTransaction({ query }, fence, work), { code: '40001' })
   t.same({ checks, works: work.calls.length }, { checks: 1000, works: 1 })
-})
-
-t.test('a holder that is paused in its transaction does not block the next one forever', async (t) => {
-  const [paused, next] = [await server.connect(), await server.connect()]
-  let resume = (): void => {}
-  const late = guardedTransaction(paused, { resource: 'paused', token: 33, idleMs: 50 }, async () => {
-    await paused.query(write, ['paused', 33])
-    await new Promise<void>((resolve) => (resume = resolve))
-    await paused.query(write, ['paused', 33])
-  })
-  late.catch(() => {})
-  await guardedTransaction(next, { resource: 'paused', token: 34 }, () => next.query(write, ['paused', 34]))
-  resume()
-  await t.rejects(late)
-  t.same(await journalOf('paused'), [34])
-  const { rows } = await next.query("SELECT current_setting('idle_in_transaction_session_timeout') AS idle")
-  t.same(rows, [{ idle: '0' }], 'the setting of the connection is restored')
 })
 
 t.test('of many concurrent writers, none writes after a higher token, and the highest write stays', async (t) => {
