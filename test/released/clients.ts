@@ -296,9 +296,8 @@ async function useRequestedRuns(t: Test, { client, cluster, build }: User): Prom
       ({ run }) => runs.push(run.name),
     )
   const announcing = startScheduler()
-  await until(
-    'the schedule is announced',
-    async () => (await cluster.member(0).get(`/v1/jobs/${job}`)).body['schedule'],
+  await until('the schedule is announced', async () =>
+    Boolean((await cluster.member(0).get(`/v1/jobs/${job}`)).body['schedule']),
   )
   await announcing.stop()
   const { run } = JSON.parse((await holdfast('run-now', job, '--json')).out)

@@ -94,11 +94,13 @@ export function isProblem(
   t.match(answer.headers['holdfast-index'], /^\d+$/)
 }
 
-/** Calls `look` until it returns a value other than null, and returns that value. */
-export async function eventually<Value>(look: () => Promise<Value | null> | Value | null): Promise<Value> {
+/** Calls `look` until it returns a value other than null, undefined or false, and returns that value. */
+export async function eventually<Value extends NonNullable<unknown>>(
+  look: () => Promise<Value | null | undefined | false> | Value | null | undefined | false,
+): Promise<Value> {
   for (;;) {
     const found = await look()
-    if (found !== null) return found
+    if (found !== null && found !== undefined && found !== false) return found
     await new Promise((resolve) => setTimeout(resolve, 5))
   }
 }

@@ -208,10 +208,10 @@ export class ProcessCluster {
   }
 }
 
-/** Polls until the callback returns something other than null or false. Errors count as null. */
-export async function until<Value>(
+/** Polls until the callback returns something other than null, undefined or false. Errors count as null. */
+export async function until<Value extends NonNullable<unknown>>(
   what: string,
-  poll: () => Promise<Value | null | false>,
+  poll: () => Promise<Value | null | undefined | false>,
   everyMs = 20,
 ): Promise<Value> {
   const passedMs = (): number => performance.now() - cpuWaitMs()
@@ -220,7 +220,7 @@ export async function until<Value>(
   while (passedMs() < givenUpAt) {
     try {
       const found = await poll()
-      if (found !== null && found !== false) return found
+      if (found !== null && found !== undefined && found !== false) return found
     } catch (error) {
       lastError = error
     }
