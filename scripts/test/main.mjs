@@ -138,13 +138,26 @@ async function runPaths(paths, flags) {
   if (!needsFullOutput(flags) && (flags.coverage || flags.stall !== undefined || paths.some(isDirectory)))
     return runSelected(selected, flags)
 
-  // The file may not use everything that its suite needs, so it also runs if something cannot be installed.
-  const installs = selected.flatMap(({ needs = [] }) => needs).filter((need) => need.obstacle() === null)
-  const steps = new Set([...installs.map((need) => need.install), ...selected.flatMap(({ before }) => before ?? [])])
-  const status = steps.size === 0 && files.every((file) => file.endsWith('.ts')) ? build('--no-compile') : build()
+  const needs = new Set(selected.flatMap((group) => group.needs).filter((need) => need.obstacle() === null))
+  const steps = new Set(selected.flatMap(({ before }) => before ?? []))
+  const needsCompiledFiles = needs.size > 0 || steps.size > 0 || files.some((file) => !file.endsWith('.ts'))
+  const status = needsCompiledFiles ? build() : build('--no-compile')
   if (status !== 0) return status
+  for (const need of needs) await tryToInstall(need)
   for (const step of steps) await step()
   return runSingleFiles(files, flags)
+}
+
+/**
+ * A file may not use everything that its suite needs, so it also runs if something cannot be installed.
+ * @param {import('./needs.mjs').Need} need
+ */
+async function tryToInstall(need) {
+  try {
+    await need.install()
+  } catch (error) {
+    console.error(`An installation failed, so a test that needs it will fail or use an outdated copy: ${error.message}`)
+  }
 }
 
 function needsFullOutput({ grep, nodeFlags }) {

@@ -1,5 +1,8 @@
 // Runs single tests in the ways that CONTRIBUTING.md describes.
 import t from 'tap'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { root } from '../support/compiled.ts'
 import { node, npmTest } from './run-node.ts'
 
 const file = 'test/raft/quorum.test.ts'
@@ -18,6 +21,17 @@ t.test('a file runs in the debugger', async (t) => {
 
 t.test('a single file gets the exact patterns of the runner', async (t) => {
   t.match(npmTest('test/repo/patterns.test.ts'), { status: 0 })
+})
+
+t.test('a file runs even if a program of its suite cannot be installed', async (t) => {
+  const addNeed = `import { suites } from '${pathToFileURL(join(root, 'scripts/test/suites.mjs')).href}'
+    const need = { obstacle: () => null, install: () => Promise.reject(new Error('the machine is offline')) }
+    suites.find(({ name }) => name === 'unit').needs = [need]`
+  t.match(node(`--import=data:text/javascript,${encodeURIComponent(addNeed)}`, 'scripts/test/main.mjs', file), {
+    status: 0,
+    stdout: /^ok 1 /m,
+    stderr: /An installation failed.*the machine is offline/,
+  })
 })
 
 t.test('a directory runs only its own files, and the coverage report lists every module', async (t) => {
