@@ -92,7 +92,11 @@ export function fileOf({ directory }: Build, path: string): string {
 
 /** Returns the PYTHONPATH of the build's Python client. That of a release is extracted into `scratch`. */
 export function pythonPathOf(build: Build, scratch: string): string {
-  const path = 'clients/python/src'
+  return sourcesOf(build, { path: 'clients/python/src', scratch })
+}
+
+/** Returns the location of a directory of the build's repository. That of a release is extracted into `scratch`. */
+export function sourcesOf(build: Build, { path, scratch }: { path: string; scratch: string }): string {
   if (build === current) return join(root, path)
   const commit = history.find(({ version }) => version === build.version)?.commit
   run('sh', ['-c', `git archive ${commit} ${path} | tar -x -C "$0"`, scratch], root)

@@ -1,0 +1,35 @@
+"""Prints the changes that break programs, given the source directories of an old and a new Python client."""
+
+import sys
+from collections.abc import Iterator
+
+import griffe
+
+
+def load(directory: str) -> griffe.Module:
+    # The extension turns `**options: Unpack[LockOptions]` into parameters, which can then be compared.
+    extensions = griffe.load_extensions("unpack_typeddict")
+    return griffe.load("holdfast", search_paths=[directory], extensions=extensions, allow_inspection=False)
+
+
+def dropped_exports(old: griffe.Module, new: griffe.Module) -> Iterator[str]:
+    """Griffe accepts a name that has left `__all__` if the module still has it, but type checkers reject its import."""
+    for name in old.exports or []:
+        if name in new.members and name not in (new.exports or []):
+            yield f"{old.path}.{name}: Public object was removed from __all__"
+    for name, module in old.modules.items():
+        if module.is_public and name in new.modules:
+            yield from dropped_exports(module, new.modules[name])
+
+
+def main() -> None:
+    old, new = map(load, sys.argv[1:])
+    for breakage in griffe.find_breaking_changes(old, new):
+        values = (breakage.old_value, breakage.new_value)
+        parameter = next((f"({value.name})" for value in values if isinstance(value, griffe.Parameter)), "")
+        print(f"{breakage.obj.path}{parameter}: {breakage.kind.value}")
+    for line in dropped_exports(old, new):
+        print(line)
+
+
+main()

@@ -1,0 +1,30 @@
+// Compares the public interfaces of the Python, Go and Java clients with those of the latest release. That release has passed
+// the same comparison with its predecessor.
+import t from 'tap'
+import type { Test } from 'tap'
+import { jar } from '../../java/java.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
+import { current, latestRelease, sourcesOf } from '../builds.ts'
+import { buildJar, goBreaks, javaBreaks, pythonBreaks } from './compare.ts'
+
+// With empty caches, Go first compiles the standard library.
+t.setTimeout(900_000)
+const timeout = 900_000
+
+function versionsOf(t: Test, path: string) {
+  const scratch = temporaryDirectory(t)
+  return { older: sourcesOf(latestRelease, { path, scratch }), newer: sourcesOf(current, { path, scratch }) }
+}
+
+t.test(`the Python client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
+  t.strictSame(await pythonBreaks(versionsOf(t, 'clients/python/src')), [])
+})
+
+t.test(`the Go client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
+  t.strictSame(await goBreaks(t, versionsOf(t, 'clients/go')), [])
+})
+
+t.test(`the Java client keeps the interface of ${latestRelease.version}`, { timeout }, async (t) => {
+  const { older } = versionsOf(t, 'clients/java')
+  t.strictSame(await javaBreaks({ older: await buildJar(older), newer: jar }), [])
+})
