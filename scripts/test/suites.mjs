@@ -66,7 +66,8 @@ const oldestPython = pythonPackages(conda('holdfast-python/3.10', 'python', ['py
   name: 'holdfast-python/venv-oldest',
   manifest: 'clients/python/tests/requirements.txt',
 })
-const newestPython = pythonPackages(conda('holdfast-python/newest', 'python', ['python=3.15', 'pip']), {
+const newestInterpreter = conda('holdfast-python/newest', 'python', ['python=3.15', 'pip'])
+const newestPython = pythonPackages(newestInterpreter, {
   name: 'holdfast-python/venv-newest',
   manifest: 'clients/python/tests/requirements.txt',
 })
@@ -120,6 +121,22 @@ export const suites = [
       debian('gcc'),
       optional(debianLibraries(['libc6-dev'])),
     ],
+  },
+  {
+    name: 'interfaces',
+    about: 'the public interfaces of the Python, Go and Java clients, compared with the latest release',
+    part: 'clients',
+    directory: 'released/interfaces/',
+    needs: [
+      latestRelease,
+      pythonPackages(newestInterpreter, {
+        name: 'holdfast-python/venv-griffe',
+        manifest: 'test/released/interfaces/requirements.txt',
+      }),
+      ...[goModules('test/released/interfaces'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
+      ...[javaClient, mavenPackages('holdfast-japicmp', 'test/released/interfaces/pom.xml')],
+    ],
+    coverage: false,
   },
   {
     name: 'package',
