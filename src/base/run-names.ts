@@ -30,6 +30,11 @@ export function extraRunName(timeMs: number): string {
   return `${new Date(timeMs).toISOString().slice(0, 19)}+00:00`
 }
 
+/** Whether the name has the form that `extraRunName` gives it. */
+export function isExtraRunName(name: string): boolean {
+  return name.endsWith('+00:00') && isSchedulerName(name)
+}
+
 /** Whether the run is one that schedulers execute: a scheduled run or an extra one. */
 export function isSchedulerName(name: string): boolean {
   return isDateOrTime(name) && isScheduledName(name.replace(/\+00:00$/, 'Z'))

@@ -3,14 +3,14 @@
 // (H54).
 //
 // An evicted run executes again if a client requests it. Clients rarely request a past date, but they request every
-// migration at every start, so runs that are named after a date or time are evicted first. The order within each class
-// is that of completion, never that of the names (H52).
+// migration at every start, so runs that are named after a date or time are evicted first. Each job loses them in
+// the order of completion, never in that of the names (H52), and state/dated-runs.ts chooses the job.
 //
 // Any other eviction takes a run from the identity that has the most bytes of such runs, so one tenant cannot make the
 // migrations of a smaller one execute again. A quota would do that too, but it would reject new runs.
 import type { LockName } from '../../base/ids.ts'
 import { isDateOrTime } from '../../base/run-names.ts'
-import { firstOrdered, orderedFrom } from '../collections/ordered-set.ts'
+import { orderedFrom } from '../collections/ordered-set.ts'
 import type { ForgetRuns, RestoreRuns } from '../state/command.ts'
 import { firstEvictable } from '../state/evictable-runs.ts'
 import { deleteSchedule, findRun, forgetRun, isReopened, newestRun, storeRun } from '../state/jobs.ts'
@@ -50,7 +50,7 @@ export function checkKeptQuota(state: LockState, lock: LockName, once: RunOption
 export function nextEviction(state: LockState): RunRecord | null {
   const { jobs, version } = state
   if (jobs.historyBytes <= historyBytesMax(state) || version < since.runHistory) return null
-  return firstEvictable(jobs.evictable)
+  return firstEvictable(jobs.evictable, version)
 }
 
 /** Call at the end of each entry. If the history is still too large afterwards, the next entry is due at once. */
@@ -59,7 +59,8 @@ export function evictRuns(state: LockState): void {
   for (let count = 0; count < deletedMax; count++) {
     const run = nextEviction(state)
     if (run === null) return
-    if (run === firstOrdered(evictable.dated)) evicted.routine += 1
+    // The other classes lose no run while this one has any.
+    if (evictable.dated.runs.size > 0) evicted.routine += 1
     else {
       evicted.premature += 1
       evicted.lastPremature = run

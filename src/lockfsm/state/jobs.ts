@@ -6,7 +6,7 @@
 // of eviction (evictable-runs.ts).
 import { assert } from '../../base/assert.ts'
 import type { LockName } from '../../base/ids.ts'
-import { isDateOrTime } from '../../base/run-names.ts'
+import { isDateOrTime, isExtraRunName } from '../../base/run-names.ts'
 import { isPlain } from '../collections/byte-order.ts'
 import { costs } from '../collections/memory-costs.ts'
 import {
@@ -23,6 +23,7 @@ import { isRecordedBefore, takeSequence } from './state.ts'
 import type { EvictionClass, Job, Jobs, LockState, Request } from './state.ts'
 import { firstTokenOf } from './run-record.ts'
 import type { RunRecord, ScheduleRecord } from './run-record.ts'
+import { since } from './version.ts'
 
 /** Like every constant that `apply` uses, this can change only with a new cluster version. */
 export const jobsMax = 10_000
@@ -75,35 +76,39 @@ export function storeRun(state: LockState, run: RunRecord): void {
 export function addRun(state: LockState, run: RunRecord): void {
   const { jobs } = state
   const job = ensureJob(jobs, run.lock)
-  const [newestDated] = lastOrdered(job.datedRuns, 1)
+  const newestBefore = newestDatedRuns(state, job)
   countOwner(state, job, -1)
   addOrdered(job.runs, run)
   job.runsByName.set(run.name, run)
   // The marker of a forgotten run is never the job's newest run, which is protected from eviction.
   if (isReopened(run)) job.reopenedCount += 1
-  else if (isDateOrTime(run.name)) addOrdered(job.datedRuns, run)
+  else if (isDateOrTime(run.name)) {
+    addOrdered(job.datedRuns, run)
+    if (!isExtraRunName(run.name)) addOrdered(job.datedByName, run)
+  }
   countOwner(state, job, 1)
   countRun(state, run, 1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, 1)
   if (isInBackoff(state, run)) addOrdered(jobs.backoffs, run)
-  reindexRun(jobs, job, run)
-  reindexRun(jobs, job, newestDated)
+  reindexRun(state, job, run)
+  for (const newest of newestBefore) reindexRun(state, job, newest)
 }
 
 export function forgetRun(state: LockState, run: RunRecord): void {
   const { jobs, changes } = state
   const job = ensureJob(jobs, run.lock)
+  const wasNewest = newestDatedRuns(state, job).includes(run)
   countOwner(state, job, -1)
   deleteOrdered(job.runs, run)
   job.runsByName.delete(run.name)
   if (isReopened(run)) job.reopenedCount -= 1
-  else deleteOrdered(job.datedRuns, run)
+  else if (deleteOrdered(job.datedRuns, run)) deleteOrdered(job.datedByName, run)
   countOwner(state, job, 1)
   countRun(state, run, -1)
   if (job.requests.has(run.name)) countRequestedRun(state, run, -1)
   deleteOrdered(jobs.backoffs, run)
-  reindexRun(jobs, job, run)
-  reindexRun(jobs, job, lastOrdered(job.datedRuns, 1)[0])
+  reindexRun(state, job, run)
+  if (wasNewest) for (const newest of newestDatedRuns(state, job)) reindexRun(state, job, newest)
   if (!changes.runs.delete(run)) changes.forgottenRuns.push(run)
   dropIfEmpty(jobs, job)
 }
@@ -146,7 +151,7 @@ export function addToJob(state: LockState, request: Request): void {
   if (requests.size > 1) return
   const run = job.runsByName.get(once.run)
   countRequestedRun(state, run, 1)
-  reindexRun(jobs, job, run)
+  reindexRun(state, job, run)
 }
 
 /** Call for every request that ends, to remove it from its job's index. */
@@ -164,7 +169,7 @@ export function removeFromJob(state: LockState, request: Request): void {
   job.requests.delete(once.run)
   const run = job.runsByName.get(once.run)
   countRequestedRun(state, run, -1)
-  reindexRun(jobs, job, run)
+  reindexRun(state, job, run)
   dropIfEmpty(jobs, job)
 }
 
@@ -172,19 +177,37 @@ export function removeFromJob(state: LockState, request: Request): void {
  * Returns null for a run that must not be evicted. That includes a run with a holder or waiter: its standbys would
  * repeat it, or its attempts would start again from one.
  */
-export function evictionClassOf(job: Job, run: RunRecord): EvictionClass | null {
+export function evictionClassOf(state: LockState, job: Job, run: RunRecord): EvictionClass | null {
   if (run.keep || job.requests.has(run.name)) return null
   if (!isDateOrTime(run.name)) return 'undated'
-  return lastOrdered(job.datedRuns, 1)[0] === run ? 'newestDated' : 'dated'
+  return newestDatedRuns(state, job).includes(run) ? 'newestDated' : 'dated'
+}
+
+/**
+ * Returns the dated runs that a late machine may still request: the one that began last and, from cluster version 10 on,
+ * the one with the greatest name. They differ after a backfill or an extra run. A name can only protect a run, so a
+ * wrong clock does not block the job (H52).
+ */
+function newestDatedRuns({ version }: LockState, job: Job): readonly RunRecord[] {
+  const lastBegun = lastOrdered(job.datedRuns, 1)
+  if (version < since.fairEviction) return lastBegun
+  const [greatest] = lastOrdered(job.datedByName, 1)
+  return greatest === undefined || greatest === lastBegun[0] ? lastBegun : [...lastBegun, greatest]
+}
+
+/** Call when the state has reached cluster version 10, because the job's records may have been indexed before that. */
+export function protectGreatestRun(state: LockState, job: Job): void {
+  reindexRun(state, job, lastOrdered(job.datedByName, 1)[0])
 }
 
 /** Updates the indexes that depend on the run's requests and on the job's other runs. The run may have been deleted. */
-function reindexRun({ evictable }: Jobs, job: Job, run: RunRecord | undefined): void {
+function reindexRun(state: LockState, job: Job, run: RunRecord | undefined): void {
   if (run === undefined) return
+  const { evictable } = state.jobs
   deleteEvictable(evictable, run)
   deleteOrdered(job.awaitedSettled, run)
   if (job.runsByName.get(run.name) !== run) return
-  const evictionClass = evictionClassOf(job, run)
+  const evictionClass = evictionClassOf(state, job, run)
   if (evictionClass !== null) addEvictable(evictable, run, evictionClass)
   if (isSettled(run) && job.requests.has(run.name)) addOrdered(job.awaitedSettled, run)
 }
@@ -216,6 +239,10 @@ export function isBegunBefore(a: RunRecord, b: RunRecord): boolean {
   return firstTokenOf(a) === firstTokenOf(b) ? isRecordedBefore(a, b) : firstTokenOf(a) < firstTokenOf(b)
 }
 
+function hasSmallerName(a: RunRecord, b: RunRecord): boolean {
+  return a.name < b.name
+}
+
 function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
   const known = byName.get(name)
   if (known !== undefined) return known
@@ -226,6 +253,7 @@ function ensureJob({ byName, inOrder }: Jobs, name: LockName): Job {
     runsByName: new Map(),
     schedule: null,
     datedRuns: createOrderedSet(isBegunBefore),
+    datedByName: createOrderedSet(hasSmallerName),
     reopenedCount: 0,
     awaitedSettled: createOrderedSet(isRecordedBefore),
     requests: new Map(),

@@ -27,10 +27,12 @@
 //                     the rules of the lock table do not change
 //   9        0.8.0    jobs: a schedule has its cron expression and time zone, and those that it had before
 //                     members report their preferred leaders
+//   10       1.1.0    jobs: the job with the most bytes in the oldest quarter of the dated runs loses a run first; the
+//                     dated run with the greatest name is protected like the one that began last
 import { asClusterVersion } from '../../base/ids.ts'
 
 /** The newest cluster version that this release supports. */
-export const newestClusterVersion = asClusterVersion(9)
+export const newestClusterVersion = asClusterVersion(10)
 
 /** The first cluster version that has each feature. */
 export const since = {
@@ -68,4 +70,5 @@ export const since = {
   lastingRetries: asClusterVersion(7),
   lostGroups: asClusterVersion(7),
   scheduleExpressions: asClusterVersion(9),
+  fairEviction: asClusterVersion(10),
 } as const

@@ -17,7 +17,7 @@ const lock = asLockName('x')
 const once = 'tonight'
 const waiting = { once, waitMs: 600_000, pollMs: 600_000 }
 
-function newTable({ historyKiB, ...limits }: Partial<Limits> & { historyKiB?: number } = {}): Table {
+function newTable({ historyKiB, ...limits }: Partial<Limits> & { historyKiB?: number; version?: number } = {}): Table {
   const table = new Table(limits)
   if (historyKiB !== undefined) resize(table, historyKiB)
   return table
@@ -105,7 +105,7 @@ t.test('a job keeps more than 100 runs', async (t) => {
 })
 
 t.test('a full history evicts dated runs by completion, then other runs, then the newest dated ones', async (t) => {
-  const table = newTable({ historyKiB: 8 })
+  const table = newTable({ historyKiB: 8, version: 9 })
   finish(table, '2026-12-24', { lock: 'yearly' })
   finish(table, 'schema-1')
   // The names descend, so an order by name would evict the wrong end.
@@ -117,6 +117,74 @@ t.test('a full history evicts dated runs by completion, then other runs, then th
   t.same([has(table, minute(2)), has(table, 'schema-1'), has(table, 'schema-39')], [false, false, true])
   t.same([has(table, minute(1)), has(table, '2026-12-24', 'yearly')], [true, true])
   t.ok(table.state.jobs.evicted.premature > 0 && table.state.jobs.historyBytes <= historyBytesMax(table.state))
+})
+
+t.test(
+  'from cluster version 10 on, a frequent job does not evict the runs of a rare one, and raises no alert',
+  async (t) => {
+    const survivors = [9, 10].map((version) => {
+      const table = newTable({ historyKiB: 16, version })
+      table.fail(table.hold({ once: '2026-12-22', maxAttempts: 1 }).token)
+      for (const day of ['2026-12-23', '2026-12-24']) finish(table, day)
+      for (let index = 0; index < 80; index++) finish(table, minute(index), { lock: 'frequent' })
+      t.equal(table.state.jobs.evicted.premature, 0)
+      return viewJob(table.state, lock).runs.map(({ name }) => name)
+    })
+    t.same(survivors, [['2026-12-24'], ['2026-12-24', '2026-12-23', '2026-12-22']])
+  },
+)
+
+t.test('the job with the most runs loses none of those that are newer than the oldest quarter', async (t) => {
+  const table = newTable({ historyKiB: 32 })
+  for (let index = 0; index < 100; index++) finish(table, minute(index), { lock: `job-${index % 10}` })
+  for (let index = 0; index < 30; index++) finish(table, minute(index))
+  t.equal(viewJob(table.state, lock).runs.length, 30)
+})
+
+t.test('among jobs with equal shares of the oldest quarter, the one with the oldest run loses it', async (t) => {
+  const table = newTable()
+  for (let index = 0; index < 5; index++) for (const job of 'bca') finish(table, minute(index), { lock: job })
+  table.reload()
+  table.send({ kind: 'nodeCapacity', memoryBytes: 4 * (table.state.jobs.historyBytes - 1), shortage: null })
+  t.same([has(table, minute(0), 'a'), has(table, minute(0), 'b'), has(table, minute(0), 'c')], [true, false, true])
+})
+
+t.test(
+  'from cluster version 10 on, a backfill or an extra run does not expose the run with the greatest name',
+  async (t) => {
+    const [latest, extra] = ['2026-12-24T02:00:00Z', '2026-12-24T10:15:32+00:00']
+    const histories = {
+      'version 9': { version: 9, change: () => {}, isKept: false },
+      'version 10': { version: 10, change: () => {}, isKept: true },
+      upgraded: { version: 9, change: (table: Table) => table.upgrade(), isKept: true },
+      // The counters, which have the version, are loaded after the runs.
+      reloaded: { version: 10, change: (table: Table) => table.reload(), isKept: true },
+    }
+    for (const [title, { version, change, isKept }] of Object.entries(histories)) {
+      const table = newTable({ historyKiB: 8, version })
+      for (const run of [latest, extra, '2026-12-01T02:00:00Z']) finish(table, run)
+      change(table)
+      for (let index = 0; index < 40; index++) finish(table, `order-${index}`, { lock: 'orders' })
+      t.same([has(table, latest), has(table, extra), has(table, '2026-12-01T02:00:00Z')], [isKept, false, true], title)
+    }
+  },
+)
+
+t.test('when the run with the greatest name is forgotten, the next one is protected', async (t) => {
+  const table = newTable({ historyKiB: 8 })
+  for (const run of ['2027-12-24', '2026-12-24', '2026-12-01']) finish(table, run)
+  table.send({ kind: 'forgetRuns', lock, run: '2027-12-24' })
+  for (let index = 0; index < 40; index++) finish(table, `order-${index}`, { lock: 'orders' })
+  t.same([has(table, '2027-12-24'), has(table, '2026-12-24')], [false, true])
+})
+
+t.test('the upgrade of a full history evicts nothing', async (t) => {
+  const table = newTable({ historyKiB: 8, version: 9 })
+  for (let index = 40; index > 0; index--) finish(table, minute(index), { lock: `job-${index % 3}` })
+  const before = { ...table.state.jobs.evicted }
+  table.upgrade()
+  t.ok(before.routine > 0)
+  t.same(table.state.jobs.evicted, before)
 })
 
 t.test('H54 an identity that fills the history evicts its own runs, and not those of others', async (t) => {
@@ -183,7 +251,8 @@ t.test('an earlier run that executes again does not expose the newest one to rou
   }
   for (const [title, play] of Object.entries(histories))
     for (const time of ['', 'T02:00:00Z']) {
-      const table = newTable({ historyKiB: 8 })
+      // From version 10 on, its name would also protect the newest run.
+      const table = newTable({ historyKiB: 8, version: 9 })
       const [earlier, newest] = [`2026-12-23${time}`, `2026-12-24${time}`]
       play(table, earlier, newest)
       finish(table, earlier)

@@ -15,6 +15,7 @@ const release040: ReleaseInfo = { release: '0.4.0', maxVersion: asClusterVersion
 /** It also stands for 0.6.0, which has the same cluster versions. */
 const release050: ReleaseInfo = { release: '0.5.0', maxVersion: asClusterVersion(7) }
 const release070: ReleaseInfo = { release: '0.7.0', maxVersion: asClusterVersion(8) }
+/** It also stands for 0.9.0 and 1.0.0, which have the same cluster versions. */
 const release080: ReleaseInfo = { release: '0.8.0', maxVersion: asClusterVersion(9) }
 export const newestRelease: ReleaseInfo = { release: '2.0.0', maxVersion: newestClusterVersion }
 

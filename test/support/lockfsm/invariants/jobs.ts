@@ -1,6 +1,6 @@
 // The invariants of jobs: the attempts at their runs, and the indexes and size of the run history.
 import { assert } from '../../../../src/base/assert.ts'
-import { isDateOrTime } from '../../../../src/base/run-names.ts'
+import { isDateOrTime, isExtraRunName } from '../../../../src/base/run-names.ts'
 import { costs } from '../../../../src/lockfsm/collections/memory-costs.ts'
 import { isUnserved } from '../../../../src/lockfsm/rules/backlog.ts'
 import { firstHolder } from '../../../../src/lockfsm/rules/runs.ts'
@@ -17,7 +17,7 @@ import {
   ownerOfJob,
 } from '../../../../src/lockfsm/state/jobs.ts'
 import type { RunRecord } from '../../../../src/lockfsm/state/run-record.ts'
-import type { EvictionClass, Job, LockState, Request } from '../../../../src/lockfsm/state/state.ts'
+import type { DatedRuns, EvictionClass, Job, LockState, Request } from '../../../../src/lockfsm/state/state.ts'
 import { runBytes } from '../../../../src/lockfsm/state/usage.ts'
 import { checkOrdered } from './indexes.ts'
 
@@ -59,6 +59,8 @@ function checkJob({ changes }: LockState, job: Job): void {
   checkOrdered(job.runs, runs, 'a run has one record')
   const dated = runs.filter(({ name, attempt }) => isDateOrTime(name) && attempt > 0)
   checkOrdered(job.datedRuns, dated, 'a job lists its dated runs')
+  const regular = dated.filter(({ name }) => !isExtraRunName(name))
+  checkOrdered(job.datedByName, regular, 'a job lists its dated runs by name, without extra runs')
   assert(job.reopenedCount === runs.filter(isReopened).length, 'a job counts its forgotten runs')
   const awaited = runs.filter((run) => isSettled(run) && job.requests.has(run.name))
   checkOrdered(job.awaitedSettled, awaited, 'a job lists its settled runs that have waiters')
@@ -82,9 +84,9 @@ function checkRunIndexes(state: LockState): void {
 function checkEvictableRuns(state: LockState, jobs: readonly Job[]): void {
   const { dated, shares, largestFirst } = state.jobs.evictable
   const ofClass = (each: EvictionClass): RunRecord[] =>
-    jobs.flatMap((job) => [...job.runsByName.values()].filter((run) => evictionClassOf(job, run) === each))
+    jobs.flatMap((job) => [...job.runsByName.values()].filter((run) => evictionClassOf(state, job, run) === each))
   const [undated, newestDated] = [ofClass('undated'), ofClass('newestDated')]
-  checkOrdered(dated, ofClass('dated'), 'a run is listed in its eviction class')
+  checkDatedRuns(dated, ofClass('dated'))
   checkOrdered(largestFirst, [...shares.values()], 'the shares of the history are sorted by size')
   assert(
     [...undated, ...newestDated].every(({ identity }) => shares.has(identity)),
@@ -95,6 +97,23 @@ function checkEvictableRuns(state: LockState, jobs: readonly Job[]): void {
     checkOrdered(share.undated, own(undated), 'a share lists its undated runs')
     checkOrdered(share.newestDated, own(newestDated), 'a share lists its newest dated runs')
     assert(share.bytes > 0 && share.bytes === bytesOfRuns(own([...undated, ...newestDated])), 'a share is counted')
+  }
+}
+
+function checkDatedRuns(dated: DatedRuns, runs: readonly RunRecord[]): void {
+  checkOrdered(dated.runs, runs, 'a run is listed in its eviction class')
+  assert(dated.bytes === bytesOfRuns(runs), 'the dated runs are counted')
+  const old = runs.filter(({ sequence }) => sequence <= dated.oldThrough).sort((a, b) => a.sequence - b.sequence)
+  assert(dated.oldBytes === bytesOfRuns(old), 'the old runs are counted')
+  assert(4 * dated.oldBytes >= dated.bytes, 'a quarter of the dated runs is old')
+  assert(old.length === 0 || 4 * bytesOfRuns(old.slice(0, -1)) < dated.bytes, 'no more runs are old than necessary')
+  assert(dated.oldByJob.size === new Set(old.map(({ lock }) => lock)).size, 'exactly the jobs with old runs are listed')
+  checkOrdered(dated.largestFirst, [...dated.oldByJob.values()], 'the jobs are sorted by their old runs')
+  for (const [job, listed] of dated.oldByJob) {
+    const own = old.filter(({ lock }) => lock === job)
+    checkOrdered(listed.runs, own, 'a job lists its old runs')
+    assert(listed.bytes === bytesOfRuns(own), 'the old runs of a job are counted')
+    assert(listed.oldestSequence === own[0]?.sequence, 'a job knows its oldest run')
   }
 }
 
