@@ -6,6 +6,7 @@ import { rethrowHarnessError } from '../support/harness-error.ts'
 import { createRandom } from '../support/random.ts'
 import { anyWorkBudget, checkBacklogs } from './backlog-property.ts'
 import { Disk } from './disk.ts'
+import { checkEvictions } from './eviction-property.ts'
 import { checkExtendedHistory } from './extended-property.ts'
 import { extendedWorld } from './extended-world.ts'
 import {
@@ -48,6 +49,10 @@ export function runTableSeed(seed: number, { shrinks = false } = {}): string | n
     fc.check(
       fc.property(fc.noShrink(fc.nat()), (history) => checkRestores(createRandom(history))),
       { numRuns: 10, ...options },
+    ),
+    fc.check(
+      fc.property(fc.noShrink(fc.nat()), (history) => checkEvictions(createRandom(history))),
+      { numRuns: 1, ...options },
     ),
   ].find(({ failed }) => failed)
   if (failure === undefined) return null

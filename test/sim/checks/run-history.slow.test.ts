@@ -17,7 +17,7 @@ class History extends ObservedTable {
   }
 
   finish(runs: readonly string[], options: AcquireOptions = {}): this {
-    for (const once of runs) this.release(this.hold({ once, ...options }).token)
+    for (const once of runs) this.release(this.hold({ once, ...options }).token, options)
     return this
   }
 
@@ -52,11 +52,19 @@ t.test('H54 a run that is evicted by the entry that records it is reported', asy
 t.test('H54 an eviction that the rule does not allow is detected', async (t) => {
   t.throws(() => new History().finish(['a']).lose('a').leaveRoom(2000), /the history has room/)
   t.throws(() => new History().finish(['a'], { keep: true }).lose('a').leaveRoom(1), /it has keep/)
-  t.throws(() => new History().finish(['a', 'b']).lose('b').leaveRoom(1), /run a of x ended earlier/)
+  t.throws(() => new History().finish(['a', 'b']).lose('b').leaveRoom(1), /the rule evicts run a of x$/)
   const shared = new History().as('ann').finish(['a']).as('bob').finish(['b', 'c'])
-  t.throws(() => shared.lose('a').leaveRoom(1), /bob has more bytes/)
+  t.throws(() => shared.lose('a').leaveRoom(1), /the rule evicts run b of x$/)
   const retried = new History()
   retried.fail(retried.hold({ once: 'a' }).token)
   retried.hold({ once: 'a' })
   t.throws(() => retried.lose('a').leaveRoom(1), /it has a holder/)
+})
+
+t.test('H54 the eviction of a rare run, or of the one with the greatest name, is detected', async (t) => {
+  const days = Array.from({ length: 20 }, (_, index) => `2026-12-${10 + index}`)
+  const rare = new History().finish(['2026-12-01']).finish(days, { lock: 'y' }).finish(['2026-12-30'])
+  t.throws(() => rare.lose('2026-12-01').leaveRoom(1), /the rule evicts run 2026-12-10 of y$/)
+  const backfilled = new History().finish(['2026-12-24', '2026-12-01', '2026-12-02'])
+  t.throws(() => backfilled.lose('2026-12-24').leaveRoom(1), /the rule evicts run 2026-12-01 of x$/)
 })

@@ -2,13 +2,13 @@
 // history") evicts it (H54). Clients cannot see an eviction, so their histories learn of the permitted ones from here.
 import { assert } from '../../../src/base/assert.ts'
 import type { LockName } from '../../../src/base/ids.ts'
-import { isDateOrTime } from '../../../src/base/run-names.ts'
 import { holdersIn } from '../../../src/lockfsm/rules/holders.ts'
 import { findRun } from '../../../src/lockfsm/state/jobs.ts'
 import type { RunRecord } from '../../../src/lockfsm/state/run-record.ts'
 import type { LockState } from '../../../src/lockfsm/state/state.ts'
 import { runBytes } from '../../../src/lockfsm/state/usage.ts'
 import { since } from '../../../src/lockfsm/state/version.ts'
+import { expectedEvictions, jobBytes } from '../../lockfsm/eviction-model.ts'
 import type { AppliedEntry } from './lifetimes.ts'
 
 export interface RunName {
@@ -24,8 +24,6 @@ interface MissingRun extends RunName {
   readonly hasEnded: boolean
 }
 
-/** A job counts toward the history while it has a run (docs/reference/limits.md). */
-const jobBytes = 480
 /** More than the attempt of a simulated client adds to a record. */
 const attemptBytesMax = 1000
 
@@ -40,25 +38,36 @@ export class RunHistoryChecks {
     this.#records = [...state.jobs.byName.values()].flatMap(({ runsByName }) => [...runsByName.values()])
     if (state.version < since.runHistory) return
     for (const run of missing) {
-      const objection = objectionToEviction(state, run, missing) ?? this.#objectionToOrder(state, run, missing)
+      const objection = objectionToEviction(state, run, missing)
       if (objection === null) this.onEviction(run)
       // An attempt that did not count leaves no record.
       else if (run.record !== null)
         assert(isForgotten(entry, run), () => `H54: run ${run.name} of ${run.lock} was evicted, although ${objection}`)
     }
+    checkOrder(entry, this.#records, missing)
   }
+}
 
-  /** Simulated clients use no dated names, so the order of dated runs is left to the tests of the lock table. */
-  #objectionToOrder(state: LockState, { record, hasEnded }: MissingRun, missing: readonly MissingRun[]): string | null {
-    const left = this.#records.filter((run) => !run.keep && !isRequested(state, run))
-    if (record === null || hasEnded || [record, ...left].some(({ name }) => isDateOrTime(name))) return null
-    const older = left.find(({ identity, sequence }) => identity === record.identity && sequence < record.sequence)
-    if (older !== undefined) return `run ${older.name} of ${older.lock} ended earlier`
-    const bytesOf = (identity: string | null): number =>
-      left.filter((run) => run.identity === identity).reduce((sum, run) => sum + runBytes(run), 0)
-    const larger = left.find(({ identity }) => bytesOf(identity) > bytesOf(record.identity) + largestBytes(missing))
-    return larger === undefined ? null : `${larger.identity} has more bytes in the history`
-  }
+/** Compares the evictions with those of the model, unless the entry has replaced or forgotten a run that is missing. */
+function checkOrder(entry: AppliedEntry, left: readonly RunRecord[], missing: readonly MissingRun[]): void {
+  const { state, commands } = entry
+  const isRewritten = commands.some(({ command }) => command.kind === 'forgetRuns' || command.kind === 'retryRun')
+  if (missing.length === 0 || isRewritten || missing.some(({ hasEnded }) => hasEnded)) return
+  const evicted = missing.flatMap(({ record }) => record ?? [])
+  const expected = expectedEvictions([...left, ...evicted], {
+    version: state.version,
+    bytesMax: (state.memoryLimit ?? Infinity) / 4,
+    isRequested: (run) => isRequested(state, run),
+  })
+  assert(
+    describe(evicted) === describe(expected),
+    () => `H54: the entry evicted ${describe(evicted)}, but the rule evicts ${describe(expected)}`,
+  )
+}
+
+function describe(runs: readonly RunName[]): string {
+  const names = runs.map(({ lock, name }) => `run ${name} of ${lock}`)
+  return names.sort().join(', ') || 'nothing'
 }
 
 function missingRuns({ state }: AppliedEntry, before: readonly RunRecord[]): readonly MissingRun[] {

@@ -87,5 +87,12 @@ export function* forgetRun(deps: ClientDeps, caller: Caller): Task {
 
 function currentRun({ timeline }: ClientDeps, lock: LockName): RunId {
   const period = Math.floor(timeline.now / periodMs)
-  return { lock, run: `period-${period}`, maxAttempts: 3 - (period % 3) }
+  return { lock, run: runName(period), maxAttempts: 3 - (period % 3) }
+}
+
+/** Three of four names are dated. Their order differs from that of the periods, as in a backfill. */
+function runName(period: number): string {
+  const place = period % 4
+  if (place === 3) return `period-${period}`
+  return new Date(Date.UTC(2026, 0, period - place + ((place + 2) % 3) + 1)).toISOString().slice(0, 10)
 }

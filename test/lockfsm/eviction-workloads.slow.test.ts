@@ -1,0 +1,4 @@
+import t from 'tap'
+import { testEvictionWorkloads } from './eviction-workloads.ts'
+
+testEvictionWorkloads(t, 1 / 40)
