@@ -1,12 +1,15 @@
-"""The response parser, compared with `http.client`."""
+"""Requests and responses on one connection. The response parser is compared with `http.client`."""
 
 import http.client
 import io
+import select
+import socket
 
 import pytest
 
 from holdfast._http import Connection, HttpResponse, parse_simple_response
 from holdfast._settings import Endpoint
+from support.waiting import TIMEOUT, in_thread
 
 USUAL_STATUS_LINES = [b"HTTP/1.1 200 OK", b"HTTP/1.1 202 Accepted", b"HTTP/1.1 409 Conflict", b"HTTP/1.1 503 "]
 UNUSUAL_STATUS_LINES = [
@@ -69,6 +72,9 @@ class RecordedSocket(io.BytesIO):
     def makefile(self, _mode):
         return self
 
+    def gettimeout(self):
+        return 0
+
     def settimeout(self, _timeout):
         pass
 
@@ -82,7 +88,7 @@ def parse_with_http_client(data):
 
 def parse_with_connection(data, arrived):
     connection = Connection(RecordedSocket(data, arrived), Endpoint("http", "node", 80), address=None)
-    return connection.receive(wait=1, read_timeout=1)
+    return connection.receive(wait=0, read_timeout=1)
 
 
 def outcome(parse, *arguments):
@@ -101,6 +107,30 @@ def test_any_response_is_parsed_as_by_http_client_wherever_it_is_split(draw, run
         assert outcome(parse_with_connection, data, arrived) == outcome(parse_with_http_client, data), (data, arrived)
         simple += parse_simple_response(data[:arrived]) is not None
     assert 0.05 < simple / runs < 0.95, "both parsers must get their share"
+
+
+@pytest.mark.parametrize("has_poll", [True, False])
+def test_a_request_that_exceeds_the_buffer_of_its_socket_arrives_whole_and_gets_its_response(monkeypatch, has_poll):
+    monkeypatch.setattr("holdfast._http._SEND_TIMEOUT", TIMEOUT)
+    if not has_poll:
+        monkeypatch.delattr(select, "poll")
+    content = bytes(range(255)) * 10_000 + b"\xff"
+    near, far = socket.socketpair()
+
+    def read_request():
+        received = b""
+        while not received.endswith(b"\xff"):
+            received += far.recv(1 << 20)
+        return received
+
+    with near, far:
+        connection = Connection(near, Endpoint("http", "node", 80), address=None)
+        request = in_thread(read_request)
+        connection.send("POST", "/", {}, content)
+        assert request.result(TIMEOUT).partition(b"\r\n\r\n")[2] == content
+        assert connection.receive(wait=0.001, read_timeout=TIMEOUT) is None
+        in_thread(far.sendall, b"HTTP/1.1 204 No Content\r\n\r\n")
+        assert connection.receive(wait=TIMEOUT, read_timeout=TIMEOUT).status == 204
 
 
 def test_the_responses_of_a_real_node_need_no_http_client(client, clock, name, monkeypatch):

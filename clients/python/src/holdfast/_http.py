@@ -7,16 +7,20 @@ import io
 import re
 import socket
 import ssl
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, cast
 
 from ._clock import now
+from ._readiness import WOULD_BLOCK, wait_until_readable
 from ._settings import Endpoint
 
 CONTENT_BYTES_MAX = 16 << 20
 NETWORK_ERRORS = (OSError, http.client.HTTPException, ValueError)
 _RECEIVE_BYTES = 8192
+# It applies only to a request that does not fit into the buffer of its socket.
+_SEND_TIMEOUT = 5.0
 # A status that always has content, and fewer headers than `http.client` allows, each on one line of printable ASCII.
 _SIMPLE_HEAD = re.compile(
     rb"HTTP/1\.1 (?P<status>20[0-2]|[45]\d\d) [ -~]*\r\n"
@@ -35,7 +39,11 @@ class HttpResponse:
 
 
 class Connection:
-    """Unlike `http.client.HTTPConnection`, it can wait for a response again after a timeout."""
+    """Unlike `http.client.HTTPConnection`, it can wait for a response again after a timeout.
+
+    Each system call gives up the GIL, which a busy process returns slowly. The socket is therefore non-blocking, and
+    gets a timeout only for a long request or an unusual response.
+    """
 
     def __init__(self, connected: socket.socket, endpoint: Endpoint, address: object) -> None:
         self.socket = connected
@@ -48,6 +56,11 @@ class Connection:
         self._prefix = endpoint.prefix
         self._host = endpoint.authority.removesuffix(":443" if self._uses_tls else ":80")
 
+    def check_silence(self) -> None:
+        """Raises a network error if the server has closed the connection, or has written to it without a request."""
+        if self._read(wait=0) is not None:
+            raise ConnectionResetError("the server ended the connection before the request was sent")
+
     def send(self, method: str, path: str, headers: Mapping[str, str], content: bytes = b"") -> None:
         """Sends a request. The path and the headers must already be valid."""
         fields = {"Host": self._host, "Accept-Encoding": "identity", **headers}
@@ -55,21 +68,16 @@ class Connection:
             fields |= {"Content-Type": "application/json", "Content-Length": str(len(content))}
         head = "".join(f"{name}: {value}\r\n" for name, value in fields.items())
         try:
-            self.socket.sendall(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
+            self._write(f"{method} {self._prefix}{path} HTTP/1.1\r\n{head}\r\n".encode() + content)
         except OSError:
             self._clear_tls_errors()
             raise
 
     def receive(self, *, wait: float, read_timeout: float) -> HttpResponse | None:
         """Returns the whole response, or None if it has not begun to arrive within `wait`."""
-        self.socket.settimeout(max(wait, 0.001))
-        try:
-            beginning = self.socket.recv(_RECEIVE_BYTES)
-        except TimeoutError:
+        beginning = self._read(wait=wait)
+        if beginning is None:
             return None
-        except OSError:
-            self._clear_tls_errors()
-            raise
         if simple := parse_simple_response(beginning):
             return simple
         with self.stream(read_timeout, beginning) as response:
@@ -78,7 +86,7 @@ class Connection:
 
     def stream(self, read_timeout: float, beginning: bytes = b"") -> http.client.HTTPResponse:
         """Reads the head of a response, of which `beginning` has already arrived. The caller must close the result."""
-        self.socket.settimeout(read_timeout)
+        self._set_timeout(read_timeout)
         response = http.client.HTTPResponse(cast(socket.socket, _ResponseStream(beginning, self.socket)))
         try:
             response.begin()
@@ -91,11 +99,42 @@ class Connection:
     def close(self) -> None:
         self.socket.close()
 
+    def _write(self, data: bytes) -> None:
+        self._set_timeout(0)
+        try:
+            written = self.socket.send(data)
+        except WOULD_BLOCK:
+            written = 0
+        if written < len(data):
+            self._set_timeout(_SEND_TIMEOUT)
+            self.socket.sendall(data[written:])
+
+    def _read(self, *, wait: float) -> bytes | None:
+        """Returns None if nothing has arrived after `wait`, and no bytes if the server has closed the connection."""
+        self._set_timeout(0)
+        until = time.monotonic() + wait
+        while True:
+            is_readable = wait > 0 and wait_until_readable(self.socket, wait)
+            try:
+                return self.socket.recv(_RECEIVE_BYTES)
+            except WOULD_BLOCK:
+                if not is_readable:
+                    return None
+            except OSError:
+                self._clear_tls_errors()
+                raise
+            # Only a part of a TLS record has arrived, or a record without data, such as a session ticket.
+            wait = until - time.monotonic()
+
+    def _set_timeout(self, timeout: float) -> None:
+        if self.socket.gettimeout() != timeout:
+            self.socket.settimeout(timeout)
+
     def _clear_tls_errors(self) -> None:
         """Empties OpenSSL's error queue of this thread.
 
         Python can leave a system error there, and then raises it again whenever the thread waits on any TLS
-        connection. The start of a handshake clears it, but the real handshakes run in other threads.
+        connection. The start of a handshake clears it, but most handshakes run in other threads.
         """
         if not self._uses_tls:
             return
