@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import holdfast
+from holdfast._credential_reader import _Reader
 from support.waiting import TIMEOUT, in_thread, until
 
 
@@ -23,6 +24,7 @@ def hang_reads(monkeypatch, gate):
 
     def begin():
         monkeypatch.setattr("holdfast._credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
+        monkeypatch.setattr("holdfast._transport._REREAD_WAIT", 0.05)
         monkeypatch.setattr(Path, "read_bytes", hang)
         return paths
 
@@ -49,6 +51,70 @@ def test_calls_use_the_previous_key_until_the_read_returns(serve, clock, tmp_pat
         gate.set()
         while keys[-1] != "Bearer hf_new":
             client.leader("a")
+
+
+@pytest.fixture
+def key_file(tmp_path):
+    (tmp_path / "key").write_text("hf_old")
+    return tmp_path / "key"
+
+
+def accept_only(key, status=401, code="unauthenticated"):
+    def respond(request):
+        if request.headers["Authorization"] == f"Bearer {key}":
+            request.succeed()
+        else:
+            request.reject(status, code)
+
+    return respond
+
+
+@pytest.mark.parametrize("denial", [(401, "unauthenticated"), (403, "forbidden")])
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_a_denial_is_not_final_while_a_newer_key_is_being_read(serve, clock, key_file, hang_reads, gate, denial, nodes):
+    stubs = [serve(accept_only("hf_new", *denial)) for _ in range(nodes)]
+    with holdfast.Client([stub.url for stub in stubs], key_file=key_file) as client:
+        hang_reads()
+        key_file.write_text("hf_new")
+        call = in_thread(client.leader, "a")
+        until(lambda: call.done() or sum(len(stub.methods) for stub in stubs) > nodes)
+        gate.set()
+        assert call.result(TIMEOUT) is None
+
+
+async def test_a_slow_read_that_began_before_the_rotation_does_not_confirm_a_denial(
+    serve, clock, key_file, monkeypatch, gate
+):
+    read_bytes = Path.read_bytes
+
+    def read_slowly(path):
+        content = read_bytes(path)
+        key_file.write_text("hf_new")
+        gate.wait()
+        return content
+
+    read_since = _Reader.read_since
+    monkeypatch.setattr(_Reader, "read_since", lambda *args, **options: gate.set() or read_since(*args, **options))
+    monkeypatch.setattr("holdfast._credential_reader.CLOCK_CHECK_INTERVAL", 0.05)
+    async with holdfast.AsyncClient(serve(accept_only("hf_new")).url, key_file=key_file) as client:
+        monkeypatch.setattr(Path, "read_bytes", read_slowly)
+        assert await client.leader("a") is None
+
+
+def test_while_a_read_hangs_a_denied_call_is_retried_until_its_deadline(serve, clock, key_file, hang_reads):
+    node = serve(accept_only("hf_new"))
+    with holdfast.Client(node.url, key_file=key_file, timeout=10) as client:
+        hang_reads()
+        denied = in_thread(client.leader, "a")
+        until(lambda: len(node.methods) > 1)
+        clock.advance(11)
+        assert isinstance(denied.exception(TIMEOUT), holdfast.AccessDenied)
+
+        sent = len(node.methods)
+        overruled = in_thread(client.leader, "a")
+        until(lambda: len(node.methods) > sent)
+        node.respond = accept_only("hf_old")
+        assert overruled.result(TIMEOUT) is None
 
 
 @pytest.mark.release

@@ -4,7 +4,10 @@ A stuck call would miss its deadline, and a stuck worker could not end a drain. 
 the previous result. They share the read that is in progress, which therefore occupies one thread however long it hangs.
 """
 
+import math
+import ssl
 import threading
+import time
 from collections.abc import Callable
 from typing import Generic, TypeVar
 
@@ -26,14 +29,26 @@ class CredentialReader:
     def __init__(self, credentials: Credentials, threads: ThreadCache) -> None:
         initial = credentials.initial_headers
         self.has_headers = bool(initial)
-        self.headers: Callable[[], dict[str, str]] = initial.copy
-        if credentials.has_header_files:
-            self.headers = _Reader("key or headers file", credentials.headers, threads, previous=initial).read
-        self.tls_context = _Reader("CA or certificate file", credentials.tls_context, threads, previous=None).read
+        self._credentials = credentials
+        self._headers = _Reader("key or headers file", credentials.headers, threads, previous=initial)
+        self._context = _Reader("CA or certificate file", credentials.tls_context, threads, previous=None)
+
+    def headers(self) -> dict[str, str]:
+        return self._headers.read() if self._credentials.has_header_files else self._credentials.initial_headers
+
+    def headers_as_of(self, moment: float, *, timeout: float) -> dict[str, str] | None:
+        """Returns the result of a read that began at the `time.monotonic()` given or later, or None after a timeout."""
+        if not self._credentials.has_header_files:
+            return self._credentials.initial_headers
+        return self._headers.read_since(moment, timeout=timeout)
+
+    def tls_context(self) -> ssl.SSLContext:
+        return self._context.read()
 
 
 class _Read:
     def __init__(self) -> None:
+        self.began_at = time.monotonic()
         self.ended = threading.Event()
         self.error: Exception | None = None
         self.is_overdue = False
@@ -47,6 +62,8 @@ class _Reader(Generic[T]):
         self._load = load
         self._threads = threads
         self._value = previous
+        # When the read that returned the value began.
+        self._value_as_of = -math.inf
         self._current: _Read | None = None
 
     def read(self) -> T:
@@ -61,6 +78,19 @@ class _Reader(Generic[T]):
             raise read.error
         if self._value is None:
             raise TimeoutError(f"a read of the {self._description} hangs")
+        return self._value
+
+    def read_since(self, moment: float, *, timeout: float) -> T | None:
+        if are_threads_greenlets():
+            return self._load()
+        until = time.monotonic() + timeout
+        # The read that is in progress may have opened a file before it was replaced.
+        while self._value_as_of < moment:
+            read = self._current or self._start()
+            if not read.ended.wait(until - time.monotonic()):
+                return None
+            if read.error is not None:
+                raise read.error
         return self._value
 
     def _start(self) -> _Read:
@@ -80,6 +110,7 @@ class _Reader(Generic[T]):
     def _run(self, read: _Read) -> None:
         try:
             self._value = self._load()
+            self._value_as_of = read.began_at
         except Exception as error:
             read.error = error
         finally:
