@@ -168,6 +168,29 @@ def test_hung_handshakes_make_room_for_one_connection_that_serves_all_calls(serv
     assert len(node.connections) == 1
 
 
+@pytest.mark.parametrize("patient_calls", [0, 1, 4])
+def test_hung_handshakes_do_not_hold_back_the_retry_of_a_call_with_a_short_deadline(clock, patient_calls):
+    queue = queue_with(patient_calls)
+    attempt = WaitingCall(is_urgent=False, patience=0.4, until=holdfast.now() + 0.8)
+    queue.add(attempt)
+    assert list(iter(queue.begin_handshake, None))
+    clock.advance(0.41)
+    queue.remove(attempt)
+    queue.add(WaitingCall(is_urgent=False, patience=0.25, until=attempt.until))
+    assert queue.needs_attention()
+    queue.drop_overdue()
+    assert queue.begin_handshake()
+
+
+def test_a_call_with_a_short_deadline_causes_no_more_handshakes_in_a_moving_queue(clock):
+    queue = queue_with(10)
+    assert len(list(iter(queue.begin_handshake, None))) == 4
+    clock.advance(0.5)
+    queue.offer(FREED)
+    queue.add(WaitingCall(is_urgent=False, patience=0.25, until=holdfast.now() + 0.25))
+    assert not queue.needs_attention()
+
+
 @pytest.mark.parametrize("error", [holdfast.Unavailable, holdfast.ClientClosed])
 def test_a_hung_handshake_blocks_no_call_beyond_its_deadline_or_cancellation(serve, clock, on_connect, hang, error):
     ports = on_connect(hang)

@@ -76,6 +76,10 @@ class ConnectionQueue:
             self._limit = _LIMIT_MIN
             self._fastest = math.inf
             self._round_trip = math.inf
+        # The hung handshakes of more patient calls must not outlast this call's attempt, and block its retry too.
+        if not self._is_moving():
+            for handshake in self._counted:
+                handshake.patience = min(handshake.patience, call.patience)
         call.is_first = not self.calls
         self.calls.append(call)
 
@@ -97,7 +101,7 @@ class ConnectionQueue:
 
     def fail_calls(self, error: Exception) -> None:
         """All calls leave a dead node together. If the queue moves, a load balancer still has working nodes."""
-        is_moving = now() - self._moved_at < _MOVING
+        is_moving = self._is_moving()
         while self.calls:
             self._wake_first(error)
             if is_moving:
@@ -152,6 +156,9 @@ class ConnectionQueue:
         for handshake in overdue:
             self.end_handshake(handshake, has_succeeded=False)
         return overdue
+
+    def _is_moving(self) -> bool:
+        return now() - self._moved_at < _MOVING
 
     def _has_room(self) -> bool:
         return len(self._counted) < min(self._limit, len(self.calls))
