@@ -75,6 +75,9 @@ class RecordedSocket(io.BytesIO):
     def gettimeout(self):
         return 0
 
+    def setblocking(self, _flag):
+        pass
+
     def settimeout(self, _timeout):
         pass
 

@@ -53,6 +53,16 @@ def test_calls_use_the_previous_key_until_the_read_returns(serve, clock, tmp_pat
             client.leader("a")
 
 
+def test_a_client_that_only_renews_is_warned_of_a_hung_read(serve, url, name, clock, key_file, hang_reads, caplog):
+    gateway = serve(lambda request: request.forward(url))
+    with holdfast.Client(gateway.url, key_file=key_file, ttl=600, timeout=600) as client, client.lock(name) as lock:
+        hang_reads()
+        for _ in range(2):
+            clock.advance(300)
+            until(lambda: lock.remaining() > 300)
+        assert caplog.text.count("on a local disk") == 1
+
+
 @pytest.fixture
 def key_file(tmp_path):
     (tmp_path / "key").write_text("hf_old")

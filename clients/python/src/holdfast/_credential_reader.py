@@ -33,8 +33,10 @@ class CredentialReader:
         self._headers = _Reader("key or headers file", credentials.headers, threads, previous=initial)
         self._context = _Reader("CA or certificate file", credentials.tls_context, threads, previous=None)
 
-    def headers(self) -> dict[str, str]:
-        return self._headers.read() if self._credentials.has_header_files else self._credentials.initial_headers
+    def headers(self, *, timeout: float | None = None) -> dict[str, str]:
+        if not self._credentials.has_header_files:
+            return self._credentials.initial_headers
+        return self._headers.read(timeout)
 
     def headers_as_of(self, moment: float, *, timeout: float) -> dict[str, str] | None:
         """Returns the result of a read that began at the `time.monotonic()` given or later, or None after a timeout."""
@@ -42,8 +44,11 @@ class CredentialReader:
             return self._credentials.initial_headers
         return self._headers.read_since(moment, timeout=timeout)
 
-    def tls_context(self) -> ssl.SSLContext:
-        return self._context.read()
+    def tls_context(self, *, timeout: float | None = None) -> ssl.SSLContext:
+        # The system's CAs are loaded only once, unless gevent has since replaced the class of the context.
+        if not self._credentials.has_tls_files and type(self._context.value) is ssl.SSLContext:
+            return self._context.value
+        return self._context.read(timeout)
 
 
 class _Read:
@@ -61,24 +66,32 @@ class _Reader(Generic[T]):
         self._description = description
         self._load = load
         self._threads = threads
-        self._value = previous
+        self.value = previous
         # When the read that returned the value began.
         self._value_as_of = -math.inf
         self._current: _Read | None = None
 
-    def read(self) -> T:
-        """Raises TimeoutError if the read hangs and there is no previous result."""
+    def read(self, timeout: float | None) -> T:
+        """Raises TimeoutError if the read hangs and there is no previous result.
+
+        A renewal gives a `timeout`, which includes the time that it waits for the GIL. It uses the previous result
+        after that, and leaves the warning to a later call that finds the same read still in progress.
+        """
         # A read blocks all greenlets, whichever of them makes it.
         if are_threads_greenlets():
             return self._load()
+        began = time.monotonic()
         read = self._current or self._start()
-        if not read.is_overdue:
+        is_recent = began - read.began_at < _WAITS * CLOCK_CHECK_INTERVAL
+        if timeout is not None and is_recent and self.value is not None:
+            read.ended.wait(began + timeout - time.monotonic())
+        elif not read.is_overdue:
             self._wait(read)
         if read.error is not None:
             raise read.error
-        if self._value is None:
+        if self.value is None:
             raise TimeoutError(f"a read of the {self._description} hangs")
-        return self._value
+        return self.value
 
     def read_since(self, moment: float, *, timeout: float) -> T | None:
         if are_threads_greenlets():
@@ -91,7 +104,7 @@ class _Reader(Generic[T]):
                 return None
             if read.error is not None:
                 raise read.error
-        return self._value
+        return self.value
 
     def _start(self) -> _Read:
         read = _Read()
@@ -109,7 +122,7 @@ class _Reader(Generic[T]):
 
     def _run(self, read: _Read) -> None:
         try:
-            self._value = self._load()
+            self.value = self._load()
             self._value_as_of = read.began_at
         except Exception as error:
             read.error = error
@@ -118,7 +131,7 @@ class _Reader(Generic[T]):
             read.ended.set()
 
     def _wait(self, read: _Read) -> None:
-        for _ in range(_FIRST_WAITS if self._value is None else _WAITS):
+        for _ in range(_FIRST_WAITS if self.value is None else _WAITS):
             if read.ended.wait(CLOCK_CHECK_INTERVAL) or read.is_overdue:
                 return
         read.is_overdue = True

@@ -1,33 +1,109 @@
-"""Resolves the name of one endpoint, chooses among its addresses, and opens a connection."""
+"""Resolves the name of one endpoint, chooses among its addresses, and opens a connection.
+
+A connection is opened in steps that end where the node must respond. A caller can therefore perform them itself, and
+leave the rest to another thread if the node is slow.
+"""
 
 import contextlib
+import functools
+import ipaddress
 import math
+import os
 import socket
+import ssl
 import threading
-from typing import Any
+import time
+from collections.abc import Callable, Generator
+from typing import Any, TypeVar
 
 from ._clock import now
 from ._credential_reader import CredentialReader
 from ._errors import logger
 from ._handshakes import Handshake
 from ._http import Connection
+from ._readiness import wait_until_readable, wait_until_writable
 from ._settings import Endpoint
+
+T = TypeVar("T")
+
+# Waits until the next step is possible. Returns False after the given timeout.
+Wait = Callable[[float], bool]
+Steps = Generator[Wait, None, T]
+
+
+class Dial:
+    """The steps of one handshake. Any thread can perform them, but only one at a time."""
+
+    def __init__(self, handshake: Handshake, steps: Steps[Connection]) -> None:
+        self.handshake = handshake
+        self.result: Connection | Exception | None = None
+        self._steps = steps
+        self._wait: Wait = lambda _timeout: True
+
+    def step(self, timeout: float) -> bool:
+        """Performs the next step. Returns False if the dial has a result, or if the node was silent for `timeout`."""
+        try:
+            # The node may have responded while this thread waited for the GIL.
+            if not (self._wait(timeout) or self._wait(0)):
+                return False
+            self._wait = next(self._steps)
+        except StopIteration as end:
+            self.result = end.value
+        except Exception as error:
+            self.result = error
+        return self.result is None
+
+    def end(self) -> Connection | Exception:
+        """Returns the result. A dial that has none yet closes its socket, and times out."""
+        self._steps.close()
+        return self.result or TimeoutError("timed out")
+
+
+class _Lookup(threading.Thread):
+    """A lookup has no timeout, and can take longer than a lease."""
+
+    def __init__(self, look_up: Callable[[], None], *, name: str) -> None:
+        super().__init__(name=name, daemon=True)
+        self._look_up = look_up
+        self.ended = threading.Event()
+        self.error: Exception | None = None
+
+    def run(self) -> None:
+        try:
+            self._look_up()
+        except Exception as error:
+            self.error = error
+        finally:
+            self.ended.set()
 
 
 class Dialer:
     def __init__(self, endpoint: Endpoint, credentials: CredentialReader) -> None:
         self.endpoint = endpoint
         self._credentials = credentials
+        self._has_name = not _is_ip_address(endpoint.host)
         self._mutex = threading.RLock()
         # The family of each address from the last successful lookup.
         self._families: dict[object, int] = {}
-        self._lookup: threading.Thread | None = None
+        self._lookup: _Lookup | None = None
         # When each address of the host last failed.
         self._address_failures: dict[object, float] = {}
 
-    def connect(self, handshake: Handshake) -> Connection:
+    def dial(self, handshake: Handshake, *, file_timeout: float | None = None) -> Dial:
+        """`file_timeout` shortens the wait for a read of the CA and certificate files."""
+        return Dial(handshake, self._connect(handshake, file_timeout))
+
+    def avoid(self, address: object) -> None:
+        with self._mutex:
+            self._address_failures[address] = now()
+
+    def _connect(self, handshake: Handshake, file_timeout: float | None) -> Steps[Connection]:
         """Opens a connection, and prefers the address that has gone longest without a failure."""
-        families = self._resolve(patience=handshake.patience / 4)
+        if self._has_name:
+            yield from self._resolve(patience=handshake.patience / 4)
+        elif not self._families:
+            self._look_up()
+        families = self._families
         with self._mutex:
             self._address_failures = {address: self._address_failures.get(address, -math.inf) for address in families}
             addresses = sorted(families, key=self._address_failures.__getitem__)
@@ -35,7 +111,10 @@ class Dialer:
         for address in addresses:
             handshake.address = address
             try:
-                return Connection(self._open(families[address], address, handshake), self.endpoint, address)
+                connected = yield from self._open(families[address], address, handshake)
+                if self.endpoint.scheme == "https":
+                    connected = yield from self._secure(connected, file_timeout)
+                return Connection(connected, self.endpoint, address)
             except OSError as error:
                 self.avoid(address)
                 failure = error
@@ -43,47 +122,81 @@ class Dialer:
                     break
         raise failure
 
-    def avoid(self, address: object) -> None:
-        with self._mutex:
-            self._address_failures[address] = now()
+    def _resolve(self, *, patience: float) -> Steps[None]:
+        """Keeps the previous addresses if the lookup fails or is slow. A late result serves the next connection."""
+        if self._families:
+            # In a busy process, starting the thread can already take that long.
+            until = time.monotonic() + patience
+            if (lookup := self._lookup) is None or lookup.ended.is_set():
+                lookup = self._lookup = self._start_lookup()
+            lookup.ended.wait(until - time.monotonic())
+            return
+        lookup = self._start_lookup()
+        if not lookup.ended.wait(patience):
+            yield lookup.ended.wait
+        if lookup.error is not None:
+            raise lookup.error
 
-    def _resolve(self, *, patience: float) -> dict[object, int]:
-        """Returns the previous addresses if the lookup fails or is slow. A late result serves the next connection."""
+    def _start_lookup(self) -> _Lookup:
+        lookup = _Lookup(self._look_up, name=f"holdfast {self.endpoint}")
+        try:
+            lookup.start()
+        except RuntimeError:
+            # The process has run out of threads, or is exiting.
+            lookup.run()
+        return lookup
 
-        def look_up() -> None:
-            try:
-                found = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
-                self._families = {address: family for family, *_, address in found}
-            except OSError as error:
-                if not self._families:
-                    raise
-                logger.debug("the lookup of %s failed, so its last addresses stay in use: %s", self.endpoint, error)
+    def _look_up(self) -> None:
+        try:
+            found = socket.getaddrinfo(self.endpoint.host, self.endpoint.port, type=socket.SOCK_STREAM)
+            self._families = {address: family for family, *_, address in found}
+        except OSError as error:
+            if not self._families:
+                raise
+            logger.debug("the lookup of %s failed, so its last addresses stay in use: %s", self.endpoint, error)
 
-        if not self._families:
-            look_up()
-            return self._families
-        # A lookup has no timeout, and can take longer than a lease.
-        if (lookup := self._lookup) is None or not lookup.is_alive():
-            lookup = threading.Thread(target=look_up, name=f"holdfast {self.endpoint}", daemon=True)
-            try:
-                lookup.start()
-            except RuntimeError:
-                # The process has run out of threads, or is exiting.
-                look_up()
-                return self._families
-            self._lookup = lookup
-        lookup.join(patience)
-        return self._families
-
-    def _open(self, family: int, address: Any, handshake: Handshake) -> socket.socket:
+    def _open(self, family: int, address: Any, handshake: Handshake) -> Steps[socket.socket]:
         with contextlib.ExitStack() as cleanup:
             opened = cleanup.enter_context(socket.socket(family))
-            opened.settimeout(handshake.timeout)
+            opened.setblocking(False)
             opened.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             began = now()
-            opened.connect(address)
+            try:
+                opened.connect(address)
+            except BlockingIOError:
+                yield functools.partial(wait_until_writable, opened)
+            if code := opened.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(code, os.strerror(code))
             handshake.round_trip = now() - began
-            if self.endpoint.scheme == "https":
-                opened = self._credentials.tls_context().wrap_socket(opened, server_hostname=self.endpoint.host)
             cleanup.pop_all()
             return opened
+
+    def _secure(self, opened: socket.socket, file_timeout: float | None) -> Steps[socket.socket]:
+        with contextlib.ExitStack() as cleanup:
+            cleanup.enter_context(opened)
+            context = self._credentials.tls_context(timeout=file_timeout)
+            secured = context.wrap_socket(opened, server_hostname=self.endpoint.host, do_handshake_on_connect=False)
+            cleanup.enter_context(secured)
+            while wait := _continue_handshake(secured):
+                yield wait
+            cleanup.pop_all()
+            return secured
+
+
+def _continue_handshake(secured: ssl.SSLSocket) -> Wait | None:
+    """Returns None once the TLS handshake is complete."""
+    try:
+        secured.do_handshake()
+    except ssl.SSLWantReadError:
+        return functools.partial(wait_until_readable, secured)
+    except ssl.SSLWantWriteError:
+        return functools.partial(wait_until_writable, secured)
+    return None
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True

@@ -8,13 +8,19 @@ A handshake costs as much CPU time as several calls, and in a busy process even 
 is slow. While freed connections keep the queue moving, only the network's round trip justifies more than one at a time.
 """
 
+from __future__ import annotations
+
 import math
 import threading
 from collections import deque
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ._clock import CLOCK_CHECK_INTERVAL, now, waiting_check_interval
 from ._http import Connection
+
+if TYPE_CHECKING:
+    from ._dialer import Dial
 
 _LIMIT_MIN = 4
 _LIMIT_MAX = 256
@@ -34,6 +40,9 @@ class WaitingCall:
     patience: float
     # The call's deadline, which also ends the wait in a moving queue.
     until: float
+    # Whether the call's own thread performs a handshake, and the one that it is performing.
+    dials_itself: bool = False
+    dial: Dial | None = None
     arrived_at: float = field(default_factory=now)
     result: Connection | Exception | None = None
     is_first: bool = False
@@ -47,8 +56,6 @@ class Handshake:
 
     patience: float
     began_at: float = field(default_factory=now)
-    # It is longer than the patience, because repeating a slow handshake would make the node slower still.
-    timeout: float = 5.0
     address: object = None
     # The duration of the TCP handshake, which the kernel of a busy node completes without delay.
     round_trip: float = math.inf
@@ -89,21 +96,21 @@ class ConnectionQueue:
             self.calls[0].is_first = True
             self.calls[0].woken.set()
 
-    def offer(self, connection: Connection) -> bool:
-        """Gives the connection to the first call. Returns False if none waits."""
+    def offer(self, connection: Connection, *, to: WaitingCall | None = None) -> bool:
+        """Gives the connection to a call of the queue, by default the first. Returns False if none waits."""
         if not self.calls:
             return False
         self._moved_at = now()
         if connection.has_completed_call:
             self._reused_at = self._moved_at
-        self._wake_first(connection)
+        self._wake(to or self.calls[0], connection)
         return True
 
     def fail_calls(self, error: Exception) -> None:
         """All calls leave a dead node together. If the queue moves, a load balancer still has working nodes."""
         is_moving = self._is_moving()
         while self.calls:
-            self._wake_first(error)
+            self._wake(self.calls[0], error)
             if is_moving:
                 break
 
@@ -166,8 +173,7 @@ class ConnectionQueue:
     def _next_due_time(self) -> float:
         return next((oldest.due_at for oldest in self._counted), math.inf)
 
-    def _wake_first(self, result: Connection | Exception) -> None:
-        call = self.calls[0]
+    def _wake(self, call: WaitingCall, result: Connection | Exception) -> None:
         self.remove(call)
         call.result = result
         call.woken.set()

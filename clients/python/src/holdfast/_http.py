@@ -128,6 +128,8 @@ class Connection:
 
     def _set_timeout(self, timeout: float) -> None:
         if self.socket.gettimeout() != timeout:
+            # The TLS sockets of eventlet do not derive their mode from their timeout.
+            self.socket.setblocking(timeout > 0)
             self.socket.settimeout(timeout)
 
     def _clear_tls_errors(self) -> None:

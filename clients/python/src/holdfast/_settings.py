@@ -96,10 +96,10 @@ class Credentials:
         self.initial_headers = self.headers()
         self.has_header_files = isinstance(self._key, Reloading) or isinstance(self._headers, Reloading)
         ca_file = ca_file or _variable("HOLDFAST_CA_FILE")
-        self._tls = TlsFiles(
-            authorities=Source.open("ca_file (HOLDFAST_CA_FILE)", ca_file) if ca_file else None,
-            client_certificate=_open_client_certificate(endpoints, client_cert_file, client_key_file),
-        )
+        authorities = Source.open("ca_file (HOLDFAST_CA_FILE)", ca_file) if ca_file else None
+        client_certificate = _open_client_certificate(endpoints, client_cert_file, client_key_file)
+        self._tls = TlsFiles(authorities=authorities, client_certificate=client_certificate)
+        self.has_tls_files = authorities is not None or bool(client_certificate)
 
     def headers(self) -> dict[str, str]:
         headers = self._headers.read() if isinstance(self._headers, Reloading) else self._headers

@@ -1,0 +1,203 @@
+"""A holder keeps its lock through a reconnection, even if its process is busy or handshakes are slow."""
+
+import math
+import socket
+import threading
+from types import SimpleNamespace
+
+import pytest
+
+import holdfast
+from holdfast import _dialer, _readiness
+from holdfast._states import ProtocolState
+from holdfast._thread_cache import ThreadCache
+from support.stubs import Request, stay_silent
+from support.waiting import TIMEOUT, in_thread, until, until_async
+
+pytestmark = pytest.mark.usefixtures("clock")
+
+TTL = 600
+# The longest call into C that the manual allows.
+GIL_HELD = TTL / 20
+
+
+def pools_of(client):
+    return list(client._process.transport.router.pools.values())
+
+
+def break_connections(client):
+    for pool in pools_of(client):
+        for stack in pool._idle, pool._reserved, pool._unused:
+            for connection, _ in stack._stack:
+                socket.socket.shutdown(connection.socket, socket.SHUT_RDWR)
+
+
+def close_connections(client):
+    for pool in pools_of(client):
+        while connection := pool.take_idle(reserved=True, idle_after=-math.inf):
+            connection.close()
+
+
+@pytest.fixture
+def keep_gil(clock, monkeypatch, gate):
+    """A function that simulates busy work: each wait takes one of its C calls, and new threads do not get to run."""
+    wait = _readiness._wait
+    run = ThreadCache.run
+
+    def wait_for_gil(connected, _timeout, **options):
+        clock.advance(GIL_HELD)
+        return wait(connected, TIMEOUT, **options)
+
+    def run_later(threads, function, *, name):
+        clock.advance(GIL_HELD)
+        run(threads, lambda: gate.wait() and function(), name=name)
+
+    def begin():
+        monkeypatch.setattr(_readiness, "_wait", wait_for_gil)
+        monkeypatch.setattr(ThreadCache, "run", run_later)
+
+    return begin
+
+
+@pytest.fixture
+def secure_options(secure_node, tmp_path):
+    key_file = tmp_path / "key"
+    key_file.write_text(secure_node.key)
+    return {"endpoints": secure_node.url, "key_file": key_file, "ca_file": secure_node.ca_file, "timeout": 3600}
+
+
+def is_renewed_or_lost(lock, deadline):
+    return lock._request.lease.deadline > deadline or lock.lost.is_set()
+
+
+@pytest.mark.release
+def test_a_busy_holder_renews_its_lock_on_a_new_connection(secure_options, name, clock, keep_gil, gate, on_connect):
+    with holdfast.Client(**secure_options, ttl=TTL) as client, client.lock(f"billing/{name}") as lock:
+        deadline = lock._request.lease.deadline
+        break_connections(client)
+        ports = on_connect(lambda _port: None)
+        keep_gil()
+        clock.advance(TTL / 3 + 1)
+        until(lambda: is_renewed_or_lost(lock, deadline))
+        gate.set()
+        lock.check()
+        assert len(ports) == 1
+
+
+async def test_a_busy_asyncio_holder_renews_its_lock_on_a_new_connection(url, name, clock, keep_gil, gate):
+    async with holdfast.AsyncClient(url, ttl=TTL, timeout=3600) as client, client.lock(name) as lock:
+        deadline = lock._request.lease.deadline
+        break_connections(client)
+        keep_gil()
+        clock.advance(TTL / 3 + 1)
+        await until_async(lambda: is_renewed_or_lost(lock, deadline))
+        gate.set()
+        lock.check()
+
+
+def test_an_ip_address_and_the_system_cas_need_no_thread_after_the_first_connection(serve, monkeypatch):
+    with holdfast.Client(serve(lambda request: request.succeed({"Connection": "close"})).url) as client:
+        credentials = client._process.transport.credentials
+        context = credentials.tls_context()
+        monkeypatch.delattr(_dialer, "_Lookup")
+        assert client.leader("a") is client.leader("a") is None
+        monkeypatch.delattr(ThreadCache, "run")
+        assert credentials.tls_context() is context
+
+
+@pytest.fixture
+def slow_handshakes(monkeypatch):
+    """The handshakes with the `ports` stay silent until `may_finish` is set. `begun` lists their ports."""
+    slow = SimpleNamespace(ports=set(), begun=[], may_finish=threading.Event())
+    open_socket = _dialer.Dialer._open
+
+    def open_slowly(dialer, *arguments):
+        if dialer.endpoint.port in slow.ports:
+            slow.begun.append(dialer.endpoint.port)
+            yield slow.may_finish.wait
+        return (yield from open_socket(dialer, *arguments))
+
+    monkeypatch.setattr(_dialer.Dialer, "_open", open_slowly)
+    yield slow
+    slow.may_finish.set()
+
+
+@pytest.fixture
+def gateways(serve, url, in_order):
+    return [serve(lambda request: request.forward(url)) for _ in range(3)]
+
+
+def test_a_renewal_leaves_a_slow_handshake_after_two_seconds_and_lets_it_finish(gateways, name, clock, slow_handshakes):
+    slow, healthy, _ = gateways
+    with holdfast.Client([slow.url, healthy.url], ttl=TTL, timeout=600) as client, client.lock(name) as lock:
+        close_connections(client)
+        slow_handshakes.ports.add(slow.port)
+        clock.advance(TTL / 2)
+        until(lambda: slow_handshakes.begun)
+        clock.advance(2)
+        until(lambda: lock.remaining() > TTL / 2)
+        assert healthy.methods == ["POST"]
+        slow_handshakes.may_finish.set()
+        until(lambda: len(pools_of(client)[0]._unused) == len(slow_handshakes.begun))
+
+
+def test_a_renewal_takes_a_freed_connection_during_its_own_handshake(gateways, url, name, clock, slow_handshakes):
+    gateway = gateways[0]
+    held = []
+    with holdfast.Client(gateway.url, ttl=TTL, timeout=600) as client, client.lock(name) as lock:
+        close_connections(client)
+        gateway.respond = held.append
+        read = in_thread(client.leader, "a")
+        until(lambda: held)
+        gateway.respond = lambda request: request.forward(url)
+        slow_handshakes.ports.add(gateway.port)
+        deadline = lock._request.lease.deadline
+        clock.advance(TTL / 2)
+        until(lambda: slow_handshakes.begun)
+        held[0].succeed()
+        assert read.result(TIMEOUT) is None
+        until(lambda: is_renewed_or_lost(lock, deadline))
+        lock.check()
+
+
+def test_a_release_ends_a_renewal_during_its_handshake_and_uses_that(gateways, name, clock, slow_handshakes):
+    with holdfast.Client(gateways[0].url, ttl=TTL, timeout=600) as client:
+        lock = client.acquire(name)
+        close_connections(client)
+        slow_handshakes.ports.add(gateways[0].port)
+        clock.advance(TTL / 2)
+        until(lambda: slow_handshakes.begun)
+        release = in_thread(lock.release)
+        until(lambda: lock._request.protocol_state is ProtocolState.RELEASING)
+        slow_handshakes.may_finish.set()
+        release.result(TIMEOUT)
+    assert len(slow_handshakes.begun) == 1
+
+
+def test_a_call_returns_to_a_handshake_that_has_finished_since_it_left(serve, clock, in_order, slow_handshakes):
+    slow, frozen, other = serve(Request.succeed), serve(stay_silent), serve(Request.succeed)
+    slow_handshakes.ports.add(slow.port)
+    with holdfast.Client([slow.url, frozen.url, other.url], timeout=600) as client:
+        call = in_thread(client.leader, "a")
+        until(lambda: slow_handshakes.begun)
+        clock.advance(2)
+        until(lambda: frozen.methods)
+        slow_handshakes.may_finish.set()
+        until(lambda: len(pools_of(client)[0]._unused) == len(slow_handshakes.begun))
+        clock.advance(2)
+        assert call.result(TIMEOUT) is None
+    assert (slow.methods, other.methods) == (["GET"], [])
+
+
+def test_a_handshake_is_given_up_only_after_twenty_seconds(serve, monkeypatch):
+    timeouts = []
+
+    def stay_silent_once(dialer, *arguments):
+        monkeypatch.setattr(_dialer.Dialer, "_open", open_socket)
+        yield timeouts.append
+
+    open_socket = _dialer.Dialer._open
+    monkeypatch.setattr(_dialer.Dialer, "_open", stay_silent_once)
+    with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
+        assert client.leader("a") is None
+    assert 10 < timeouts[0] <= 20
