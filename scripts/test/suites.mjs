@@ -162,7 +162,13 @@ export const suites = [
     part: 'integrations',
     directory: 'guards-real/',
     needs: [postgresql, debian('redis-server')],
-    releaseNeeds: [debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
+    releaseNeeds: [
+      ...[debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
+      ...[13, 18].map((version) => conda(`holdfast-postgres/${version}`, 'initdb', [`postgresql=${version}`])),
+      ...[releases, ...namespaces, oldestPython],
+      ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
+      ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
+    ],
   },
   {
     name: 'python',
