@@ -1,5 +1,5 @@
 // Measures the guards' overhead by alternating guarded and unguarded writes, one at a time, over loopback. Prints
-// medians in microseconds. Run it by hand: node build/test/guards-real/cost.js
+// medians in microseconds, and their ratios to the first variant. Run it by hand: node build/test/guards-real/cost.js
 import t from 'tap'
 import { open, rename } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -19,6 +19,12 @@ import { startRedis } from './redis-server.ts'
 
 type Work = () => Promise<unknown>
 
+/** Ignores the first tenth of the values, which is the warm-up. */
+function quartiles(values: readonly number[]): number[] {
+  const sorted = values.slice(Math.floor(values.length / 10)).toSorted((one, other) => one - other)
+  return [0.25, 0.5, 0.75].map((share) => sorted[Math.floor(sorted.length * share)] ?? NaN)
+}
+
 async function compare(what: string, count: number, works: Readonly<Record<string, Work>>): Promise<void> {
   const timesUs = new Map(Object.keys(works).map((name) => [name, new Array<number>()]))
   for (let n = 0; n < count; n++) {
@@ -28,9 +34,11 @@ async function compare(what: string, count: number, works: Readonly<Record<strin
       timesUs.get(name)?.push(Number(process.hrtime.bigint() - begun) / 1000)
     }
   }
+  const [baseline = []] = timesUs.values()
   for (const [name, times] of timesUs) {
-    const sorted = times.slice(Math.floor(count / 10)).toSorted((one, other) => one - other)
-    t.comment(`${what}: ${name}: ${sorted[Math.floor(sorted.length / 2)]?.toFixed(1)} us`)
+    const ratios = times.map((time, n) => time / (baseline[n] ?? NaN))
+    const [low, middle, high] = quartiles(ratios).map((ratio) => ratio.toFixed(2))
+    t.comment(`${what}: ${name}: ${quartiles(times)[1]?.toFixed(1)} us, ratio ${middle} (${low}-${high})`)
   }
 }
 
@@ -75,6 +83,30 @@ await compare('postgres, fsync off', 3000, {
     client.query('UPDATE triggered SET n = n + 1, fencing_token = $2 WHERE id = $1', [1, 34]),
   'postgresTokens.admit': () => postgresTokens(client).admit(fence),
 })
+
+// A table that requires the guard, beside one that does not. Each has its own guard, in a schema of its own.
+for (const schema of ['optional', 'required']) {
+  await client.query(`CREATE SCHEMA ${schema}; SET search_path TO ${schema}`)
+  await installPostgresGuard(client)
+  await client.query('CREATE TABLE items (id int PRIMARY KEY, n int) WITH (autovacuum_enabled = off)')
+  await client.query('INSERT INTO items SELECT generate_series(1, 100000), 0')
+}
+await client.query("SELECT holdfast_require_guard('items', 'cost')")
+for (const { rows, count } of [
+  { rows: 1, count: 3000 },
+  { rows: 100_000, count: 30 },
+]) {
+  const update = async (schema: string): Promise<void> => {
+    await client.query('BEGIN')
+    await client.query(`SELECT ${schema}.holdfast_guard_transaction('cost', 34, '30s')`)
+    await client.query(`UPDATE ${schema}.items SET n = n + 1 WHERE id <= ${rows}`)
+    await client.query('COMMIT')
+  }
+  await compare(`postgres, guarded update of ${rows} rows`, count, {
+    'guard optional': () => update('optional'),
+    'guard required': () => update('required'),
+  })
+}
 
 const path = join(folder, 'file')
 await compare('file', 300, {
