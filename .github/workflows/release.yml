@@ -13,20 +13,24 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v7
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       # The Debian package bundles this Node.js, so it must have the latest security fixes.
-      - uses: actions/setup-node@v7
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
           check-latest: true
-      - uses: actions/setup-python@v7
+      - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: '3.13'
-      - uses: actions/setup-java@v5
+      - uses: actions/setup-java@b6effb05e454b25005698d916606bdc6ffcbf961 # v5.7.0
         with:
           distribution: temurin
           java-version: 17
       - uses: azure/setup-helm@v5
+      # It installs the generator of the manual's site.
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
+        with:
+          init-shell: none
       - run: python3 -m pip install 'flit-core>=3.11,<5'
       - run: npm ci
       - name: Check that every package has the version of the tag
@@ -42,7 +46,7 @@ jobs:
           cd build/release
           docker save --output "holdfast-image-$version.tar" "holdfast:$version"
           sha256sum "holdfast-image-$version.tar" >>SHA256SUMS
-      - uses: actions/upload-artifact@v7
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: holdfast-${{ github.ref_name }}
           path: build/release

@@ -7,11 +7,11 @@ runs:
     # The workspace belongs to the runner's user, and git does not let root use it by default.
     - run: git config --system --add safe.directory '*'
       shell: bash
-    - uses: mamba-org/setup-micromamba@v3
+    - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       with:
         init-shell: none
     # It also keeps Go's build cache, without which the go suite first compiles the standard library.
-    - uses: actions/setup-go@v7
+    - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
       with:
         go-version: '1.26'
         cache-dependency-path: '**/go.mod'
