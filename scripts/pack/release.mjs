@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Command, Option } from 'commander'
+import { isInPath } from '../system-packages.mjs'
 import { findRuntime } from './debian/runtime.mjs'
 
 /**
@@ -18,7 +19,7 @@ import { findRuntime } from './debian/runtime.mjs'
 const root = join(dirname(fileURLToPath(import.meta.url)), '../..')
 const defaultDirectory = join(root, 'build/release')
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
-const names = ['server', 'client', 'wheel', 'sdist', 'jar', 'chart', 'debian']
+const names = ['server', 'client', 'wheel', 'sdist', 'jar', 'chart', 'manual', 'debian']
 /** pip cannot build a source distribution, so this program calls the build backend's standard hook (PEP 517). */
 const buildSdist = `
 import os, sys
@@ -87,6 +88,13 @@ function describeArtifacts({ node, ...others }) {
       prefix: `charts/holdfast-${version}.tgz`,
       build: ['helm', 'package', 'deploy/helm', '--destination'],
       check: () => requireProgram('Helm', 'helm', 'version'),
+    },
+    manual: {
+      prefix: `holdfast-manual-${version}.tar.gz`,
+      build: [process.execPath, 'scripts/pack/site.mjs', '--archive'],
+      check() {
+        if (!isInPath('mdbook')) requireProgram('mdBook 0.5, or micromamba to download it', 'micromamba', '--version')
+      },
     },
     debian: {
       prefix: `holdfast_${version}-`,

@@ -296,6 +296,15 @@ export const suites = [
     needs: [chromium],
   },
   {
+    name: 'site',
+    about: "the manual's site, with its links and its search in Chromium",
+    part: 'install',
+    directory: 'site/',
+    releaseNeeds: [chromium, conda('holdfast-mdbook', 'mdbook', ['mdbook=0.5'])],
+    usesRegistry: true,
+    coverage: false,
+  },
+  {
     name: 'repo',
     about: 'the files in git, and the GitHub Actions workflows',
     part: 'core',

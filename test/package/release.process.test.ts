@@ -23,7 +23,7 @@ t.test('it names every artifact that the machine cannot build, and builds nothin
   t.match(release(directory, '--into', 'release'), {
     status: 1,
     stderr:
-      /wheel: .*Python.*\n.*sdist: .*flit-core.*\n.*jar: .*Maven.*\n.*chart: .*Helm.*\n.*debian: .*dpkg.*\n.*--only server client\n$/,
+      /wheel: .*Python.*\n.*sdist: .*flit-core.*\n.*jar: .*Maven.*\n.*chart: .*Helm.*\n.*manual: .*mdBook.*\n.*debian: .*dpkg.*\n.*--only server client\n$/,
   })
   t.same(readdirSync(directory), [])
 })
