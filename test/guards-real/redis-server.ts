@@ -14,6 +14,12 @@ export interface RedisServer {
   connectCluster(): Cluster
 }
 
+/** Resources that a wrong encoding would confuse with each other, or move to another slot of a cluster. */
+export const unusualNames = [
+  ...['orders', 'Orders', 'orders/17 a:b', 'caf\u00e9', 'cafe\u0301', '😀', '"\'\\', 'x'.repeat(512)],
+  ...['{', '}', '{}', '}b', 'a{b}c', '%', '%25', '%7B', '%7b', '%7D', '%257B', '100%}', 'holdfast:guard:{orders}'],
+]
+
 export async function startRedis(t: Test, { isCluster = false } = {}): Promise<RedisServer> {
   const folder = temporaryDirectory(t)
   const port = await freePort()
