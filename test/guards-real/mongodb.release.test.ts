@@ -1,0 +1,46 @@
+// Tests the recipe of the MongoDB page.
+import t from 'tap'
+import { startMongodb } from './mongodb-server.ts'
+import { importMongoRecipe, recipeStore, wrongGuards } from './scenarios/mongodb.ts'
+import { failsScenarios, passesScenarios } from './scenarios/scenarios.ts'
+
+t.setTimeout(300_000)
+
+const server = await startMongodb(t)
+const { ship, withGuard } = await importMongoRecipe()
+
+t.test('the recipe needs no installation, even if its first calls are concurrent', async (t) => {
+  const db = server.connect(t)
+  const orders = db.collection('orders')
+  await orders.updateOne({ _id: 17 }, { $set: { state: 'pending' } }, { upsert: true })
+  await Promise.all(['orders', 'refunds', 'returns'].map((name) => ship(db, { lock: { name }, token: 34 }, 17)))
+  t.match(await orders.findOne({ _id: 17 }), { state: 'shipped' })
+  await t.rejects(
+    ship(db, { lock: { name: 'orders' }, token: 33 }, 17),
+    /LK412: the fencing token 33 is stale for orders/,
+  )
+})
+
+t.test('the recipe passes the scenarios', async (t) => passesScenarios(t, recipeStore(server)))
+t.test('wrong guards fail them', async (t) => failsScenarios(t, wrongGuards(server)))
+
+t.test('a resource must be a name', async (t) => {
+  const db = server.connect(t)
+  for (const resource of [undefined, '', { name: 'orders' }] as unknown as string[]) {
+    await t.rejects(
+      withGuard(db, { resource, token: 34 }, async () => {}),
+      /LK400: the resource/,
+    )
+  }
+})
+
+t.test("an error of the work rolls back, and is not mistaken for the guard's", async (t) => {
+  const db = server.connect(t)
+  const invoices = db.collection('invoices')
+  const failing = withGuard(db, { resource: 'invoices', token: 34 }, async (session) => {
+    for (const amount of [1, 2])
+      await invoices.updateOne({ _id: 1, amount }, { $set: { amount } }, { session, upsert: true })
+  })
+  await t.rejects(failing, { code: 11000 })
+  t.equal(await invoices.findOne({ _id: 1 }), null)
+})
