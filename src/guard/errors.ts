@@ -28,6 +28,10 @@ export type GuardErrorCode =
    * table's lock. The write was rejected.
    */
   | 'guard_required'
+  /** On NFS, the guarded file was replaced without the guard. Both contents are kept until an operator picks one. */
+  | 'file_conflict'
+  /** On NFS, the write may or may not have been stored. A guarded read shows the current content. */
+  | 'outcome_unknown'
 
 /** The HTTP status for each error code. It also applies when the error reaches the framework's error handler. */
 export const statuses: Readonly<Record<GuardErrorCode, number>> = {
@@ -40,6 +44,8 @@ export const statuses: Readonly<Record<GuardErrorCode, number>> = {
   not_committed: 500,
   transaction_ended: 500,
   guard_required: 500,
+  file_conflict: 500,
+  outcome_unknown: 500,
 }
 
 export interface GuardErrorDetails {

@@ -18,18 +18,26 @@
 // directory is read. But a process that removes a mark has created a higher one and has first removed the attempts it
 // saw; so either it saw the lower attempt, or it created its own mark before this listing began. The argument repeats
 // for ever higher tokens, and the highest mark is never removed.
-import { randomBytes } from 'node:crypto'
+//
+// This is all that a local disk needs. nfs-protocol.ts extends it for NFS, and leaves a marker in the directory. A
+// process on the NFS server's own disk that lists this marker gives up before step 4, and uses that protocol too.
 import { dirname, join } from 'node:path'
-import type { FilePermissions, FileSystem } from './file-system.ts'
+import { markName, newAttemptName, parseEntries } from './fence-entries.ts'
+import type { Attempt, FenceEntries } from './fence-entries.ts'
+import type { Content, FilePermissions, FileSystem } from './file-system.ts'
+import { hasExited } from './process-identity.ts'
 
-export interface WriteAttempt {
+export interface FenceAccess {
   readonly fileSystem: FileSystem
   /**
    * The directory that holds the marks and attempts. It must exist. Its own entry is durable once it contains a mark.
    */
   readonly fence: string
   readonly token: number
-  readonly content: string | Uint8Array
+}
+
+export interface WriteAttempt extends FenceAccess {
+  readonly content: Content
   /** The owner and permissions for the new file, or null for the defaults. */
   readonly access: FilePermissions | null
 }
@@ -38,30 +46,32 @@ export type WriteOutcome =
   | { readonly kind: 'acted' }
   /** `highest` is null if another process was raising the highest token at the same moment. */
   | { readonly kind: 'stale'; readonly highest: number | null }
+  /** The directory has the NFS marker, and the process did not act. */
+  | { readonly kind: 'uses_nfs' }
 
 /** Runs the four steps of the protocol. `act` consumes the attempt file and returns whether that file still existed. */
-async function attempt(
-  { fileSystem, fence, token, content, access }: WriteAttempt,
-  act: (attemptPath: string) => Promise<boolean>,
-): Promise<WriteOutcome> {
+async function attempt(write: WriteAttempt, act: (attemptPath: string) => Promise<boolean>): Promise<WriteOutcome> {
+  const { fileSystem, fence, token, content, access } = write
   // Check first, so that an already stale token creates no files.
-  const before = highestMark(await fileSystem.list(fence))
-  if (before !== null && before > token) return { kind: 'stale', highest: before }
-  const own = join(fence, `write-${digits(token)}-${randomBytes(8).toString('hex')}`)
+  const early = obstacleIn(await listEntries(write), token)
+  if (early !== null) return early
+  const own = join(fence, newAttemptName({ token, pins: null }))
   let isConsumed = false
   try {
     await fileSystem.create(own, content, access)
-    await fileSystem.touch(join(fence, `token-${digits(token)}`))
+    await fileSystem.touch(join(fence, markName(token)))
     await fileSystem.sync(fence)
-    const names = await fileSystem.list(fence)
-    const highest = highestMark(names)
-    if (highest !== null && highest > token) return { kind: 'stale', highest }
-    await removeLower({ fileSystem, fence, token }, names)
+    const entries = await listEntries(write)
+    const obstacle = obstacleIn(entries, token)
+    if (obstacle !== null) return obstacle
+    await removeSuperseded(write, entries)
     isConsumed = await act(own)
   } finally {
     if (!isConsumed) await fileSystem.remove(own)
   }
-  return isConsumed ? { kind: 'acted' } : { kind: 'stale', highest: highestMark(await fileSystem.list(fence)) }
+  if (isConsumed) return { kind: 'acted' }
+  const entries = await listEntries(write)
+  return obstacleIn(entries, token) ?? { kind: 'stale', highest: entries.highest }
 }
 
 /** Durably replaces the file at `path` with the content, unless the token is stale. */
@@ -72,39 +82,34 @@ export async function replace(write: WriteAttempt, path: string): Promise<WriteO
 }
 
 /** Records the token as seen without writing any content. The action of step 4 only removes the attempt file. */
-export function recordToken({
-  fileSystem,
-  fence,
-  token,
-}: Pick<WriteAttempt, 'fileSystem' | 'fence' | 'token'>): Promise<WriteOutcome> {
+export function recordToken({ fileSystem, fence, token }: FenceAccess): Promise<WriteOutcome> {
   return attempt({ fileSystem, fence, token, content: '', access: null }, (own) => fileSystem.remove(own))
 }
 
-/** Returns the highest token that has a mark among these file names, or null if there is no mark. */
-export function highestMark(names: readonly string[]): number | null {
-  const tokens = names.map(parseName).flatMap((name) => (name?.kind === 'token' ? [name.token] : []))
-  return tokens.length === 0 ? null : Math.max(...tokens)
+export async function listEntries({ fileSystem, fence }: Omit<FenceAccess, 'token'>): Promise<FenceEntries> {
+  return parseEntries(await fileSystem.list(fence))
 }
 
-/** Removes the attempt files of lower tokens, then their mark files. A process that can still act must see the marks. */
-async function removeLower(
-  { fileSystem, fence, token }: Pick<WriteAttempt, 'fileSystem' | 'fence' | 'token'>,
-  names: readonly string[],
+/**
+ * Removes the attempts of lower tokens and of exited processes, and then the lower marks. The order matters, because a
+ * process that can still act must see the marks.
+ */
+export async function removeSuperseded(
+  { fileSystem, fence, token }: FenceAccess,
+  { attempts, marks }: FenceEntries,
 ): Promise<void> {
-  for (const kind of ['write', 'token']) {
-    for (const name of names) {
-      const parsed = parseName(name)
-      if (parsed?.kind === kind && parsed.token < token) await fileSystem.remove(join(fence, name))
-    }
-  }
+  const superseded = [
+    ...attempts.filter((one) => one.token < token || (one.token === token && isAbandoned(one))),
+    ...marks.filter((mark) => mark.token < token),
+  ]
+  for (const { name } of superseded) await fileSystem.remove(join(fence, name))
 }
 
-function digits(token: number): string {
-  return String(token).padStart(16, '0')
+function isAbandoned({ process }: Attempt): boolean {
+  return process !== null && hasExited(process)
 }
 
-/** Parses the name of a mark or attempt file. Returns null for any other file. */
-function parseName(name: string): { readonly kind: string; readonly token: number } | null {
-  const [, kind, token] = /^(token(?=-[0-9]+$)|write)-([0-9]{16})(?:-|$)/.exec(name) ?? []
-  return kind === undefined ? null : { kind, token: Number(token) }
+function obstacleIn({ highest, usesNfs }: FenceEntries, token: number): WriteOutcome | null {
+  if (highest !== null && highest > token) return { kind: 'stale', highest }
+  return usesNfs ? { kind: 'uses_nfs' } : null
 }

@@ -1,7 +1,8 @@
 // The file system operations of the file guard, each of which is atomic in POSIX. They sit behind an interface so that
-// tests can check the protocol in fence-directory.ts by interleaving many processes with crashes and power failures.
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
+// tests can check the protocols by interleaving many processes with crashes, power failures and the caches of NFS.
+import { link, mkdir, open, readdir, rename, stat, unlink, writeFile } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
+import { constants } from 'node:os'
 import { dirname } from 'node:path'
 
 /** A file's owner, group and permissions. */
@@ -12,13 +13,31 @@ export interface FilePermissions {
   readonly mode: number
 }
 
+export interface FileStatus {
+  readonly inode: bigint
+  /** Changes when the file is modified or replaced, even if its inode number is reused. */
+  readonly fingerprint: string
+  readonly isDirectory: boolean
+  readonly permissions: FilePermissions
+}
+
+/** A stream is consumed once. If it throws, nothing is stored. */
+export type Content = string | Uint8Array | AsyncIterable<Uint8Array>
+
+export interface OpenFile {
+  readonly fd: number
+  readFile(): Promise<Buffer>
+  close(): Promise<void>
+}
+
+/** The operations that a local disk needs. */
 export interface FileSystem {
   /** Lists a directory. Only entries that are created or removed during the listing may be missing. */
   list(directory: string): Promise<readonly string[]>
-  /** Creates an empty file unless the file exists. */
-  touch(path: string): Promise<void>
+  /** Creates an empty file unless the file exists. Returns whether it created one. */
+  touch(path: string): Promise<boolean>
   /** Creates a file with this content and these permissions. Syncs the content, but not the directory entry. */
-  create(path: string, content: string | Uint8Array, access: FilePermissions | null): Promise<void>
+  create(path: string, content: Content, access: FilePermissions | null): Promise<void>
   /** Returns false if the file did not exist. */
   remove(path: string): Promise<boolean>
   /** Replaces `to`. Returns false if `from` does not exist. */
@@ -27,24 +46,37 @@ export interface FileSystem {
   sync(directory: string): Promise<void>
 }
 
-export const realFileSystem: FileSystem = {
+/** Adds the operations that NFS needs. A file that another client has removed counts as missing. */
+export interface NfsFileSystem extends FileSystem {
+  /** Creates a hard link. Returns false if `from` does not exist or `to` does. */
+  link(names: { readonly from: string; readonly to: string }): Promise<boolean>
+  /** Returns null if the file does not exist. */
+  stat(path: string): Promise<FileStatus | null>
+  /** Opens a file for reading. Returns null if it does not exist. */
+  open(path: string): Promise<OpenFile | null>
+  /** Makes the client ask the server which file has this name, unless it has cached that there is none. */
+  revalidate(path: string): Promise<void>
+}
+
+export const realFileSystem: NfsFileSystem = {
   list: (directory) => readdir(directory),
   async touch(path) {
     // Do not open an existing file: it may belong to another user and deny us access.
     const file = await open(path, 'wx').catch(nullOn('EEXIST'))
     await file?.close()
+    return file !== null
   },
   async create(path, content, access) {
     const file = await open(path, 'wx', access === null ? 0o666 : 0o600)
     try {
       if (access !== null) await applyPermissions(file, access)
-      await file.writeFile(content)
+      await writeFile(file, content)
       await file.sync()
     } finally {
       await file.close()
     }
   },
-  remove: (path) => succeedsUnlessMissing(rm(path)),
+  remove: (path) => succeedsUnlessMissing(unlink(path)),
   rename: ({ from, to }) => succeedsUnlessMissing(rename(from, to)),
   async sync(directory) {
     const handle = await open(directory, 'r')
@@ -53,6 +85,22 @@ export const realFileSystem: FileSystem = {
     } finally {
       await handle.close()
     }
+  },
+  link: async (names) => (await succeedsUnlessMissing(link(names.from, names.to)).catch(nullOn('EEXIST'))) ?? false,
+  async stat(path) {
+    const found = await stat(path, { bigint: true }).catch(nullIfMissing)
+    if (found === null) return null
+    return {
+      inode: found.ino,
+      fingerprint: [found.ino, found.size, found.mtimeNs].join('_'),
+      isDirectory: found.isDirectory(),
+      permissions: { uid: Number(found.uid), gid: Number(found.gid), mode: Number(found.mode) & 0o7777 },
+    }
+  },
+  open: (path) => open(path, 'r').catch(nullIfMissing),
+  async revalidate(path) {
+    // Linux bypasses its cache to look up a name that is about to be created. Linking a directory always fails.
+    await link(dirname(path), path).catch(nullOn('EEXIST', 'EPERM', 'EACCES', 'ENOENT', 'ESTALE', 'EXDEV'))
   },
 }
 
@@ -63,23 +111,17 @@ export const realFileSystem: FileSystem = {
  */
 export async function makeDirectory(path: string): Promise<void> {
   const isNew = await mkdir(path).then(() => true, nullOn('EEXIST'))
-  const parent = isNew === null ? null : await permissionsOf(dirname(path))
-  if (parent === null || (parent.mode & stickyBit) !== 0) return
+  const parent = isNew === null ? null : await realFileSystem.stat(dirname(path))
+  if (parent === null || (parent.permissions.mode & stickyBit) !== 0) return
   const directory = await open(path, 'r')
   try {
-    await applyPermissions(directory, parent)
+    await applyPermissions(directory, parent.permissions)
   } finally {
     await directory.close()
   }
 }
 
 const stickyBit = 0o1000
-
-/** Returns null if the file does not exist. */
-export async function permissionsOf(path: string): Promise<FilePermissions | null> {
-  const found = await stat(path).catch(nullOn('ENOENT'))
-  return found === null ? null : { uid: found.uid, gid: found.gid, mode: found.mode & 0o7777 }
-}
 
 /**
  * Sets a new file's owner, group and mode as far as this process is allowed: only root can change the owner, and other
@@ -99,20 +141,25 @@ async function isAllowed(step: Promise<void>): Promise<boolean> {
   return (await step.then(() => true, nullOn('EPERM', 'EINVAL'))) ?? false
 }
 
-type FileErrorCode = 'ENOENT' | 'EEXIST' | 'EPERM' | 'EINVAL'
+type FileErrorCode = keyof typeof constants.errno
 
 export function isFileError(error: unknown, ...codes: FileErrorCode[]): boolean {
-  return error instanceof Error && 'code' in error && codes.some((code) => code === error.code)
+  if (!(error instanceof Error && 'code' in error)) return false
+  // Node.js has no name for some errors, such as ESTALE.
+  const errno = 'errno' in error ? error.errno : null
+  return codes.some((code) => code === error.code || -constants.errno[code] === errno)
 }
 
 /** Returns a `catch` handler that maps these error codes to null and rethrows all other errors. */
-function nullOn(...codes: FileErrorCode[]): (error: unknown) => null {
+export function nullOn(...codes: FileErrorCode[]): (error: unknown) => null {
   return (error) => {
     if (isFileError(error, ...codes)) return null
     throw error
   }
 }
 
+export const nullIfMissing = nullOn('ENOENT', 'ESTALE')
+
 async function succeedsUnlessMissing(step: Promise<void>): Promise<boolean> {
-  return (await step.then(() => true, nullOn('ENOENT'))) ?? false
+  return (await step.then(() => true, nullIfMissing)) ?? false
 }

@@ -1,20 +1,21 @@
 // The fencing guard for files. It replaces a file atomically and rejects writes from former holders, across all
-// processes of one machine. The highest token is stored in a directory next to the file: `config.json.fence` for
-// `config.json` (fence-directory.ts). Deleting that directory lets former holders write again.
+// processes of one machine, or all Linux clients of an NFS server. The highest token is stored in a directory next to
+// the file: `config.json.fence` for `config.json`. Deleting that directory lets former holders write again.
 //
-// The guard requires a local POSIX file system. It is not safe on a network file system that shows new files late on
-// other machines, or where directories cannot be synced. File system errors pass through unchanged.
+// This file validates the arguments and locates the file; fenced-file.ts chooses the protocol. File system errors pass
+// through unchanged.
 import { createHash } from 'node:crypto'
-import { readFile, readlink, realpath } from 'node:fs/promises'
+import { readlink, realpath } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { checkFenceOptions, checkOptions, invalidOption } from './arguments.ts'
-import { staleToken } from './errors.ts'
 import { checkFence, checkToken } from './fence.ts'
 import type { HighestTokens, Verdict } from './fence.ts'
-import { highestMark, replace, recordToken } from './fence-directory.ts'
-import type { WriteOutcome } from './fence-directory.ts'
-import { permissionsOf, isFileError, makeDirectory, realFileSystem } from './file-system.ts'
+import { listEntries } from './fence-directory.ts'
+import { admitToken, readWhole, writeFenced } from './fenced-file.ts'
+import type { LocatedFile } from './fenced-file.ts'
+import { isFileError, makeDirectory, nullIfMissing, realFileSystem as fileSystem } from './file-system.ts'
+import { checkFileSystem } from './file-system-types.ts'
 
 export interface GuardedFile {
   readonly path: string
@@ -24,33 +25,23 @@ export interface GuardedFile {
 /**
  * Atomically replaces the file's content, which is durable once this resolves. Rejects with `token_stale` if a higher
  * token was seen. The new file keeps the permissions of the old one, and also its owner and group if this process may
- * set them. Symbolic links are followed.
+ * set them. Symbolic links are followed. On NFS, it can also reject with `file_conflict` or `outcome_unknown`.
  */
 export async function guardedReplace(file: GuardedFile, content: string | Uint8Array): Promise<void> {
-  const given = checkedPath(file)
+  const path = checkedPath(file)
   if (typeof content !== 'string' && !ArrayBuffer.isView(content)) {
     throw invalidOption('content', 'must be a string or bytes', content)
   }
-  const path = await resolveRealPath(given)
-  const fence = await ensureFenceDirectory(path)
-  const write = { fileSystem: realFileSystem, fence, token: file.token, content, access: await permissionsOf(path) }
-  throwIfStale(await replace(write, path), file)
+  await writeFenced(await locateFile({ path, token: file.token }, emitWarning), content)
 }
 
 /**
  * Reads a file for a read-modify-write, or returns null if it does not exist. Once this resolves, no lower token can
- * write the file. Readers that do not write need no guard.
+ * write the file. On a local disk, readers that do not write need no guard. On NFS, only a guarded read is certain to
+ * return the latest content, and it can also reject with `file_conflict`.
  */
 export async function guardedRead(file: GuardedFile): Promise<Buffer | null> {
-  const path = await resolveRealPath(checkedPath(file))
-  throwIfStale(
-    await recordToken({ fileSystem: realFileSystem, fence: await ensureFenceDirectory(path), token: file.token }),
-    file,
-  )
-  return await readFile(path).catch((error: unknown) => {
-    if (isFileError(error, 'ENOENT')) return null
-    throw error
-  })
+  return await readWhole(await locateFile({ path: checkedPath(file), token: file.token }, emitWarning))
 }
 
 /**
@@ -65,11 +56,21 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
       checkFence(fence)
       // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
-      const fenceDirectory = await ensureFenceDirectory(join(await realpath(folder), name))
-      const outcome = await recordToken({ fileSystem: realFileSystem, fence: fenceDirectory, token: fence.token })
-      return outcome.kind === 'acted' ? { kind: 'admitted' } : outcome
+      const path = join(await realpath(folder), name)
+      const file = { path, name: fence.resource, token: fence.token, warn: emitWarning }
+      return await admitToken({ fileSystem, ...file, ...(await openFenceDirectory(path, emitWarning)) })
     },
   }
+}
+
+/** Resolves the path, and creates the fence directory if needed. */
+export async function locateFile(file: GuardedFile, warn: (message: string) => void): Promise<LocatedFile> {
+  const path = await resolveRealPath(file.path)
+  return { fileSystem, path, name: file.path, token: file.token, warn, ...(await openFenceDirectory(path, warn)) }
+}
+
+function emitWarning(message: string): void {
+  process.emitWarning(message, 'HoldfastWarning')
 }
 
 /** Validates the options and returns the path. Throws `invalid_token` or `invalid_option`. */
@@ -90,7 +91,7 @@ async function resolveRealPath(path: string): Promise<string> {
   try {
     return await realpath(path)
   } catch (error) {
-    if (!isFileError(error, 'ENOENT')) throw error
+    if (!isFileError(error, 'ENOENT', 'ESTALE')) throw error
     const folder = await realpath(dirname(path))
     // For a dangling symbolic link, the file is created at the link's target.
     const target = await readlink(path).catch(() => null)
@@ -99,17 +100,17 @@ async function resolveRealPath(path: string): Promise<string> {
 }
 
 /**
- * Creates the file's fence directory if needed and returns its path. The directory's entry must be durable before it
+ * Creates the file's fence directory if needed. The directory's entry must be durable before it
  * gets a mark; if it already has one, the process that created the mark has synced the entry.
  */
-async function ensureFenceDirectory(path: string): Promise<string> {
+async function openFenceDirectory(
+  path: string,
+  warn: (message: string) => void,
+): Promise<Pick<LocatedFile, 'fence' | 'usesNfs'>> {
   const fence = `${path}.fence`
-  await makeDirectory(fence)
-  if (highestMark(await realFileSystem.list(fence)) === null) await realFileSystem.sync(dirname(fence))
-  return fence
-}
-
-function throwIfStale(outcome: WriteOutcome, { path, token }: GuardedFile): void {
-  if (outcome.kind === 'acted') return
-  throw staleToken({ resource: path, token, highest: outcome.highest })
+  const entries = await listEntries({ fileSystem, fence }).catch(nullIfMissing)
+  if (entries === null) await makeDirectory(fence)
+  if ((entries?.highest ?? null) === null) await fileSystem.sync(dirname(fence))
+  const isOnNfs = await checkFileSystem(fence, warn)
+  return { fence, usesNfs: isOnNfs || entries?.usesNfs === true }
 }

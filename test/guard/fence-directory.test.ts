@@ -1,7 +1,8 @@
 import t from 'tap'
 import { fc } from '../support/fast-check.ts'
-import { highestMark, replace, recordToken } from '../../src/guard/fence-directory.ts'
+import { replace, recordToken } from '../../src/guard/fence-directory.ts'
 import type { WriteOutcome } from '../../src/guard/fence-directory.ts'
+import { parseEntries } from '../../src/guard/fence-entries.ts'
 import { ModelDisk, fencePath, guardedPath } from './model-file-system.ts'
 import type { Draws } from './model-file-system.ts'
 import { runCount } from '../support/run-count.ts'
@@ -108,7 +109,7 @@ t.test('after a power failure at any moment, every token that has acted or writt
       const written = acted.filter(({ kind }) => kind === 'replace').map(({ token }) => token)
       const content = Number(disk.content(guardedPath) ?? 0)
       if (content < Math.max(0, ...written)) return false
-      const remembered = highestMark(disk.names(fencePath)) ?? 0
+      const remembered = parseEntries(disk.names(fencePath)).highest ?? 0
       if (remembered < Math.max(content, ...acted.map(({ token }) => token))) return false
       const lower = remembered > 1 ? await alone(disk, { kind: 'replace', token: remembered - 1 }) : 'stale'
       return lower === 'stale' && (await alone(disk, { kind: 'replace', token: Math.max(1, remembered) })) === 'acted'

@@ -2,7 +2,7 @@
 // not include a concurrent change. A process may die before any step. A power failure keeps or loses each unsynced
 // change.
 import { basename, dirname, join } from 'node:path'
-import type { FileSystem } from '../../src/guard/file-system.ts'
+import type { Content, FileSystem } from '../../src/guard/file-system.ts'
 
 /** Returns the test's next random non-negative integer, or 0 once they are used up. */
 export type Draws = () => number
@@ -54,8 +54,8 @@ export class ModelDisk {
         await step(() => this.#listings.add(reading))
         return step(() => this.#finishListing(reading))
       },
-      touch: (path) => step(() => this.#files.has(path) || this.#set(path, '')).then(() => undefined),
-      create: (path, content) => step(() => this.#set(path, String(content))),
+      touch: (path) => step(() => this.#touch(path)),
+      create: (path, content) => step(() => this.#set(path, textOf(content))),
       remove: (path) => step(() => this.#remove(path)),
       rename: (names) => step(() => this.#rename(names)),
       sync: (folder) => step(() => this.#sync(folder)),
@@ -108,6 +108,12 @@ export class ModelDisk {
     this.#change([path], (files) => files.set(path, content))
   }
 
+  #touch(path: string): boolean {
+    if (this.#files.has(path)) return false
+    this.#set(path, '')
+    return true
+  }
+
   #remove(path: string): boolean {
     if (!this.#files.has(path)) return false
     this.#change([path], (files) => files.delete(path))
@@ -148,6 +154,11 @@ export class ModelDisk {
     }
     return [...there]
   }
+}
+
+export function textOf(content: Content): string {
+  if (typeof content !== 'string') throw new Error('the models store only strings')
+  return content
 }
 
 export const guardedPath = join('/', 'etc', 'file')
