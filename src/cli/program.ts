@@ -13,6 +13,7 @@ const commandGroups: Readonly<Record<string, Readonly<Record<string, CommandLoad
     acquire: async () => (await import('./commands/leases.ts')).addAcquire,
     renew: async () => (await import('./commands/leases.ts')).addRenew,
     release: async () => (await import('./commands/leases.ts')).addRelease,
+    file: async () => (await import('./commands/file.ts')).addFile,
   },
   'Leader election': {
     elect: async () => (await import('./commands/elect.ts')).addElect,

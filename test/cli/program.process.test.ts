@@ -14,7 +14,7 @@ import { temporaryDirectory } from '../support/temporary-directory.ts'
 const nowhere = { HOLDFAST_ENDPOINTS: `127.0.0.1:${await freePort()}` }
 const verbs = (await createProgram()).commands.map((command) => command.name())
 const toCluster = verbs.filter(
-  (verb) => !['serve', 'dev', 'key', 'tls', 'verify-backup', 'recover', 'completion', 'version'].includes(verb),
+  (verb) => !['serve', 'dev', 'key', 'tls', 'file', 'verify-backup', 'recover', 'completion', 'version'].includes(verb),
 )
 
 t.test('--help lists every command', async (t) => {

@@ -12,6 +12,7 @@ export type ExitReason =
   | 'bad_file'
   | 'bug'
   | 'misconfigured'
+  | 'no_such_file'
   | 'cannot_run'
   | 'no_such_command'
 
@@ -22,7 +23,7 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
   unreachable: { code: 115, meaning: 'no node responded, or the cluster is unavailable; nothing was done' },
   outcome_unknown: {
     code: 116,
-    meaning: 'the outcome of the request is unknown; it is safe to retry',
+    meaning: 'the outcome of the request is unknown; it is safe to retry, except for `holdfast file update`',
   },
   refused: {
     code: 117,
@@ -31,13 +32,14 @@ export const exitCodes: Readonly<Record<ExitReason, { readonly code: number; rea
   },
   bad_file: {
     code: 118,
-    meaning: 'a backup file, a data directory or stdout cannot be written or read, or is corrupt',
+    meaning: 'a backup file, a guarded file, a data directory or stdout cannot be written or read, or is corrupt',
   },
   bug: { code: 119, meaning: 'internal error (a bug in Holdfast); please report it' },
   misconfigured: {
     code: 120,
     meaning: 'the cluster has a quorum, but the configuration of a node failed to reload or differs from the others',
   },
+  no_such_file: { code: 121, meaning: '`holdfast file read` found that the file does not exist' },
   cannot_run: { code: 126, meaning: 'the command cannot be executed; the lock is not held' },
   no_such_command: { code: 127, meaning: 'the command was not found; the lock is not held' },
 }

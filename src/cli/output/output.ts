@@ -51,7 +51,7 @@ export class Output {
 }
 
 /** Writes to stdout. If the pipe is closed, exits with the code that SIGPIPE would cause. */
-export function writeOut(text: string): void {
+export function writeOut(text: string | Buffer): void {
   try {
     writeAll(1, text)
   } catch (error) {
@@ -96,8 +96,8 @@ export function keepStderrBlocking(): void {
 
 const retryMs = 5
 
-function writeAll(file: number, text: string): void {
-  let rest = Buffer.from(text)
+function writeAll(file: number, text: string | Buffer): void {
+  let rest = typeof text === 'string' ? Buffer.from(text) : text
   while (rest.length > 0) {
     try {
       rest = rest.subarray(writeSync(file, rest))

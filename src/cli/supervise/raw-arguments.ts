@@ -14,7 +14,7 @@ export function withOriginalBytes(command: readonly string[]): readonly string[]
 /** Returns a warning for each input whose bytes are lost. Values are left out, because they may be secrets. */
 export function encodingWarnings(): readonly string[] {
   const args = process.argv.slice(2)
-  const commandAt = ['run', 'elect', 'schedule', 'work'].includes(args[0] ?? '') ? args.indexOf('--') + 1 : 0
+  const commandAt = ['run', 'elect', 'schedule', 'work', 'file'].includes(args[0] ?? '') ? args.indexOf('--') + 1 : 0
   const changedArguments = args.flatMap((word, index) => {
     if (!hasReplacement(word)) return []
     const original = originalsOf('cmdline')?.at(index - args.length)

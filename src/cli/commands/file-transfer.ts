@@ -1,0 +1,107 @@
+// Streams a guarded file to stdout, or through a command and back, for `holdfast file`. This module and the guard are
+// bundled apart from the rest of the CLI, so that other commands do not load them. It must not import the CLI's
+// modules, whose classes and state would be duplicated.
+import { spawn } from 'node:child_process'
+import { read } from 'node:fs'
+import { PassThrough, pipeline } from 'node:stream'
+import { promisify } from 'node:util'
+import { readFenced, writeFenced } from '../../guard/fenced-file.ts'
+import { locateFile } from '../../guard/files.ts'
+
+export interface TransferredFile {
+  readonly path: string
+  readonly token: number
+  readonly warn: (message: string) => void
+}
+
+export interface Producer {
+  readonly command: readonly string[]
+  /** The descriptors from stderr on. */
+  readonly otherStdio: readonly (number | 'ignore')[]
+  /** Abandons the update, and sends SIGTERM to the command. */
+  readonly signal: AbortSignal
+}
+
+type CommandEnd =
+  | { readonly kind: 'exited'; readonly code: number }
+  | { readonly kind: 'killed'; readonly signal: NodeJS.Signals }
+  | { readonly kind: 'not_started'; readonly reason: string }
+
+export type UpdateEnd = { readonly kind: 'written' } | { readonly kind: 'abandoned' } | CommandEnd
+
+const chunkBytes = 256 * 1024
+
+/** Returns false if the file does not exist. `print` must be done with each chunk when it returns. */
+export async function printFile(file: TransferredFile, print: (chunk: Buffer) => void): Promise<boolean> {
+  return await readFenced(await locateFile(file, file.warn), async (opened) => {
+    if (opened === null) return false
+    const buffer = Buffer.allocUnsafe(chunkBytes)
+    for (;;) {
+      const { bytesRead } = await promisify(read)(opened.fd, buffer, 0, buffer.length, null)
+      if (bytesRead === 0) return true
+      print(buffer.subarray(0, bytesRead))
+    }
+  })
+}
+
+/** Thrown into the write, so that it stores nothing. */
+class CommandFailure extends Error {
+  readonly end: CommandEnd
+
+  constructor(end: CommandEnd) {
+    super('the command failed')
+    this.end = end
+  }
+}
+
+/** Replaces the file with the output of a command that reads its present content. */
+export async function updateFile(file: TransferredFile, producer: Producer): Promise<UpdateEnd> {
+  const located = await locateFile(file, file.warn)
+  const stopped = new AbortController()
+  const signal = AbortSignal.any([producer.signal, stopped.signal])
+  // The read happens inside the write, whose pin keeps the old content readable on NFS for as long as the command runs.
+  async function* produce(): AsyncGenerator<Uint8Array> {
+    const { output, ended } = await readFenced(located, async (opened) => start({ ...producer, signal }, opened?.fd))
+    yield* output
+    const end = await ended
+    signal.throwIfAborted()
+    if (end.kind === 'exited' && end.code === 0) return
+    // A successor removes the old content on NFS. That is then the cause to report, and not the command's read error.
+    await readFenced(located, () => Promise.resolve())
+    throw new CommandFailure(end)
+  }
+  try {
+    await writeFenced(located, produce())
+    return { kind: 'written' }
+  } catch (error) {
+    if (error instanceof CommandFailure) return error.end
+    if (error === signal.reason) return { kind: 'abandoned' }
+    throw error
+  } finally {
+    stopped.abort()
+  }
+}
+
+/**
+ * The command reads the file directly. Its output passes through this process, because many commands ignore a failed
+ * write, and would leave a truncated file on a full disk.
+ */
+function start(
+  { command: [name = '', ...args], otherStdio, signal }: Producer,
+  input: number | undefined,
+): { readonly output: AsyncIterable<Uint8Array>; readonly ended: Promise<CommandEnd> } {
+  signal.throwIfAborted()
+  const child = spawn(name, args, { stdio: [input ?? 'ignore', 'pipe', ...otherStdio], signal })
+  const ended = new Promise<CommandEnd>((resolve) => {
+    child.on('error', (error) => resolve({ kind: 'not_started', reason: error.message }))
+    child.once('exit', (code, killer) =>
+      resolve(killer === null ? { kind: 'exited', code: code ?? 1 } : { kind: 'killed', signal: killer }),
+    )
+  })
+  // Node.js discards the output of a child that exits before anything reads it.
+  const output = new PassThrough()
+  if (child.stdout) pipeline(child.stdout, output, () => {})
+  else output.end()
+  signal.addEventListener('abort', () => output.destroy(signal.reason))
+  return { output, ended }
+}
