@@ -225,6 +225,45 @@ def test_a_release_does_not_wait_behind_the_handshakes_of_other_calls(client, na
     assert holdfast.now() == began
 
 
+class CountingMutex:
+    """Counts the threads that hold a mutex or wait for it."""
+
+    def __init__(self, mutex):
+        self._mutex = mutex
+        self.entries = []
+
+    def __enter__(self):
+        self.entries.append(threading.current_thread())
+        self._mutex.acquire()
+
+    def __exit__(self, *_):
+        self._mutex.release()
+
+
+def test_other_calls_wait_for_the_mutex_of_a_pool_one_at_a_time(serve):
+    with holdfast.Client(serve(Request.succeed).url) as client:
+        pool = pool_of(client)
+        mutex = pool._mutex
+        pool._mutex = CountingMutex(mutex)
+        pool._outer_mutex = CountingMutex(pool._outer_mutex)
+        with mutex:
+            calls = [in_thread(client.leader, "a") for _ in range(10)]
+            until(lambda: pool._mutex.entries and 10 in (len(pool._outer_mutex.entries), len(pool._mutex.entries)))
+            assert len(pool._mutex.entries) == 1
+        assert [call.result(TIMEOUT) for call in calls] == [None] * 10
+
+
+@pytest.mark.parametrize("has_connection", [True, False])
+def test_a_renewal_overtakes_the_calls_that_wait_for_the_mutex_of_its_pool(client, name, clock, has_connection):
+    lock = client.acquire(name)
+    pool = pool_of(client)
+    if not has_connection:
+        pool.take_idle(reserved=True, idle_after=-math.inf).close()
+    with pool._outer_mutex:
+        clock.advance(300)
+        until(lambda: lock.remaining() > 300)
+
+
 def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(client, name, monkeypatch):
     held = client.acquire(name)._request
     in_thread(client.acquire, name)

@@ -40,8 +40,8 @@ class WaitingCall:
     patience: float
     # The call's deadline, which also ends the wait in a moving queue.
     until: float
-    # Whether the call's own thread performs a handshake, and the one that it is performing.
-    dials_itself: bool = False
+    is_renewal: bool = False
+    # The handshake that a renewal is performing in its own thread.
     dial: Dial | None = None
     arrived_at: float = field(default_factory=now)
     result: Connection | Exception | None = None
