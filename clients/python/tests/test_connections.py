@@ -158,7 +158,7 @@ def test_after_silence_the_client_uses_the_next_address_of_a_dns_name(serve, clo
     healthy = serve(succeed_and_close)
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: addresses_of(hung, healthy))
     ports = on_connect(lambda port: clock.run_if(port == hung.port))
-    with holdfast.Client(f"http://locks.test:{hung.port}", timeout=600) as client:
+    with holdfast.Client(hung.url, timeout=600) as client:
         assert client.leader("a") is None
         assert client.leader("a") is None
     assert ports.count(hung.port) == 1
@@ -178,8 +178,8 @@ def test_the_last_addresses_stay_in_use_while_lookups_fail_or_hang_until_one_suc
         may_return.wait()
         return addresses_of(second)
 
-    with holdfast.Client(f"http://locks.test:{first.port}", timeout=1) as client:
-        for look_up in (lambda *_, **__: addresses_of(first)), fail, hang, hang:
+    with holdfast.Client(first.url, timeout=1) as client:
+        for look_up in socket.getaddrinfo, fail, hang, hang:
             monkeypatch.setattr(socket, "getaddrinfo", look_up)
             client.leader("a")
         assert (len(first.connections), len(second.connections)) == (4, 0)

@@ -95,14 +95,17 @@ async def test_a_busy_asyncio_holder_renews_its_lock_on_a_new_connection(url, na
         lock.check()
 
 
-def test_an_ip_address_and_the_system_cas_need_no_thread_after_the_first_connection(serve, monkeypatch):
-    with holdfast.Client(serve(lambda request: request.succeed({"Connection": "close"})).url) as client:
-        credentials = client._process.transport.credentials
-        context = credentials.tls_context()
-        monkeypatch.delattr(_dialer, "_Lookup")
-        assert client.leader("a") is client.leader("a") is None
-        monkeypatch.delattr(ThreadCache, "run")
-        assert credentials.tls_context() is context
+def test_a_renewal_needs_no_thread_for_an_ip_address_or_the_system_cas(client, name, clock, monkeypatch):
+    lock = client.acquire(name)
+    credentials = client._process.transport.credentials
+    context = credentials.tls_context()
+    close_connections(client)
+    with monkeypatch.context() as patch:
+        patch.delattr(_dialer, "_Lookup")
+        patch.delattr(ThreadCache, "run")
+        assert credentials.tls_context(timeout=0) is context
+        clock.advance(TTL / 2)
+        until(lambda: lock.remaining() > TTL / 2)
 
 
 @pytest.fixture

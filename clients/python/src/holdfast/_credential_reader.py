@@ -45,9 +45,10 @@ class CredentialReader:
         return self._headers.read_since(moment, timeout=timeout)
 
     def tls_context(self, *, timeout: float | None = None) -> ssl.SSLContext:
-        # The system's CAs are loaded only once, unless gevent has since replaced the class of the context.
-        if not self._credentials.has_tls_files and type(self._context.value) is ssl.SSLContext:
-            return self._context.value
+        # The system's CAs are loaded only once, so a renewal needs no read, unless gevent has replaced the class.
+        previous = self._context.value
+        if timeout is not None and not self._credentials.has_tls_files and type(previous) is ssl.SSLContext:
+            return previous
         return self._context.read(timeout)
 
 

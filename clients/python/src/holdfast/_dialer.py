@@ -89,17 +89,18 @@ class Dialer:
         # When each address of the host last failed.
         self._address_failures: dict[object, float] = {}
 
-    def dial(self, handshake: Handshake, *, file_timeout: float | None = None) -> Dial:
-        """`file_timeout` shortens the wait for a read of the CA and certificate files."""
-        return Dial(handshake, self._connect(handshake, file_timeout))
+    def dial(self, handshake: Handshake, *, is_renewal: bool = False) -> Dial:
+        """The dial of a renewal waits for other threads as little as possible."""
+        return Dial(handshake, self._connect(handshake, is_renewal=is_renewal))
 
     def avoid(self, address: object) -> None:
         with self._mutex:
             self._address_failures[address] = now()
 
-    def _connect(self, handshake: Handshake, file_timeout: float | None) -> Steps[Connection]:
+    def _connect(self, handshake: Handshake, *, is_renewal: bool) -> Steps[Connection]:
         """Opens a connection, and prefers the address that has gone longest without a failure."""
-        if self._has_name:
+        # Other calls look up even an IP address. Without that delay, a burst opened up to a third more connections.
+        if self._has_name or not is_renewal:
             yield from self._resolve(patience=handshake.patience / 4)
         elif not self._families:
             self._look_up()
@@ -113,6 +114,7 @@ class Dialer:
             try:
                 connected = yield from self._open(families[address], address, handshake)
                 if self.endpoint.scheme == "https":
+                    file_timeout = handshake.patience / 4 if is_renewal else None
                     connected = yield from self._secure(connected, file_timeout)
                 return Connection(connected, self.endpoint, address)
             except OSError as error:
