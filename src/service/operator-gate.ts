@@ -55,7 +55,7 @@ export class OperatorGate {
       else decided(isOverdue ? waitedTooLong : null)
     }
     // The command has left its time slice, and a burst that started all at once would delay renewals (L5).
-    const decideInSlice = (): void => (this.#slice.mayStart(false) ? decide(false) : this.#slice.wait(false, decide))
+    const decideInSlice = (): void => (this.#slice.mayStart(false) ? decide(false) : this.#slice.waitToResume(decide))
     // A close that follows the request is read only in a later poll. This waits for two complete ones.
     loop.defer(() => loop.defer(() => loop.defer(decideInSlice)))
   }

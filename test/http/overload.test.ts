@@ -17,10 +17,16 @@ async function startBusyNode(t: Test) {
   let stopped: PromiseLike<void> | undefined
   const stop = async (): Promise<void> => (stopped ??= member[Symbol.asyncDispose]())
   t.teardown(stop)
-  const loop = { time: 0, readings: 0, renew: (): void => {} }
+  const deferred: (() => void)[] = []
+  const renew = (): void => {
+    for (const run of deferred.splice(0)) run()
+  }
+  const loop = { time: 0, readings: 0, renew }
   const now = (): number => (loop.readings++, (loop.time += 10))
   const app = await serve(member.node, undefined, undefined, {
-    loop: { ...processLoop, now, defer: (run) => (loop.renew = run) },
+    loop: { ...processLoop, now, defer: (run) => void deferred.push(run) },
+    // A timer would read the clock.
+    after: () => {},
   })
   t.teardown(() => app.close())
   const send = await connectTo(app)
@@ -161,6 +167,51 @@ t.test(
     const metrics = await arrive(() => send('GET /metrics HTTP/1.1'))
     await iterate()
     t.match((await metrics.sent).text, /^holdfast_overload_wait_seconds_count\{queue="cpu"\} 4$/m)
+  },
+)
+
+/** A busy node on which the lock `x` is held. */
+async function startWithHolder(t: Test) {
+  const node = await startBusyNode(t)
+  const { send, arrive, iterate } = node
+  const grant = await arrive(() => send(post('/v1/locks/x/acquire', '{"ttlMs":3600000}')))
+  await iterate()
+  t.match(await grant.sent, { status: 200 })
+  const queueAcquires = async (count: number): Promise<void> => {
+    for (let n = 0; n < count; n++) await arrive(() => send(post(`/v1/locks/later-${n}/acquire`, '{"ttlMs":3600000}')))
+  }
+  return { ...node, queueAcquires }
+}
+
+const breakLine = { id: 1, method: 'POST', path: '/v1/locks/x/break' }
+
+for (const transport of ['HTTP', 'a multiplexed connection'])
+  t.test(`over ${transport}, the command of an operator waits for only one turn`, async (t) => {
+    const { app, send, arrive, iterate, queueAcquires, holders } = await startWithHolder(t)
+    const client = await LineClient.to(t, app)
+    const command = await arrive(() => {
+      if (transport === 'HTTP') return send(post('/v1/locks/x/break'))
+      client.send(breakLine)
+      return client.answer(1)
+    })
+    await queueAcquires(10)
+    // The command gets its turn, waits three iterations for a disconnection, and then needs a slice again.
+    for (let count = 0; count < 6; count++) await iterate()
+    t.match(await command.sent, { status: 200, body: { ended: 1 } })
+    t.notOk(holders().includes('later-9'))
+    for (let count = 0; count < 10; count++) await iterate()
+  })
+
+t.test(
+  'a canceled command of an operator is dropped, although its cancellation waits behind other calls',
+  async (t) => {
+    const { app, arrive, iterate, holders } = await startWithHolder(t)
+    const client = await LineClient.to(t, app)
+    const later = Array.from({ length: 10 }, (_, n) => acquire(2 + n, `later-${n}`))
+    await arrive(() => client.send(breakLine, ...later, { cancel: 1 }))
+    for (let count = 0; count < 12; count++) await iterate()
+    t.match(await client.answer(11), { status: 200 })
+    t.ok(holders().includes('x'))
   },
 )
 

@@ -10,13 +10,15 @@ function start() {
     afterTicks: (run) => run(),
   })
   const started: string[] = []
-  /** A connection whose calls take `ms` each. Those that start with `!` are urgent, and those with `?` unclassified. */
+  /** A connection whose calls take `ms` each. A leading `!` makes one urgent, `?` unclassified, and `+` resumed. */
   const connect = (calls: string[], ms = 4, isOverdue = false): void => {
     for (let call = calls[0]; call !== undefined; call = calls[0]) {
       const isUrgent = call.startsWith('!')
       const resume = (overdue: boolean): void => connect(calls, ms, overdue)
-      if (!slice.mayStart(isUrgent))
+      if (!slice.mayStart(isUrgent)) {
+        if (call.startsWith('+')) return slice.waitToResume(resume)
         return call.startsWith('?') ? slice.waitUnclassified(resume) : slice.wait(isUrgent, resume)
+      }
       started.push(`${calls.shift()}${isOverdue ? ' (overdue)' : ''}`)
       loop.time += ms
     }
@@ -66,6 +68,16 @@ t.test('L5 unclassified and ordinary calls get every other slice, and urgent cal
     ['!??', 'abc', '???', 'de?', '?'],
   )
 })
+
+t.test(
+  'a resumed call precedes the ordinary calls, but neither the urgent ones nor the slices of the unclassified',
+  async (t) => {
+    const { connect, iterate } = start()
+    for (const call of ['slow', 'a', '?', '?', '+1', '+2', '!']) connect([call], 10)
+    iterate()
+    t.equal(Array.from({ length: 6 }, iterate).join(' '), '! ? +1 ? +2 a')
+  },
+)
 
 t.test('slow urgent calls starve neither the unclassified calls nor the ordinary ones', async (t) => {
   const { connect, iterate } = start()

@@ -47,6 +47,8 @@ const lineTimeoutMs = 60_000
 /** The time for sending the last responses, and for the client to close its end. */
 const lingerMs = 1000
 const stopPollMs = 10
+/** Recognizes a cancellation without the cost of parsing every other line. */
+const cancellationLine = /^\s*\{\s*"cancel"\s*:\s*(\d+)\s*\}\s*$/
 
 /** The client does not follow the protocol. It is told why, and the connection ends. */
 class ProtocolError extends Error {}
@@ -226,9 +228,21 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     while (next < lines.length && this.#hasCapacity && this.#out.length < outMax && !this.#isEnding)
       if (this.#take(lines[next] ?? '')) next++
     this.#unread = next === lines.length ? [] : lines.slice(next)
+    if (next > 0) this.#cancelAhead()
     if (this.#hasCapacity && this.#unread.length === 0) this.#socket.resume()
     else this.#socket.pause()
     if (this.#hasCapacity && this.#unread.length > 0) setImmediate(() => this.#resume())
+  }
+
+  /**
+   * Applies the cancellations among the lines that have to wait. Otherwise an abandoned command of an operator could
+   * take effect before the connection's next turn (service/operator-gate.ts).
+   */
+  #cancelAhead(): void {
+    for (const text of this.#unread) {
+      const id = cancellationLine.exec(text)?.[1]
+      if (id !== undefined) this.#cancel(Number(id))
+    }
   }
 
   get #hasCapacity(): boolean {

@@ -50,6 +50,7 @@ export class TimeSlice {
   readonly #loop: EventLoop
   readonly #urgent = new Fifo<Waiter>()
   readonly #ordinary = new Fifo<Waiter>()
+  readonly #resumed = new Fifo<Waiter>()
   readonly #unclassified = new Fifo<Waiter>()
   /** Changes after each slice in which a waiter that is not urgent has had a turn. */
   #isUnclassifiedFirst = true
@@ -92,6 +93,11 @@ export class TimeSlice {
     this.#unclassified.push({ since: this.#loop.now(), start })
   }
 
+  /** Like `wait`, for an ordinary call that continues after its turn. It precedes those that have not had theirs. */
+  waitToResume(start: Waiter['start']): void {
+    this.#resumed.push({ since: this.#loop.now(), start })
+  }
+
   /** Call for each accepted connection. */
   accepted(): void {
     this.#hasAccepted = true
@@ -99,8 +105,9 @@ export class TimeSlice {
 
   /** The queue with the next waiter that is not urgent. It is empty only if there is none. */
   get #others(): Fifo<Waiter> {
-    if (this.#unclassified.length === 0) return this.#ordinary
-    return this.#isUnclassifiedFirst || this.#ordinary.length === 0 ? this.#unclassified : this.#ordinary
+    const ordinary = this.#resumed.length > 0 ? this.#resumed : this.#ordinary
+    if (this.#unclassified.length === 0) return ordinary
+    return this.#isUnclassifiedFirst || ordinary.length === 0 ? this.#unclassified : ordinary
   }
 
   #hasTime(isUrgent: boolean, spentMs = this.#spentMs()): boolean {
