@@ -10,8 +10,10 @@ import type { Service } from '../service/service.ts'
 /** Accepts only JSON bodies. Any other content type gets status 415, unless the body is empty. */
 export function readJsonBodies(app: FastifyInstance): void {
   app.removeAllContentTypeParsers()
-  app.addHook('preParsing', ({ raw }, _reply, _payload, done) => {
+  app.addHook('preParsing', ({ raw }, reply, _payload, done) => {
     if (raw.method === 'GET' || /^application\/json\s*(;|$)/i.test(raw.headers['content-type'] ?? '')) return done()
+    // Node.js discards the rest of a rejected body only if nothing has begun to read it.
+    reply.raw.once('finish', () => raw.resume())
     detectEmptyBody(raw, (isEmpty) => {
       // Ruby, PowerShell and wget label an empty body as a form.
       if (isEmpty) {

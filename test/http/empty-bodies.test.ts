@@ -1,6 +1,7 @@
 // Ruby, PowerShell, wget and `curl -d ''` label an empty body as a form.
 import { once } from 'node:events'
 import { connect } from 'node:net'
+import { text } from 'node:stream/consumers'
 import t from 'tap'
 import { openSession } from '../support/http/calling.ts'
 import { serve, startOneMember } from '../support/http/one-member.ts'
@@ -39,3 +40,19 @@ t.test('content must still be JSON, a required body must exist, and foreign page
   t.equal(await statusOf('POST /v1/locks/a/check', [form, 'Content-Length: 0']), 400)
   t.equal(await statusOf(renew, [form, 'Content-Length: 0', 'Origin: https://other.example']), 403)
 })
+
+for (const [route, status] of [
+  [renew, 415],
+  ['POST /v1/unknown', 404],
+] as const)
+  t.test(`a connection serves the next request after a ${status} for a large chunked body`, async (t) => {
+    const socket = connect(Number(port), '127.0.0.1')
+    t.teardown(() => socket.destroy())
+    socket.write([`${route} HTTP/1.1`, 'Host: node', form, chunked, '', ''].join('\r\n'))
+    // The node must begin to wait for the body.
+    await once(app.server, 'request')
+    const size = 1_000_000
+    socket.write(`${size.toString(16)}\r\n${'x'.repeat(size)}\r\n0\r\n\r\n`)
+    socket.write('GET /healthz HTTP/1.1\r\nHost: node\r\nConnection: close\r\n\r\n')
+    t.same((await text(socket)).match(/(?<=HTTP\/1.1 )\d+/g), [String(status), '200'])
+  })
