@@ -9,6 +9,7 @@ import { isRelease, treatmentOf } from '../service/core/roles.ts'
 import type { Service } from '../service/service.ts'
 import type { TlsPort } from '../tls/tls-port.ts'
 import { HttpServer } from './connections/http-server.ts'
+import { closeWhileIsolated } from './connections/isolation.ts'
 import { ConnectionLimit } from './connections/limit.ts'
 import { respondInOrder } from './connections/pipelining.ts'
 import { terminateTls } from './connections/tls.ts'
@@ -45,6 +46,7 @@ export async function buildServer(service: Service, options: ServerOptions): Pro
   readJsonBodies(app)
   respondInOrder(app)
   startInSlices(app, service)
+  closeWhileIsolated(app, service)
   app.addHook('onClose', async () => service.close())
   connections.rejectSpareRequests(app)
   rejectForeignPages(app, origins)

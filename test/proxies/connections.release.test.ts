@@ -79,3 +79,27 @@ t.test('nginx keeps the connections of a burst for the next one', async (t) => {
     await Promise.all(Array.from({ length: callers }, () => sendRequest(proxy, { agent, ...renewal })))
   t.equal(sockets.size, callers)
 })
+
+t.test(
+  "behind nginx, the console's view of the cluster stays with its node, and `holdfast status` reaches all",
+  async (t) => {
+    const { proxy, agent } = await start(t, 'nginx')
+    const countNodes = async (headers: Record<string, string>): Promise<number> => {
+      const reached = new Set<string>()
+      for (let sent = 0; sent < 6; sent++)
+        reached.add((await sendRequest(proxy, { agent, headers, path: '/v1/cluster' })).text)
+      return reached.size
+    }
+    t.equal(await countNodes({ 'sec-fetch-site': 'same-origin' }), 1)
+    t.equal(await countNodes({}), 3)
+  },
+)
+
+t.test('nginx passes on the query of a backup, and its client notices an interruption', async (t) => {
+  const { proxy } = await start(t, 'nginx', ({ url }, response) => {
+    if (url === '/v1/backup?consistency=stale') response.end('complete')
+    else response.write(Buffer.alloc(100_000), () => response.destroy())
+  })
+  t.match(await sendRequest(proxy, { path: '/v1/backup?consistency=stale' }), { text: 'complete' })
+  await t.rejects(sendRequest(proxy, { path: '/v1/backup' }), { code: 'ECONNRESET' })
+})

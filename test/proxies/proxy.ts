@@ -172,6 +172,7 @@ export function sendRequest(
     sent.on('response', (response) => {
       let text = ''
       response.on('data', (chunk: Buffer) => (text += chunk.toString()))
+      response.on('error', reject)
       response.on('end', () => resolve({ status: response.statusCode ?? 0, text }))
     })
     sent.end(body === undefined ? undefined : JSON.stringify(body))
