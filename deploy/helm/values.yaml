@@ -68,7 +68,7 @@ backup:
   # Required: an existing PersistentVolumeClaim for the backups.
   claim: ''
   schedule: '17 * * * *'
-  # The number of backups to keep. Older ones are deleted only after a backup has succeeded.
+  # The number of backups to keep, at least 1. Older ones are deleted only after a backup has succeeded.
   keep: 48
   # A secret whose entry `key` has the `administer` permission. Required with access.existingSecret.
   keySecret: ''
@@ -85,7 +85,7 @@ storage:
   # The default is the cluster's default storage class.
   className: ''
 
-# No CPU limit, because a throttled leader misses its heartbeats.
+# No CPU limit, because a throttled leader misses its heartbeats. To remove a request or the limit, set it to null.
 resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 1Gi }

@@ -115,6 +115,7 @@ t.test('wrong values are rejected with their name', async (t) => {
     'preferredLeaders={n1}': /preferredLeaders names "n1".*holdfast-0, holdfast-1, holdfast-2/,
     'redis.enable=true': /redis.*enable/,
     'backup.enabled=true': /needs backup.claim/,
+    'backup.enabled=true,backup.claim=backups,backup.keep=null': /backup.keep is blank/,
     'monitoring.podMonitor=true': /needs monitoring.keySecret/,
     'tls.alsoTrust=2': /needs tls.source=generated/,
     'restore=true,join=true': /Set join=false/,

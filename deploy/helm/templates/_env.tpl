@@ -29,7 +29,7 @@ replaced variable itself stands for the chart's value.
 {{- define "holdfast.defaultEnv" -}}
 {{- $name := include "holdfast.name" . }}
 {{- $podUrl := "https://$(HOLDFAST_ID).$(DOMAIN):7100" }}
-{{- $any := .Values.ipv6 | ternary "[::]" "0.0.0.0" -}}
+{{- $any := .Values.ipv6 | default false | ternary "[::]" "0.0.0.0" -}}
 - name: NAMESPACE
   valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
 - name: DOMAIN
@@ -62,7 +62,7 @@ replaced variable itself stands for the chart's value.
 - { name: HOLDFAST_HTTP_URL, value: '{{ $podUrl }}' }
 {{- $service := printf "https://%s.$(NAMESPACE).svc" $name }}
 - name: HOLDFAST_ALLOW_ORIGINS
-  value: {{ concat (list (print $service ":7100") (print $service "." .Values.clusterDomain ":7100")) .Values.allowOrigins | join "," | quote }}
+  value: {{ concat (list (print $service ":7100") (print $service "." (include "holdfast.clusterDomain" .) ":7100")) (.Values.allowOrigins | default list) | join "," | quote }}
 - { name: HOLDFAST_HTTP_CERT, value: /etc/holdfast/web/tls.crt }
 - { name: HOLDFAST_HTTP_KEY, value: /etc/holdfast/web/tls.key }
 - { name: HOLDFAST_PEER_CERT, value: /etc/holdfast/members/tls.crt }

@@ -14,6 +14,10 @@ app.kubernetes.io/name: {{ include "holdfast.name" . }}
 {{ eq (include "holdfast.name" .) "holdfast" | ternary "nodes" (print (include "holdfast.name" .) "-nodes") }}
 {{- end }}
 
+{{- define "holdfast.clusterDomain" -}}
+{{ .Values.clusterDomain | default "cluster.local" }}
+{{- end }}
+
 {{- define "holdfast.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end }}
@@ -57,9 +61,9 @@ members:
 web:
   {{- range list $name (print "*." (include "holdfast.headlessService" .)) }}
   - '{{ . }}.{{ $.Release.Namespace }}.svc'
-  - '{{ . }}.{{ $.Release.Namespace }}.svc.{{ $.Values.clusterDomain }}'
+  - '{{ . }}.{{ $.Release.Namespace }}.svc.{{ include "holdfast.clusterDomain" $ }}'
   {{- end }}
-  {{- range prepend .Values.tls.extraHosts "localhost" }}
+  {{- range prepend (.Values.tls.extraHosts | default list) "localhost" }}
   - {{ quote . }}
   {{- end }}
 {{- end }}

@@ -50,7 +50,7 @@ imagePullSecrets:
 
 {{- define "holdfast.container" -}}
 image: {{ include "holdfast.image" . | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
+imagePullPolicy: {{ .Values.image.pullPolicy | default "IfNotPresent" }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

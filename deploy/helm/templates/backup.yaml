@@ -28,9 +28,11 @@ spec:
                 - --
                 - sh
                 - -ec
+                {{- /* After the clock was set back, backups with a later date would otherwise displace the new one. */}}
                 - |
                   holdfast backup /backups
-                  ls /backups/holdfast-*.backup | head -n -{{ int .Values.backup.keep }} | xargs -r rm -v
+                  latest=$(date -u +/backups/holdfast-%Y%m%dT%H%M%SZ.backup)
+                  ls /backups/holdfast-*.backup | awk -v latest="$latest" '$0 <= latest' | head -n -{{ int .Values.backup.keep }} | xargs -r rm -v
               env:
                 - { name: HOLDFAST_ENDPOINTS, value: {{ include "holdfast.endpoints" . | quote }} }
                 - { name: HOLDFAST_CA_FILE, value: /etc/holdfast/web/ca.crt }

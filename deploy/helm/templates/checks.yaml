@@ -22,6 +22,15 @@
 {{- if and .backup.enabled (not .backup.claim) }}
 {{- fail "backup.enabled needs backup.claim, the name of a PersistentVolumeClaim for the backups" }}
 {{- end }}
+{{- if and .backup.enabled (not .backup.schedule) }}
+{{- fail "backup.schedule is blank. Set it to a cron expression" }}
+{{- end }}
+{{- if and .backup.enabled (lt (int .backup.keep) 1) }}
+{{- fail "backup.keep is blank or zero. Set it to the number of backups to keep" }}
+{{- end }}
+{{- if and (eq .tls.source "existing") (not (and .tls.webSecret .tls.membersSecret)) }}
+{{- fail "tls.source=existing needs tls.webSecret and tls.membersSecret, the names of your secrets" }}
+{{- end }}
 {{- if .access.existingSecret }}
 {{- if or .access.file .access.extraFiles }}
 {{- fail "access.existingSecret replaces access.file and access.extraFiles. Set only one of them" }}

@@ -6,7 +6,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ $name }}
-  labels: {{ merge dict $labels .Values.monitoring.labels | toJson }}
+  labels: {{ merge dict $labels (.Values.monitoring.labels | default dict) | toJson }}
 spec:
   selector:
     matchLabels: {{ toJson $labels }}
@@ -30,10 +30,10 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels: {{ merge dict $labels .Values.monitoring.labels | toJson }}
+  labels: {{ merge dict $labels (.Values.monitoring.labels | default dict) | toJson }}
 spec:
   {{- /* Each release has its own rules, which select only its series. A scrape that the user configures may set no namespace. */}}
-  {{- $namespace := printf (ternary `namespace="%s"` `namespace=~"%s|"` .Values.monitoring.podMonitor) .Release.Namespace }}
+  {{- $namespace := printf (ternary `namespace="%s"` `namespace=~"%s|"` (.Values.monitoring.podMonitor | default false)) .Release.Namespace }}
   {{- $selector := printf `${1}{job=%q, %s}` $name $namespace }}
   {{- $rules := regexReplaceAll `\b(up)\{[^}]*\}` (.Files.Get "alerts.yml") $selector }}
   {{- /* A metric that has matchers of its own gets two pairs of braces, which are then joined. */}}

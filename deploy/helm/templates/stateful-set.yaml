@@ -18,7 +18,7 @@ spec:
       {{- include "holdfast.podMetadata" (list . $name .Values.podAnnotations) | nindent 6 }}
     spec:
       {{- include "holdfast.pod" . | nindent 6 }}
-      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 86400 | int }}
       {{- if .Values.separateMachines }}
       affinity:
         podAntiAffinity:
