@@ -1,11 +1,13 @@
-// `holdfast status`: prints a table of all nodes, warns about shortages, limits, pauses, pending upgrades and access control problems,
-// and reports in its exit code whether the cluster has a quorum and all nodes have loaded the same configuration.
+// `holdfast status`: prints a table of all nodes, warns about shortages, limits, pauses, pending upgrades, expiring
+// certificates and access control problems, and reports in its exit code whether the cluster has a quorum and all nodes have
+// loaded the same configuration.
 import { bytesText, printable, tableLines } from '../output/table.ts'
 import type { Command } from 'commander'
 import { describePause } from '../../base/pause-text.ts'
 import { features, isRecord, isString } from '../../client/internal.ts'
 import type { Environment, Pause } from '../../client/internal.ts'
 import { durationText } from '../output/durations.ts'
+import { expiryRemarks } from '../common/certificate-expiry.ts'
 import { withCluster } from '../common/connection.ts'
 import { Failure } from '../common/failures.ts'
 import { withExamples } from '../common/flags.ts'
@@ -42,9 +44,10 @@ export function addStatus(program: Command): void {
     const timeoutMs = Math.min(responseMaxMs, flags.timeout)
     const nodes = await queryNodes(environment, { endpoints: flags.endpoints, timeoutMs })
     const notJoinedReasons = await Promise.all(nodes.map((node) => whyNotJoined(environment, node, timeoutMs)))
-    const [configs, pauses] = await Promise.all([
+    const [configs, pauses, expiries] = await Promise.all([
       readMemberConfigs(environment, nodes, timeoutMs),
       queryPauses(environment, nodes, timeoutMs),
+      expiryRemarks(cluster, nodes, timeoutMs),
     ])
     const configErrors = configErrorRemarks(configs)
     const differences = differenceRemarks(configs)
@@ -58,7 +61,7 @@ export function addStatus(program: Command): void {
     const upgrade = upgradeRemark(nodes)
     if (upgrade !== null) output.remark(upgrade)
     for (const remark of accessRemarks(nodes)) output.remark(remark)
-    for (const remark of [...differences, ...configErrors]) output.remark(remark)
+    for (const remark of [...expiries, ...differences, ...configErrors]) output.remark(remark)
     checkOneCluster(nodes)
     const isClosed = nodes.some((node) => node.kind === 'silent' && node.why === 'no access file')
     if (leader !== null && (isClosed || configErrors.length > 0)) throw new Failure('misconfigured', notInForce)

@@ -70,9 +70,13 @@ async function issueCertificate(
   const issued = await createCertificate(authority, wanted).catch(fail)
   await verifyCertificate(issued, { files, authorities: authority.certificate, member: ids[0] }).catch(fail)
   write(flags, ids[0], issued)
+  if (dateOf(authority.validUntil) < dateOf(wanted.until))
+    new Output(flags).remark(
+      `warning: the CA expires on ${dateOf(authority.validUntil)}, and the certificate then stops working. Rotate the CA before that date`,
+    )
 }
 
-function readCa(flags: TlsFlags): issue.CertificateWithKey {
+function readCa(flags: TlsFlags): issue.CertificateWithKey & { readonly validUntil: Date } {
   const files = filesOf(flags, 'ca')
   const certificate = readText(files.certificate)
   const key = readText(files.key)
@@ -82,11 +86,12 @@ function readCa(flags: TlsFlags): issue.CertificateWithKey {
       `${certificate === null ? files.certificate : files.key} does not exist. Run \`holdfast tls ca\` to create a CA`,
     )
   // During a CA rotation the file holds two certificates. Use the newest one that matches the private key.
-  const [own] = certificate
+  const authorities = certificate
     .split(/(?=-----BEGIN)/)
     .flatMap((block) => parseCertificate(block) ?? [])
-    .filter((each) => each.ca && isKeyOf(each, key))
+    .filter((each) => each.ca)
     .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo))
+  const own = authorities.find((each) => isKeyOf(each, key))
   if (!own)
     throw new Failure('usage', `${files.key} is not the unencrypted private key of a CA in ${files.certificate}`)
   if (Date.parse(own.validTo) < Date.now())
@@ -94,7 +99,18 @@ function readCa(flags: TlsFlags): issue.CertificateWithKey {
       'usage',
       `the CA certificate in ${files.certificate} has expired. Create a new CA with \`holdfast tls ca\``,
     )
-  return { certificate: own.toString(), key }
+  return { certificate: own.toString(), key, validUntil: new Date(endOfChain(own, authorities)) }
+}
+
+/** When a CA, or one above it in the same file, expires. `authorities` has those that expire last first. */
+function endOfChain(ca: X509Certificate, authorities: readonly X509Certificate[]): number {
+  const others = authorities.filter((each) => each.subject !== ca.subject)
+  const issuer = others.find((each) => ca.checkIssued(each))
+  return Math.min(Date.parse(ca.validTo), issuer === undefined ? Infinity : endOfChain(issuer, others))
+}
+
+function dateOf(time: Date): string {
+  return time.toISOString().slice(0, 10)
 }
 
 /** Returns the subject alternative names of the certificate being renewed, or null if there is no certificate. */

@@ -93,6 +93,10 @@ export class Cluster implements AsyncDisposable {
     return this.#loadCredentials().hasKeyFile
   }
 
+  get tlsOptions(): ReturnType<Credentials['tlsOptions']> {
+    return this.#loadCredentials().tlsOptions()
+  }
+
   /** The calls of the API, with retries and failover. They renew no lock. */
   get operations(): Operations {
     return (this.#operations ??= new Operations({
