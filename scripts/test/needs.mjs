@@ -1,6 +1,6 @@
 // The programs that suites need besides Node.js: how to detect each one, and how to install it.
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { delimiter, dirname, extname, join } from 'node:path'
 import {
   cache,
@@ -47,6 +47,36 @@ export function debianLibraries(names) {
     obstacle: () => (canUseApt || areInstalled() ? null : `it needs Debian's packages ${names.join(' ')}`),
     install: async () => (areInstalled() ? undefined : installDebianPackages(names)),
   }
+}
+
+/**
+ * Debian packages and the libraries that this machine lacks for them, unpacked in a directory of the cache. This needs no
+ * root, and starts no service.
+ * @param {string} name
+ * @param {string[]} packages
+ * @returns {Need}
+ */
+export function unpackedDebian(name, packages) {
+  const directory = join(cache, name)
+  async function install() {
+    if (existsSync(directory)) return
+    const unfinished = `${directory}.${process.pid}`
+    mkdirSync(unfinished, { recursive: true })
+    async function download() {
+      const plan = spawnSync('apt-get', ['--simulate', 'install', '--no-install-recommends', ...packages])
+      const libraries = String(plan.stdout).match(/(?<=^Inst )lib\S+/gm) ?? []
+      await run('env', '--chdir', unfinished, 'apt-get', 'download', ...new Set([...packages, ...libraries]))
+    }
+    // The package lists may be missing or outdated.
+    await download().catch((error) => (canUseApt ? run('apt-get', 'update').then(download) : Promise.reject(error)))
+    for (const archive of readdirSync(unfinished).map((file) => join(unfinished, file))) {
+      await run('dpkg-deb', '--extract', archive, unfinished)
+      rmSync(archive)
+    }
+    renameSync(unfinished, directory)
+  }
+  const isDebian = existsSync('/etc/debian_version') && process.arch === 'x64'
+  return { obstacle: () => (isDebian ? null : 'it needs Debian on x86-64'), install }
 }
 
 export const postgresql = debian(

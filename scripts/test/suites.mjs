@@ -20,6 +20,7 @@ import {
   pythonPackages,
   releases,
   root,
+  unpackedDebian,
 } from './needs.mjs'
 
 /** The parts of the release tier. Each can run on its own machine, and should take less than 40 minutes on two cores. */
@@ -184,6 +185,20 @@ export const suites = [
       mavenPackages('holdfast-stores/java', 'test/guards-real/drivers/java/pom.xml'),
     ],
     hoursMax: 1,
+  },
+  {
+    name: 'nfs',
+    about: "the file guard on the kernel's NFS server with separate clients, in User-mode Linux",
+    part: 'integrations',
+    directory: 'guards-real/nfs/',
+    releaseNeeds: [
+      unpackedDebian('holdfast-nfs', [
+        ...['user-mode-linux', 'busybox-static', 'iproute2', 'e2fsprogs'],
+        ...['nfs-kernel-server', 'nfs-common', 'rpcbind', 'libtirpc-common'],
+      ]),
+    ],
+    hoursMax: 1,
+    coverage: false,
   },
   {
     name: 'python',

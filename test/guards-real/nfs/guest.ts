@@ -1,0 +1,43 @@
+// Runs a test program in User-mode Linux, which needs no privileges. The guest has no network outside itself, and sees
+// the host's files read-only. guest-init.sh starts its NFS server and clients.
+import { readFileSync, existsSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import type { Test } from 'tap'
+import { compiled, root } from '../../support/compiled.ts'
+import { exitOf } from '../../support/processes/command-line.ts'
+import { spawnForTest } from '../../support/processes/end-with-test.ts'
+import { temporaryDirectory } from '../../support/temporary-directory.ts'
+
+/** The Debian packages that scripts/test/suites.mjs unpacks. */
+const packages = join(root, 'node_modules/.cache/holdfast-nfs')
+
+/** `name` is a tap program in this directory. Its failure fails the test, and shows its output. */
+export async function runInGuest(t: Test, name: string): Promise<void> {
+  const exchange = temporaryDirectory(t)
+  const patterns = join(root, 'scripts/test/exact-patterns.mjs')
+  const command = [process.execPath, '--import', patterns, compiled(`test/guards-real/nfs/${name}.js`)]
+  writeFileSync(join(exchange, 'command'), command.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' '))
+  const kernelArguments = [
+    ...['mem=1024M', `uml_dir=${exchange}`, 'con=null', 'con0=null,fd:1', 'quiet'],
+    ...['rootfstype=hostfs', 'rootflags=/', 'ro', `init=${join(root, 'test/guards-real/nfs/guest-init.sh')}`],
+    ...[`PACKAGES=${packages}`, `EXCHANGE=${exchange}`],
+  ]
+  const guest = spawnForTest(join(packages, 'usr/bin/linux.uml'), kernelArguments, {
+    env: { ...process.env, TMPDIR: exchange },
+    stdio: ['ignore', 'pipe', 'pipe'],
+    // The kernel signals its whole process group when it halts.
+    detached: true,
+  })
+  t.teardown(() => void guest.kill('SIGTERM'))
+  let consoleText = ''
+  for (const stream of [guest.stdout, guest.stderr])
+    stream.on('data', (text: Buffer) => (consoleText += text.toString()))
+  await exitOf(guest)
+
+  const [status, output] = ['status', 'output'].map((file) => {
+    const path = join(exchange, file)
+    return existsSync(path) ? readFileSync(path, 'utf8') : ''
+  })
+  t.equal(status, '0\n', `${name} passes in the guest`, { output, console: consoleText })
+  t.match(output, /^# \{ total: (\d+), pass: \1 \}$/m)
+}
