@@ -53,7 +53,7 @@ t.test('in a browser without a network', async (t) => {
   await t.test('a search leads to the page that explains a term', async (t) => {
     const page = await open(t, browser, urlOf('index.html'), { offline: true })
     await page.getByRole('button', { name: /search/i }).click()
-    await page.getByRole('searchbox').pressSequentially('allow_unguarded')
+    await page.getByRole('searchbox').pressSequentially('guard backfill')
     await page.getByRole('link', { name: /Migrations and repairs/ }).click()
     await page.getByRole('heading', { level: 1, name: 'Fencing PostgreSQL' }).waitFor()
     t.match(page.url(), /docs\/guides\/fencing\/postgresql\.html.*#migrations-and-repairs$/)

@@ -75,10 +75,6 @@ const kysely = adapter('Kysely', async (t, url) => {
     })
 })
 
-await t.test('TypeORM, pg-promise and Kysely lose no update and block no successor', (t) =>
-  judgeGuards(t, [typeOrm, promised, kysely]),
-)
-
 // The printed recipes only ship an order. So a trigger stores the value of a shipped order in its counter. A holder ships an
 // order without a value to pass the guard, reads the counter, and then ships an order with the sum.
 await admin.query(`
@@ -93,6 +89,10 @@ async function createOrder(counter: string, value: number | null): Promise<numbe
   const insert = "INSERT INTO orders (state, counter, value) VALUES ('pending', $1, $2) RETURNING id"
   return (await admin.query(insert, [counter, value])).rows[0].id
 }
+
+await t.test('TypeORM, pg-promise and Kysely lose no update and block no successor', (t) =>
+  judgeGuards(t, [typeOrm, promised, kysely]),
+)
 
 await t.test('the recipes for Prisma, Drizzle and postgres.js lose no update and block no successor', async (t) => {
   const application = compileRecipes(t)
