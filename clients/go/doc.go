@@ -9,7 +9,8 @@
 //
 // A process can be paused between checking its context and writing, so only
 // the protected resource can reject the write of a former holder. Send
-// [Lock.Token] with every write, and make the resource reject lower tokens.
+// [Lock.Token] with every write, and with every read on which a write depends.
+// Make the resource record it, and reject lower tokens.
 //
 // Every acquire is a separate holder. Goroutines that share a client therefore
 // exclude each other, and locks are not reentrant. The package offers no

@@ -75,7 +75,7 @@ func (c *Client) hold(parent context.Context, g *grant, onLoss func(error)) *Loc
 func (l *Lock) Name() string { return l.grant.name }
 
 // Token returns the fencing token, which increases with every grant. Send it
-// with every write to the protected resource.
+// to the protected resource with every write, and every read on which one depends.
 func (l *Lock) Token() int64 { return l.grant.token }
 
 // ReadingToken returns the token for a guarded read. It is the same for all

@@ -230,7 +230,7 @@ class Client:
 
 
 class Lock:
-    """A held lock. Send `token` with every write to the protected resource."""
+    """A held lock. Send `token` to the resource with every write, and every read on which one depends."""
 
     def __init__(self, client, path, ttl, grant):
         self.token = grant.body["token"]

@@ -149,7 +149,7 @@ Run-once jobs:
 
 Environment of the command:
   HOLDFAST_LOCK         lock name
-  HOLDFAST_TOKEN        fencing token; send it with every write
+  HOLDFAST_TOKEN        fencing token; pass it to guarded reads and writes
   HOLDFAST_TOKENS       with --also: the tokens of all locks, in order
   HOLDFAST_READING_TOKEN
                         with --shared: token to send with every read, instead

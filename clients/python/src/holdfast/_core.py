@@ -273,7 +273,7 @@ class BaseLock:
         self.tokens: Mapping[str, int] = request.tokens()
         """The fencing token of each lock, by name. For a multi-lock, `name` and `token` are those of its first lock."""
         self.token: int = self.tokens[self.name]
-        """The fencing token. Send it with every write to the protected resource."""
+        """The fencing token. Send it to the resource with every write, and every read on which one depends."""
         self.mode: Literal["exclusive", "shared", "permits"] = grant.get("mode", "exclusive")
         self.reading_token: int = grant["fence"] + 1 if self.mode == "shared" else self.token
         """The token for a guarded read. It is the same for all concurrent holders of a shared lock."""
