@@ -2,6 +2,7 @@
 // are not HTTP. Bugs in the server end here, too.
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
+import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { errorRows } from '../api/errors.ts'
@@ -120,6 +121,8 @@ export function internalError(
 
 /** For bytes that are not an HTTP request. There is no reply object, only the connection. */
 export function rejectConnection(service: Service, error: Error, socket: Duplex): void {
+  // The client has sent nothing, and would take an error for the response to its first request.
+  if (socket instanceof Socket && socket.bytesRead === 0) return void socket.destroy()
   const code = 'code' in error ? error.code : undefined
   // Do not write into the middle of another response, or in its place.
   if (code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesResponse(socket)) {
@@ -139,6 +142,7 @@ function owesResponse(socket: Duplex): boolean {
 
 function problemOfConnection(code: unknown): ProblemDetails {
   if (code === 'HPE_HEADER_OVERFLOW') return { code: 'too_large', detail: 'the headers of the request are too large' }
+  // Clients recognize this detail, and retry the request.
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
     return { code: 'invalid_request', detail: 'the request took too long to arrive' }
   return { code: 'invalid_request', detail: 'this is not HTTP/1.1' }

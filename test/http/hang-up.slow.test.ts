@@ -258,3 +258,17 @@ t.test('H14 if a waiting client disconnects, the lock goes to the next waiter', 
   await release(app, 'a', { token: body.token })
   t.equal((await next).status, 200)
 })
+
+t.test('a connection that times out gets an error only if it has begun a request', async (t) => {
+  const app = await serveReplica({})
+  t.teardown(() => app.close())
+  Object.assign(app.server, { headersTimeout: 100, requestTimeout: 100, connectionsCheckingInterval: 20 })
+  const port = await listen(app)
+  t.equal((await exchange(port, '')).toString(), '')
+  // The timeout may come before the node has read these bytes.
+  const { body } = await eventually(async () => {
+    const answer = parseAnswer(await exchange(port, 'GET /readyz HTTP/1.1\r\n'))
+    return answer.status === 400 ? answer : null
+  })
+  t.match(body, { detail: 'the request took too long to arrive' }, 'clients recognize this text')
+})
