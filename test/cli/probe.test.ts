@@ -23,3 +23,14 @@ t.test('a node is asked once more if the CLI was paused past the timeout', async
   t.equal((await probeWith(3000)).status, 200)
   await t.rejects(probeWith(3000, 3000), { message: 'no response' })
 })
+
+t.test('a node is asked once more if it had closed an idle connection', async (t) => {
+  const failures = [new ExchangeError('lost', 'closed', { mayBeDone: true, wasStale: true })]
+  const exchange = async () => {
+    const failure = failures.shift()
+    if (failure !== undefined) throw failure
+    return { status: 200, body: {}, cluster: null, leader: null, retryAfterMs: null }
+  }
+  const clock = { now: () => ({ monotonicMs: 0, sinceBootMs: null }) }
+  t.match(await probe({ clock, exchange }, { endpoint: 'http://n1', path: '/', timeoutMs: 1000 }), { status: 200 })
+})

@@ -8,8 +8,8 @@ const stalledAfterMs = 500
 export type ProbeEnvironment = Pick<Environment, 'clock' | 'exchange'>
 
 /**
- * Rejects with an ExchangeError. A timeout during a stall of this process says nothing about the node, so the request is
- * then sent once more.
+ * Rejects with an ExchangeError. A timeout during a stall of this process says nothing about the node, and neither does
+ * an idle connection that was closed. The request is then sent once more.
  */
 export async function probe(
   environment: ProbeEnvironment,
@@ -20,8 +20,9 @@ export async function probe(
   try {
     return await send()
   } catch (error) {
+    if (!(error instanceof ExchangeError)) throw error
     const lateMs = elapsedMs({ from, to: environment.clock.now() }) - request.timeoutMs
-    if (error instanceof ExchangeError && error.isTimeout && lateMs >= stalledAfterMs) return await send()
+    if (error.wasStale || (error.isTimeout && lateMs >= stalledAfterMs)) return await send()
     throw error
   }
 }

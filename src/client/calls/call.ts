@@ -9,7 +9,7 @@ import { backoffMs } from '../shared/backoff.ts'
 import { elapsedMs } from '../shared/clock.ts'
 import type { Instant } from '../shared/clock.ts'
 import { Denials } from './denials.ts'
-import { ExchangeError, reportsDenial, reportsWrongCluster } from './exchange.ts'
+import { ExchangeError, reportsDenial, reportsWrongCluster, UnconfirmedDenialError } from './exchange.ts'
 import { isByteStream } from './byte-stream.ts'
 import type { Endpoints, Route } from './endpoints.ts'
 import { aborted, HoldfastError } from '../shared/errors.ts'
@@ -133,6 +133,8 @@ export class RetryingCall {
   #causes: Map<string, Causes> | null = null
   #rejection: HoldfastError | null = null
   #denials: Denials | null = null
+  /** When the first unconfirmed denial since the last success arrived. */
+  #deniedAt: Instant | undefined
   /** The last failure that was not a timeout, or else the first timeout. */
   #failure: ExchangeError | null = null
   #cancelOpenPoll: (() => void) | null = null
@@ -187,6 +189,7 @@ export class RetryingCall {
         isStream: attempt.isStream,
         timeoutMs: payloadOf(attempt).timeoutMs,
         callLimit: { from: this.#startedAt, ms: timeoutMs },
+        deniedAt: this.#deniedAt,
         asShortPoll: shorten && (() => payloadOf(shorten())),
         signal: watch?.signal ?? signal,
       })
@@ -198,6 +201,7 @@ export class RetryingCall {
       if (this.#denials !== null && isServed && !reportsDenial(response.body)) this.#overrule(this.#denials)
       this.#route.avoid = null
       if (response.status >= 300) return this.#onProblem(endpoint, response)
+      this.#deniedAt = undefined
       this.#checkName(endpoint, attempt, response)
       return { kind: 'answered', response, sentAt, cluster: response.cluster ?? cluster }
     } catch (error) {
@@ -395,6 +399,10 @@ export class RetryingCall {
       this.#route.avoid = endpoint
       this.#deps.endpoints.recordFailure(endpoint, this.#deps.environment.clock.now().monotonicMs)
     }
+    if (failure instanceof UnconfirmedDenialError) {
+      this.#deniedAt ??= this.#deps.environment.clock.now()
+      return { kind: 'failed' }
+    }
     if (this.#denials === null || failure.kind !== 'refused') return { kind: 'failed' }
     this.#denials.recordUnreachable(endpoint)
     const isDenied = this.#denials.isFinal(this.#deps.endpoints.origins)
@@ -423,6 +431,8 @@ export async function makeCall<Result>(
   settings: CallSettings,
 ): Promise<CallResult<Result>> {
   const call = new RetryingCall(deps, settings)
+  // An attempt on a connection that was closed while the thread was blocked would leave the outcome unknown.
+  if (settings.effect === 'once' && deps.environment.pollConnections) await deps.environment.pollConnections()
   try {
     for (;;) {
       const outcome = await call.attempt(request)

@@ -3,11 +3,14 @@
 // is opened or freed. It only ever gets an established one, so a request without a connection has not been sent.
 import { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import type { Time, Timer } from '../shared/clock.ts'
+import { elapsedMs } from '../shared/clock.ts'
+import type { Instant, Time, Timer } from '../shared/clock.ts'
 import { HandshakeLimit } from './handshake-limit.ts'
 
-/** The connect timeout. A node on a LAN responds in a millisecond; this leaves time to retransmit a lost SYN. */
+/** How long a request waits for its handshake. A node on a LAN needs a millisecond; this leaves time to retransmit a SYN. */
 const connectMs = 2000
+/** How long a TLS handshake may take. A slow one serves a later request, which would otherwise start another. */
+const handshakeMaxMs = 20_000
 /** How long a connection waits for a response that is no longer needed. */
 const lateResponseMs = 10_000
 const idleMax = 256
@@ -33,6 +36,8 @@ export type LaneName = 'urgent' | 'ordinary'
 /** One request's need for a connection. Only the pool changes it. */
 export interface Ticket {
   readonly lane: LaneName
+  /** How long the request waits before it is retried. */
+  readonly patienceMs: number
   /** The request's connection, or until it has one, the handshake that was started for it. */
   socket: Duplex | null
   /** Whether the request found neither an idle connection nor room for a handshake. */
@@ -41,8 +46,8 @@ export interface Ticket {
   isReused: boolean
 }
 
-export function createTicket(lane: LaneName): Ticket {
-  return { lane, socket: null, wasQueued: false, isReused: false }
+export function createTicket(lane: LaneName, patienceMs = Infinity): Ticket {
+  return { lane, patienceMs, socket: null, wasQueued: false, isReused: false }
 }
 
 type Deliver = (result: Duplex | Error) => void
@@ -55,6 +60,8 @@ interface Lane {
   readonly undialed: Set<Ticket>
   /** The number of requests that have got a connection. */
   served: number
+  /** When a request last got a connection, or a handshake last began. */
+  activeAt: Instant
 }
 
 export class Pool {
@@ -65,7 +72,7 @@ export class Pool {
   readonly #sockets = new Set<Duplex>()
   /** The last one is used first. */
   #idle: Duplex[] = []
-  /** The connections whose response is late, each with the idle ones that were set aside because of it. */
+  /** The connections whose response or handshake is late, each with the idle ones that were set aside because of it. */
   readonly #suspects = new Map<Duplex, readonly Duplex[]>()
   readonly #abandoned = new Map<Duplex, Timer>()
 
@@ -84,6 +91,9 @@ export class Pool {
     lane.waiting.set(ticket, deliver)
     for (let idle = this.#idle.pop(); idle !== undefined; idle = this.#idle.pop())
       if (idle.writable) return this.#assign(ticket, idle)
+    // Hung handshakes count toward the limit for longer than a call with a short timeout can wait.
+    const stalledMs = elapsedMs({ from: lane.activeAt, to: this.#time.clock.now() })
+    if (stalledMs >= ticket.patienceMs) return this.#startHandshake(ticket)
     ticket.wasQueued = !lane.handshakes.hasRoom
     lane.undialed.add(ticket)
     this.#startHandshakes(lane)
@@ -121,11 +131,11 @@ export class Pool {
     else this.#suspects.set(socket, [...(this.#suspects.get(socket) ?? []), ...siblings])
   }
 
-  /** Gives a connection a limited time to read a response that no caller waits for. */
-  abandon(socket: Duplex): void {
+  /** Gives a connection a limited time to finish a response or a handshake that no caller waits for. */
+  abandon(socket: Duplex, limitMs = lateResponseMs): void {
     const close = (): void => void socket.destroy()
     if (socket instanceof Socket) socket.unref()
-    this.#abandoned.set(socket, this.#time.setTimer(lateResponseMs, close))
+    this.#abandoned.set(socket, this.#time.setTimer(limitMs, close))
   }
 
   close(): void {
@@ -135,7 +145,8 @@ export class Pool {
 
   #createLane(): Lane {
     const handshakes = new HandshakeLimit(this.#time, () => this.#startHandshakes(lane))
-    const lane: Lane = { handshakes, waiting: new Map(), undialed: new Set(), served: 0 }
+    const activeAt = this.#time.clock.now()
+    const lane: Lane = { handshakes, waiting: new Map(), undialed: new Set(), served: 0, activeAt }
     return lane
   }
 
@@ -143,9 +154,15 @@ export class Pool {
     for (const ticket of undialed) {
       if (!handshakes.hasRoom) return
       undialed.delete(ticket)
-      const endHandshake = handshakes.begin()
-      this.#connector.prepare(() => (this.#isWaiting(ticket) ? this.#dial(ticket, endHandshake) : endHandshake(false)))
+      this.#startHandshake(ticket)
     }
+  }
+
+  #startHandshake(ticket: Ticket): void {
+    const lane = this.#lanes[ticket.lane]
+    lane.activeAt = this.#time.clock.now()
+    const endHandshake = lane.handshakes.begin()
+    this.#connector.prepare(() => (this.#isWaiting(ticket) ? this.#dial(ticket, endHandshake) : endHandshake(false)))
   }
 
   #dial(ticket: Ticket, endHandshake: (hasSucceeded: boolean) => void): void {
@@ -169,31 +186,41 @@ export class Pool {
     }
   }
 
-  /** Applies the connect timeout, however long the operating system would keep trying. */
+  /** Calls `onEnd` within the connect timeout. A connection that opens later goes to the pool. */
   #connect(onEnd: Deliver): Duplex {
     const socket = this.#connector.connect()
     this.#sockets.add(socket)
-    let isConnecting = true
+    let state: 'awaited' | 'overdue' | 'ended' = 'awaited'
     const end: Deliver = (result) => {
-      if (!isConnecting) return
-      isConnecting = false
+      const previous = state
+      state = 'ended'
       timer.cancel()
-      onEnd(result)
+      if (previous === 'awaited') onEnd(result)
+      else if (previous === 'overdue' && result === socket) this.#onFree(socket)
     }
     const timer = this.#time.setTimer(connectMs, () => {
-      const address = addressOf(socket)
-      if (address !== undefined) this.#connector.avoid(address)
-      socket.destroy(new Error(`no connection within ${connectMs} ms`))
+      state = 'overdue'
+      this.#onOverdueHandshake(socket)
+      onEnd(new Error(`no connection within ${connectMs} ms`))
     })
     socket.once(this.#connector.connected, () => end(socket))
     socket.on('error', end)
     socket.once('close', () => {
-      if (isConnecting) end(new Error('the connection was closed during its handshake'))
+      if (state !== 'ended') end(new Error('the connection was closed during its handshake'))
       this.#sockets.delete(socket)
       this.#idle = this.#idle.filter((idle) => idle !== socket)
       for (const sibling of this.#endLateness(socket) ?? []) sibling.destroy()
     })
     return socket
+  }
+
+  #onOverdueHandshake(socket: Duplex): void {
+    // A pending TCP handshake keeps the process alive even if its socket is unreferenced, and a new one is as fast.
+    if (socket instanceof Socket && socket.connecting) return void socket.destroy()
+    const address = addressOf(socket)
+    if (address !== undefined) this.#connector.avoid(address)
+    if (!this.#suspects.has(socket)) this.#suspects.set(socket, [])
+    this.abandon(socket, handshakeMaxMs - connectMs)
   }
 
   #onFree(socket: Duplex): void {
@@ -226,7 +253,9 @@ export class Pool {
     if (socket instanceof Socket) socket.ref()
     ticket.isReused = ticket.socket !== socket
     ticket.socket = socket
-    this.#lanes[ticket.lane].served++
+    const lane = this.#lanes[ticket.lane]
+    lane.served++
+    lane.activeAt = this.#time.clock.now()
     this.#settle(ticket, socket)
   }
 
@@ -243,7 +272,7 @@ export class Pool {
   }
 }
 
-/** Data on an idle connection, such as a proxy's 408, would be taken for the next response. */
+/** Data on an idle connection, such as a proxy's 408, belongs to no request. exchange.ts handles it if it is read too late. */
 function closeOnData(this: Duplex): void {
   this.destroy()
 }

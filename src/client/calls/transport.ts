@@ -15,7 +15,15 @@ import { Addresses } from './connections.ts'
 import type { ExchangeCallbacks, QueuedExchange, RenewalHint } from './mux-connection.ts'
 import type { ExchangeRequest, ExchangeResponse } from './exchange.ts'
 import type { Credentials } from '../shared/credentials.ts'
-import { clientApiVersion, describeNetworkError, ExchangeError, exchangeOverHttp } from './exchange.ts'
+import {
+  clientApiVersion,
+  describeNetworkError,
+  ExchangeError,
+  exchangeOverHttp,
+  patienceMsOf,
+  reportsDenial,
+  UnconfirmedDenialError,
+} from './exchange.ts'
 import { isCertificateAlert } from './gateway-advice.ts'
 import type { ClientRequest, IncomingMessage } from 'node:http'
 import { Socket } from 'node:net'
@@ -87,7 +95,7 @@ export class Transport {
     // finish.
     if (key !== this.#key) this.#connection?.retire()
     this.#key = key
-    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(callbacks, credentials) : callbacks)
+    this.#send(request, credentials.hasKeyFile ? retryOnKeyRotation(request, callbacks, credentials) : callbacks)
   }
 
   #send(request: ExchangeRequest, callbacks: ExchangeCallbacks): void {
@@ -104,7 +112,7 @@ export class Transport {
       this.#connection?.retire()
       this.#fellBackAt = this.#time.clock.now()
     }
-    if (isDue) this.#connection ??= this.#open(request.endpoint)
+    if (isDue) this.#connection ??= this.#open(request.endpoint, patienceMsOf(request))
     if (isDeclined || this.#connection === null) this.#sendPlain(request, callbacks)
     else this.#connection.send(request, callbacks)
   }
@@ -191,9 +199,9 @@ export class Transport {
     replaced?.drain()
   }
 
-  #open(endpoint: string): MuxConnection {
+  #open(endpoint: string, patienceMs?: number): MuxConnection {
     const key = this.#key
-    const ticket = createTicket('urgent')
+    const ticket = createTicket('urgent', patienceMs)
     const upgrade = this.#requestUpgrade(ticket)
     let isOpening = true
     let isProbing = false
@@ -310,24 +318,23 @@ export function keyWithheld(): ExchangeError {
 }
 
 /**
- * If a node rejects the key and its file now has another one, reports a stale connection to cause an immediate
- * retry.
+ * Rereads the key's file after a denial. If it has another key, reports a stale connection to cause an immediate retry.
+ * If the read is slow, the call continues with other attempts.
  */
-export function retryOnKeyRotation(callbacks: ExchangeCallbacks, credentials: Credentials): ExchangeCallbacks {
+function retryOnKeyRotation(
+  { deniedAt }: ExchangeRequest,
+  callbacks: ExchangeCallbacks,
+  credentials: Credentials,
+): ExchangeCallbacks {
   const sent = credentials.identity()
   return {
     response: (response) => {
-      if (response.status !== 401) return callbacks.response(response)
-      void credentials.reload().then((isCurrent) => {
+      if (response.status !== 401 && !reportsDenial(response.body)) return callbacks.response(response)
+      void credentials.reload(deniedAt?.monotonicMs).then((isCurrent) => {
         if (credentials.identity() !== sent)
           callbacks.fail(new ExchangeError('lost', 'the key has changed', { mayBeDone: false, wasStale: true }))
         else if (isCurrent) callbacks.response(response)
-        else
-          callbacks.fail(
-            new ExchangeError('refused', 'the key was rejected, and its file takes too long to read', {
-              mayBeDone: false,
-            }),
-          )
+        else callbacks.fail(new UnconfirmedDenialError())
       })
     },
     fail: (error) => callbacks.fail(error),

@@ -1,6 +1,7 @@
 // The client's access key, extra headers, trusted CAs and client certificate. All may come from files that are rotated
 // while the process runs, as Kubernetes does with tokens, so each thread rereads them itself. No message contains a secret.
 import type { ConnectionOptions } from 'node:tls'
+import { monotonicMs } from '../../base/real-timers.ts'
 import { switchOf } from '../../base/switches.ts'
 import { parseEndpoint } from './endpoint-list.ts'
 import { invalid } from './errors.ts'
@@ -116,10 +117,11 @@ export class Credentials {
     }
   }
 
-  /** Rereads all files. Resolves to false if that takes too long. */
-  reload(): Promise<boolean> {
+  /** Rereads all files, unless a read has begun since the given time. Resolves to false if that takes too long. */
+  reload(sinceMs?: number): Promise<boolean> {
+    const ageMaxMs = sinceMs === undefined ? 0 : monotonicMs() - sinceMs
     return new Promise((resolve) =>
-      this.#reloader.whenCurrent([...this.#perRequest, ...this.#perConnection], 0, resolve),
+      this.#reloader.whenCurrent([...this.#perRequest, ...this.#perConnection], ageMaxMs, resolve),
     )
   }
 

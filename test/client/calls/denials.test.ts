@@ -1,5 +1,6 @@
 // Tests that one node with an old access file does not fail a call, and that a revoked key is still denied at once.
 import t from 'tap'
+import { UnconfirmedDenialError } from '../../../src/client/calls/exchange.ts'
 import { problem } from '../../support/client/virtual-environment.ts'
 import { a, b, c, endpointsTried, heldGrant, released, start } from './scripted-endpoints.ts'
 
@@ -44,4 +45,18 @@ t.test('a denial of a caller that does not own the grant is final, because all n
   const { world, operations } = start(() => problem(403, 'not_owner'))
   await t.rejects(world.run(operations.release(heldGrant)), { code: 'not_owner' })
   t.same(endpointsTried(world), [a])
+})
+
+t.test('a denial is not final while the key file is being read, and retries say since when it must be', async (t) => {
+  const { world, operations } = start(() => unknownKey, { endpoints: [a, b] })
+  const deny = world.exchange.bind(world)
+  const readsUntilMs = 1500
+  world.exchange = async (request) => {
+    const response = await deny(request)
+    if (world.sent.length > 1 && world.nowMs < readsUntilMs) throw new UnconfirmedDenialError()
+    return response
+  }
+  await t.rejects(world.run(operations.release(heldGrant)), { code: 'unauthenticated' })
+  t.ok(world.nowMs >= readsUntilMs)
+  t.equal(world.sent.at(-1)?.deniedAt?.monotonicMs, 2)
 })

@@ -187,6 +187,28 @@ t.test('an idle connection that the server had closed is distinguished from one 
   )
 })
 
+t.test("a server's timeout of an idle connection is not taken for a response", async (t) => {
+  const problem = (detail: string, ...headers: string[]) =>
+    http({ status: '400 No', body: JSON.stringify({ type: 'urn:holdfast:error:invalid_request', detail }), headers })
+  /** Returns the outcome of a request that gets the response, after this many others on its connection. */
+  const outcomeOf = async (response: string, earlier: number) => {
+    const server = await startHostileServer(
+      t,
+      (socket, count) => void socket.write(count < earlier ? http() : response),
+    )
+    const exchange = start(t)
+    if (earlier > 0) await exchange(server.url)
+    return exchange(server.url).catch((error: unknown) => error)
+  }
+  const stale = { kind: 'lost', wasStale: true }
+  t.match(await outcomeOf(http({ status: '408 Timeout' }), 1), { ...stale, mayBeDone: true })
+  t.match(await outcomeOf(problem('any', 'Connection: Close'), 1), { ...stale, mayBeDone: false })
+  for (const detail of ['the request took too long to arrive', 'the request did not arrive in time'])
+    t.match(await outcomeOf(problem(detail), 0), { ...stale, mayBeDone: false })
+  t.match(await outcomeOf(problem('any'), 1), { status: 400 })
+  t.match(await outcomeOf(problem('any', 'connection: close'), 0), { status: 400 })
+})
+
 t.test('a signal aborts an exchange before it is sent, and while it waits for the response', async (t) => {
   const exchange = start(t)
   const server = await startHostileServer(t, () => {})

@@ -1,12 +1,13 @@
 // Tests bursts of plain HTTP requests, with connections in memory and handshakes that take virtual time.
 import { createServer } from 'node:http'
 import type { ServerResponse } from 'node:http'
+import { connect } from 'node:net'
 import t from 'tap'
 import type { Test } from 'tap'
 import { Addresses } from '../../../src/client/calls/connections.ts'
 import { exchangeOverHttp } from '../../../src/client/calls/exchange.ts'
 import type { ExchangeError, ExchangeRequest } from '../../../src/client/calls/exchange.ts'
-import { createTicket } from '../../../src/client/calls/pool.ts'
+import { createTicket, Pool } from '../../../src/client/calls/pool.ts'
 import { PipeEnd } from '../../../src/testing/in-process-http.ts'
 import { VirtualEnvironment } from '../../support/client/virtual-environment.ts'
 import { eventually } from '../../support/http/calling.ts'
@@ -130,5 +131,52 @@ t.test(
     await eventually(() => time.pendingTimers === 1 || null)
     await time.pass(10_000)
     t.same(areOpen(), [true, false, false, false])
+  },
+)
+
+t.test('a slow handshake fails its request after two seconds, and then serves the retry', async (t) => {
+  const { time, sockets, failures, send, respond } = start(t, () => 2500)
+  await time.run(send(), 2000)
+  t.match(failures, [{ kind: 'refused', mayBeDone: false }])
+  const status = send()
+  await time.pass(500)
+  t.equal(sockets[0]?.destroyed, false)
+  await respond(0)
+  t.equal(await status, 204)
+})
+
+t.test('a hung handshake is closed after 20 seconds, which fails no later request', async (t) => {
+  const { time, sockets, failures, send } = start(t, () => hung)
+  await time.run(send(), 2000)
+  await time.pass(17_999)
+  void send()
+  t.equal(sockets[0]?.destroyed, false)
+  await time.pass(1)
+  t.same([sockets[0]?.destroyed, failures.length], [true, 1])
+})
+
+t.test('a burst of retries with a short timeout gets one more handshake while the others hang', async (t) => {
+  const { time, sockets, burst } = start(t, () => hung)
+  await time.run(burst(20, { timeoutMs: 300 }), 300)
+  t.equal(sockets.length, 4)
+  void burst(20, { timeoutMs: 300 })
+  t.equal(sockets.length, 5)
+})
+
+t.test(
+  'a socket without a TCP connection is closed after two seconds, or it would keep the process alive',
+  async (t) => {
+    const time = new VirtualEnvironment(() => 'silence')
+    const socket = connect({ host: 'node', port: 1, lookup: () => {} })
+    const pool = new Pool(time, {
+      connected: 'connect',
+      prepare: (proceed) => proceed(),
+      avoid: () => {},
+      connect: () => socket,
+    })
+    t.teardown(() => pool.close())
+    pool.take(createTicket('ordinary'), () => {})
+    await time.pass(2000)
+    t.ok(socket.destroyed)
   },
 )

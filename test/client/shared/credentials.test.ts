@@ -8,6 +8,7 @@ import { createServer } from 'node:http'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
 import { createKey } from '../../../src/access/access-keys.ts'
+import { monotonicMs } from '../../../src/base/real-timers.ts'
 import { adviceOnForeignResponse } from '../../../src/client/calls/gateway-advice.ts'
 import { processEnvironment } from '../../../src/client/environment.ts'
 import { LockClient } from '../../../src/client/lock-client.ts'
@@ -185,6 +186,28 @@ t.test('a new Authorization in the headers file replaces the connection that the
   writeFileSync(file, `Authorization: Bearer ${keys.ann}`)
   await reload(credentials)
   t.equal((await transports.exchange(request)).status, 200)
+})
+
+t.test('a request that is forbidden is retried if the key file has a newer key', async (t) => {
+  const keyFile = join(temporaryDirectory(t), 'key')
+  const { app, keys } = await startGuarded(t, { ann: { hold: ['*'] }, bob: { hold: ['bob/'] } })
+  const endpoint = `http://127.0.0.1:${await listen(app)}`
+  writeFileSync(keyFile, keys.bob)
+  const credentials = new Credentials(resolveCredentials({ endpoints: [endpoint], keyFile }, {}))
+  const { transports } = startTransports(t, credentials)
+  app.server.on('connection', () => writeFileSync(keyFile, keys.ann))
+  const request = { endpoint, method: 'POST', path: '/v1/locks/a/acquire', body: {}, timeoutMs: 30_000 } as const
+  await t.rejects(transports.exchange(request), { message: /key has changed|too long to read/ })
+})
+
+t.test('a file need not be read again if a read has begun since the given time', async (t) => {
+  const keyFile = join(t.testdir({ key }), 'key')
+  const credentials = new Credentials(resolveCredentials({ endpoints, keyFile }, {}))
+  const sinceMs = monotonicMs()
+  await reload(credentials)
+  writeFileSync(keyFile, 'hf_next')
+  const confirmed = credentials.reload(sinceMs)
+  t.equal(await Promise.race([confirmed, Promise.resolve('pending')]), true)
 })
 
 t.test('a watch waits for a new Authorization in the headers file, but not if its key is fixed', async (t) => {
