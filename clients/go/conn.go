@@ -162,6 +162,9 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 		if err != nil {
 			return err
 		}
+		if c.isPooled && mayBeIdleTimeout(resp) {
+			return errStale
+		}
 		// A proxy may send informational responses first.
 		if resp.StatusCode >= http.StatusOK {
 			err = read(resp)
@@ -170,6 +173,13 @@ func (c *conn) roundTrip(ctx context.Context, req request, read func(*http.Respo
 			return err
 		}
 	}
+}
+
+// mayBeIdleTimeout reports whether the server may have written the response before the
+// request, as it closed an idle connection. No timer can rule that out, because the
+// process may be stopped at any moment.
+func mayBeIdleTimeout(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusRequestTimeout || (resp.StatusCode == http.StatusBadRequest && resp.Close)
 }
 
 type request struct {

@@ -236,3 +236,40 @@ func TestLeaseSurvivesANodeThatIsSlowAndThenFreezes(t *testing.T) {
 		wantErr(t, lock.Release(), nil)
 	})
 }
+
+func TestHungDialsDoNotHoldBackAShortCall(t *testing.T) {
+	for _, scenario := range []struct{ hungDials, abandonedCalls int }{{1, 0}, {3, 0}, {dialLimitMin, dialLimitMin}} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			var dials atomic.Int32
+			f.failToConnect("dial", func(ctx context.Context) error {
+				if int(dials.Add(1)) <= scenario.hungDials {
+					return hang(ctx)
+				}
+				return nil
+			})
+			c := f.client(Config{}, "a")
+			patient, abandon := context.WithCancel(t.Context())
+			for range scenario.abandonedCalls {
+				inBackground(func() error { return c.WithLock(patient, "lock", succeed) })
+			}
+			abandon()
+			ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+			defer cancel()
+			wantErr(t, c.WithLock(ctx, "lock", succeed), nil)
+		})
+	}
+}
+
+func TestBurstOfShortCallsGetsOneExtraDialForEachRetry(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		dials := f.delayDials(time.Hour)
+		c := f.client(Config{}, "a")
+		ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+		defer cancel()
+		for range 100 {
+			inBackground(func() error { return c.WithLock(ctx, "lock", succeed) })
+		}
+		advance(2 * patienceMin)
+		wantEqual(t, "dials", dials.Load(), dialLimitMin+2)
+	})
+}

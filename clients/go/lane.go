@@ -28,6 +28,7 @@ type lane struct {
 	queue     []*queuedClaim // the oldest call is first
 	servedAt  time.Time      // when a claim last got a connection
 	reusedAt  time.Time      // when that connection came from a completed call
+	dialedAt  time.Time      // when the last dial began
 	undialed  int            // how many claims have not caused a dial yet
 	dials     int            // those that count toward the limit
 	redials   int            // how many failed dials may still be repeated
@@ -102,9 +103,25 @@ func (l *lane) beginDial() bool {
 	if l.undialed == 0 || l.dials >= min(l.limit, len(l.queue)) {
 		return false
 	}
+	l.countDial()
+	return true
+}
+
+// beginExtraDial allows a dial beyond the limit for the claim that has just joined, if nothing
+// has happened for as long as that claim can wait. The dials in progress may hang, and they
+// count for longer than a call with a short deadline lasts.
+func (l *lane) beginExtraDial(patience time.Duration) bool {
+	if time.Since(l.dialedAt) < patience || time.Since(l.servedAt) < patience {
+		return false
+	}
+	l.countDial()
+	return true
+}
+
+func (l *lane) countDial() {
 	l.undialed--
 	l.dials++
-	return true
+	l.dialedAt = time.Now()
 }
 
 // endDial adjusts the limit. The connection is nil if the dial has failed or is overdue.

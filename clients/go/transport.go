@@ -25,6 +25,8 @@ var (
 	errGateway         = errors.New("not from a Holdfast node")
 	errForeign         = errors.New("the node belongs to another cluster")
 	errKeyRotated      = errors.New("the key was rotated during the call")
+	errKeyUnread       = errors.New("the key was denied, and a newer one was not read in time")
+	errRequestLate     = errors.New("the node gave up waiting for the request")
 	errClusterReplaced = errors.New("the endpoints now belong to another cluster")
 )
 
@@ -162,7 +164,14 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	if err != nil {
 		return report{attempt: a, err: err}
 	}
-	conn, err := e.get(ctx, a.claim)
+	claim := a.claim
+	if claim.isUrgent && t.lag.current() >= starvedLag {
+		// A dial costs twice the lag. The lease cannot also wait for this endpoint's next turn.
+		claim.onLate = func() {
+			onLate(report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, errSilent), isOpen: true, wasNew: true})
+		}
+	}
+	conn, err := e.get(ctx, claim)
 	if err != nil {
 		return report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, err), wasNew: true}
 	}
@@ -285,13 +294,21 @@ func (t *transport) explain(ctx context.Context, req request, prefix string, pro
 		problem.Detail = cmp.Or(suspectPath(prefix, req.path, "a proxy in front of the node has decoded"), problem.Detail)
 	case "wrong_cluster":
 		return errForeign
-	case "unauthenticated":
-		if t.headers(ctx, attemptTimeout) != req.headers {
+	case "invalid_request":
+		// The process was stopped before it sent the request, even if the connection is new.
+		if problem.Detail == "the request took too long to arrive" || problem.Detail == "the request did not arrive in time" {
+			return errRequestLate
+		}
+	case "unauthenticated", "forbidden":
+		// The previous credentials are of no use now, so slow ones are worth the rest of the call's time.
+		if t.headers(ctx, day) != req.headers {
 			return errKeyRotated
 		}
-		// The previous key is of no use now, so a slow one is worth the wait.
-		if key, err := t.key(ctx, attemptTimeout); err == nil && key != req.key {
+		if key, err := t.key(ctx, day); err == nil && key != req.key {
 			return errKeyRotated
+		}
+		if ctx.Err() != nil {
+			return errKeyUnread
 		}
 	}
 	return problem
@@ -316,7 +333,7 @@ func isDenial(err error) bool {
 }
 
 func hadNoEffect(err error) bool {
-	return isDenial(err) || errors.Is(err, errForeign) || errors.Is(err, errKeyRotated)
+	return isDenial(err) || errors.Is(err, errForeign) || errors.Is(err, errKeyRotated) || errors.Is(err, errKeyUnread)
 }
 
 // parseProblem returns nil unless the response is an error response of a node.

@@ -207,6 +207,19 @@ func TestStarvedProcessPrefersASuspectConnectionToADial(t *testing.T) {
 	}
 }
 
+func TestStarvedRenewalUsesItsSlowDialAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		const ttl = 12 * time.Second
+		c := f.client(Config{}, "a", "b", "c", "d", "e")
+		lock := acquire(t, c, TTL(ttl))
+		starve(c, ttl/6)
+		f.delayDials(2 * ttl / 6)
+		f.state().conns[0].Close()
+		advance(ttl)
+		wantErr(t, lock.Release(), nil)
+	})
+}
+
 func TestShortDeadlineSaysNothingAboutANode(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{}, "a", "b")
@@ -449,17 +462,35 @@ func TestSlowKeyFuncFinishesAfterItsRequest(t *testing.T) {
 }
 
 func TestSlowKeyFuncReplacesADeniedKey(t *testing.T) {
+	for code, status := range map[string]int{"unauthenticated": http.StatusUnauthorized, "forbidden": http.StatusForbidden} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			var key atomic.Value
+			c := f.client(Config{KeyFunc: func(ctx context.Context) (string, error) {
+				sleep(ctx, 3*time.Second)
+				return key.Load().(string), ctx.Err()
+			}}, "a")
+			f.fail(status, code, func(r fakeRequest) bool { return r.key != "Bearer "+key.Load().(string) })
+			for _, current := range []string{"hf_first", "hf_second"} {
+				key.Store(current)
+				wantErr(t, acquire(t, c).Release(), nil)
+			}
+		})
+	}
+}
+
+func TestDenialWaitsForANewKeyUntilTheDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
-		var key atomic.Value
-		c := f.client(Config{KeyFunc: func(ctx context.Context) (string, error) {
-			sleep(ctx, 3*time.Second)
-			return key.Load().(string), ctx.Err()
-		}}, "a")
-		f.fail(http.StatusUnauthorized, "unauthenticated", func(r fakeRequest) bool { return r.key != "Bearer "+key.Load().(string) })
-		for _, current := range []string{"hf_first", "hf_second"} {
-			key.Store(current)
-			wantErr(t, acquire(t, c).Release(), nil)
+		c := f.client(Config{Timeout: time.Minute}, "a")
+		readAt := time.Now().Add(2 * attemptTimeout)
+		c.transport.key = func(ctx context.Context, patience time.Duration) (string, error) {
+			sleep(ctx, min(patience, time.Until(readAt)))
+			if time.Now().Before(readAt) {
+				return "hf_old", nil
+			}
+			return "hf_new", nil
 		}
+		f.fail(http.StatusUnauthorized, "unauthenticated", func(r fakeRequest) bool { return r.key != "Bearer hf_new" })
+		wantErr(t, c.WithLock(t.Context(), "lock", succeed), nil)
 	})
 }
 
