@@ -1,36 +1,33 @@
 package holdfast.internal;
 
-import java.io.IOException;
 import java.util.List;
 import java.util.regex.Pattern;
 
-/** The source of the access key or JWT. No message contains a key. */
-interface AccessKey {
-  AccessKey NONE = patienceMs -> "";
-  Pattern VALID = Pattern.compile("hf_\\w+|[\\w-]+\\.[\\w-]+\\.[\\w-]+");
-  Pattern CUT_OFF = Pattern.compile("hf_[0-9a-f]{1,12}(_[0-9a-f]{0,63})?");
+/** The sources of the access key or JWT. No message contains a key. */
+final class AccessKey {
+  static final Credential<String> NONE = patienceMs -> "";
 
-  /** Returns the current key, or the previous one if that takes too long. */
-  String current(long patienceMs) throws IOException;
+  private static final Pattern VALID = Pattern.compile("hf_\\w+|[\\w-]+\\.[\\w-]+\\.[\\w-]+");
+  private static final Pattern CUT_OFF = Pattern.compile("hf_[0-9a-f]{1,12}(_[0-9a-f]{0,63})?");
 
-  static AccessKey of(String text) {
+  private AccessKey() {}
+
+  static Credential<String> of(String text) {
     String key = parse("key (HOLDFAST_KEY)", text);
     return patienceMs -> key;
   }
 
-  static AccessKey in(SettingFile file, Log log) {
-    var reloader =
-        new Reloader<String>(
-            List.of(file),
-            log,
-            (texts, isReload) -> {
-              String key = parse(file.setting, texts.get(0));
-              if (isReload && CUT_OFF.matcher(key).matches()) {
-                throw file.invalid("the key is cut off");
-              }
-              return key;
-            });
-    return patienceMs -> reloader.get();
+  static Credential<String> in(SettingFile file, Log log) {
+    return new Reloader<>(
+        List.of(file),
+        log,
+        (texts, isReload) -> {
+          String key = parse(file.setting, texts.get(0));
+          if (isReload && CUT_OFF.matcher(key).matches()) {
+            throw file.invalid("the key is cut off");
+          }
+          return key;
+        });
   }
 
   static String parse(String setting, String text) {

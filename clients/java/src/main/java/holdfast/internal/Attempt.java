@@ -160,13 +160,17 @@ final class Attempt implements Dialer.Waiter {
       }
       long sentAt = transport.clock.now();
       HttpReply reply = connection.exchange(request.method, request.path, headers, body);
-      boolean wasKeyRotated =
-          reply.status() == 401 && !headers.equals(transport.headers(request.cluster, TIMEOUT_MS));
+      if (reply.isIdleTimeout(hasPooledConnection)) {
+        throw new IOException("the server closed an idle connection with status " + reply.status());
+      }
+      boolean mayHaveNewerKey =
+          reply.isDenial() && !transport.areCurrent(headers, request.cluster, patienceMs / 2);
       loop.execute(
           () ->
               end(
-                  wasKeyRotated
-                      ? new Failure(Kind.DECLINED, "the key was rotated during the call")
+                  mayHaveNewerKey
+                      ? new Failure(
+                          Kind.DECLINED, "the key was denied, and is being replaced or reread")
                       : interpret(reply, sentAt)));
     } catch (IOException | RuntimeException | Error e) {
       if (state.get() == State.PREPARING) {

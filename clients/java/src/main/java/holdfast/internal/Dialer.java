@@ -50,6 +50,7 @@ final class Dialer {
   private int limit = LIMIT_MIN;
   private long fastestMs = Waits.FOREVER_MS;
   private long servedAt;
+  private long dialedAt;
 
   Dialer(Endpoint endpoint, Clock clock, EventLoop loop, Executor pool) {
     this.endpoint = endpoint;
@@ -58,8 +59,17 @@ final class Dialer {
     this.pool = pool;
   }
 
-  void add(Waiter waiter) {
+  /**
+   * Queues a waiter. It gets a handshake beyond the limit if nothing has happened for as long as it
+   * can wait, because the hung handshakes of more patient calls count for longer than its call
+   * lasts.
+   */
+  void join(Waiter waiter) {
     waiters.add(waiter);
+    dial();
+    if (clock.now() - Math.max(servedAt, dialedAt) >= waiter.patienceMs() && dialing.add(waiter)) {
+      new Handshake(waiter).start();
+    }
   }
 
   void remove(Waiter waiter) {
@@ -111,6 +121,7 @@ final class Dialer {
     void start() {
       timer = loop.schedule(Math.min(initiator.patienceMs(), COUNTED_MAX_MS), this::overdue);
       counted.add(this);
+      dialedAt = beganAt;
       try {
         pool.execute(this::connect);
       } catch (OutOfMemoryError noThread) {

@@ -23,10 +23,7 @@ final class Endpoint {
   /** Connections count toward the identity's quota. */
   private static final long IDLE_TIMEOUT_MS = 90_000;
 
-  /**
-   * A node sends an error on a connection without any request for a minute, which would pass for a
-   * response.
-   */
+  /** A node closes a connection without a request in its first minute, which costs an attempt. */
   private static final long UNUSED_TIMEOUT_MS = 20_000;
 
   private static final int IDLE_MAX = 256;
@@ -82,8 +79,7 @@ final class Endpoint {
   /** Gives the waiter an idle connection, or else the first that is opened or freed. */
   void request(Priority priority, Waiter waiter) {
     if (!serveFromIdle(priority, waiter)) {
-      dialerFor(priority).add(waiter);
-      dialerFor(priority).dial();
+      dialerFor(priority).join(waiter);
     }
   }
 

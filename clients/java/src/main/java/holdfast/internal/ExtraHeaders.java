@@ -4,7 +4,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.function.Supplier;
 import java.util.regex.Pattern;
 
 /** The headers that an application adds for a gateway. No message contains a value. */
@@ -18,17 +17,18 @@ final class ExtraHeaders {
 
   private ExtraHeaders() {}
 
-  static Supplier<Map<String, String>> of(List<Map.Entry<String, String>> entries, boolean hasKey) {
+  static Credential<Map<String, String>> of(
+      List<Map.Entry<String, String>> entries, boolean hasKey) {
     Map<String, String> headers = check("header", entries, hasKey);
-    return () -> headers;
+    return patienceMs -> headers;
   }
 
-  static Supplier<Map<String, String>> of(String text, boolean hasKey) {
+  static Credential<Map<String, String>> of(String text, boolean hasKey) {
     Map<String, String> headers = parse("HOLDFAST_HEADERS", text, hasKey);
-    return () -> headers;
+    return patienceMs -> headers;
   }
 
-  static Supplier<Map<String, String>> in(SettingFile file, boolean hasKey, Log log) {
+  static Credential<Map<String, String>> in(SettingFile file, boolean hasKey, Log log) {
     return new Reloader<>(
         List.of(file),
         log,

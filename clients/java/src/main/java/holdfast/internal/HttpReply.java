@@ -9,6 +9,7 @@ import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.time.temporal.ChronoUnit;
 import java.util.Map;
+import java.util.Set;
 import java.util.regex.Pattern;
 
 /** An HTTP response, which may come from a node, a gateway or any other server. */
@@ -17,8 +18,28 @@ record HttpReply(int status, Map<String, String> headers, String text, Json body
   private static final Pattern ABOUT_CERTIFICATE =
       Pattern.compile("(SSL|TLS|client) certificate", Pattern.CASE_INSENSITIVE);
 
+  /** The details with which the nodes of each release give up waiting for a request. */
+  private static final Set<String> NODE_TIMEOUTS =
+      Set.of("the request took too long to arrive", "the request did not arrive in time");
+
   String header(String name) {
     return headers.getOrDefault(name, "");
+  }
+
+  boolean isDenial() {
+    return status == 401 || (status == 403 && body.text("code").equals("forbidden"));
+  }
+
+  /**
+   * Returns whether the server wrote this response because it had waited too long for a request. A
+   * process that was stopped reads it only after it has sent one, even on a new connection.
+   */
+  boolean isIdleTimeout(boolean wasPooled) {
+    if (status != 400) {
+      return status == 408 && wasPooled;
+    }
+    boolean closesConnection = header("Connection").equalsIgnoreCase("close");
+    return (wasPooled && closesConnection) || NODE_TIMEOUTS.contains(body.text("detail"));
   }
 
   /**

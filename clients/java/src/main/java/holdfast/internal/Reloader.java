@@ -4,6 +4,7 @@ import static java.util.concurrent.TimeUnit.MILLISECONDS;
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -15,7 +16,7 @@ import org.jspecify.annotations.Nullable;
  * invalid, the last valid value stays in use. One thread reads at a time, so a read that hangs
  * blocks only that thread.
  */
-final class Reloader<T> implements Supplier<T> {
+final class Reloader<T> implements Supplier<T>, Credential<T> {
   /** How long a read may take before other threads continue with the previous value. */
   private static final long PATIENCE_MS = 250;
 
@@ -49,27 +50,40 @@ final class Reloader<T> implements Supplier<T> {
 
   @Override
   public T get() {
-    if (awaitTurn()) {
+    return reread(PATIENCE_MS - readAgeMs()).orElse(value);
+  }
+
+  @Override
+  public T current(long patienceMs) {
+    return get();
+  }
+
+  /** Reads the files, unless the read of another thread outlasts the patience. */
+  @Override
+  public Optional<T> reread(long patienceMs) {
+    if (awaitTurn(patienceMs)) {
       try {
         readBeganNanos = System.nanoTime();
         reload();
+        return Optional.of(value);
       } finally {
         readBeganNanos = null;
         hasWarnedOfHang.set(false);
         reading.unlock();
       }
-    } else if (readAgeMs() >= HUNG_AFTER_MS && !hasWarnedOfHang.getAndSet(true)) {
+    }
+    if (readAgeMs() >= HUNG_AFTER_MS && !hasWarnedOfHang.getAndSet(true)) {
       log.warn(
           "a read of "
               + files.get(0).setting
               + " hangs, so its previous content stays in use: keep the file on a local disk");
     }
-    return value;
+    return Optional.empty();
   }
 
-  private boolean awaitTurn() {
+  private boolean awaitTurn(long patienceMs) {
     try {
-      return reading.tryLock(PATIENCE_MS - readAgeMs(), MILLISECONDS);
+      return reading.tryLock(patienceMs, MILLISECONDS);
     } catch (InterruptedException e) {
       Thread.currentThread().interrupt();
       return false;

@@ -2,7 +2,7 @@ package holdfast.internal;
 
 import static java.util.concurrent.TimeUnit.NANOSECONDS;
 
-import java.io.IOException;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Supplier;
@@ -10,9 +10,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Calls the application's key supplier in another thread, so that a slow or failing supplier costs
- * no lease.
+ * no lease. The key is empty until the supplier has returned one.
  */
-final class SuppliedKey implements AccessKey {
+final class SuppliedKey implements Credential<String> {
   /** Concurrent requests share a call of the supplier, until that has taken this long. */
   private static final long HUNG_AFTER_MS = 20_000;
 
@@ -36,16 +36,21 @@ final class SuppliedKey implements AccessKey {
   }
 
   @Override
-  public String current(long patienceMs) throws IOException {
+  public String current(long patienceMs) {
     Fetch fetch = joinOrStart();
     if (!Waits.awaitUninterruptibly(fetch.done(), patienceMs - fetch.ageMs())
         && !hasWarned.getAndSet(true)) {
       log.warn("the keySupplier is slow, so any previous key stays in use");
     }
-    if (key.isEmpty()) {
-      throw new IOException("the keySupplier has not returned a key");
-    }
     return key;
+  }
+
+  /** Outlasts the patience, because each retry would otherwise miss the result of a slow call. */
+  @Override
+  public Optional<String> reread(long patienceMs) {
+    Fetch fetch = joinOrStart();
+    boolean hasReturned = Waits.awaitUninterruptibly(fetch.done(), HUNG_AFTER_MS - fetch.ageMs());
+    return hasReturned ? Optional.of(key) : Optional.empty();
   }
 
   private synchronized Fetch joinOrStart() {

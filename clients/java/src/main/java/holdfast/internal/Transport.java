@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -24,8 +25,8 @@ final class Transport {
   String lastFailure = "no response in time";
 
   private final Log log;
-  private final AccessKey key;
-  private final Supplier<Map<String, String>> extraHeaders;
+  private final Credential<String> key;
+  private final Credential<Map<String, String>> extraHeaders;
   private final Map<Priority, Lane> lanes = new EnumMap<>(Priority.class);
   private final AtomicInteger leases = new AtomicInteger();
   private final AtomicLong sequence = new AtomicLong();
@@ -44,7 +45,7 @@ final class Transport {
     if (addresses.stream().anyMatch(Address::isSecure)) {
       tls.initialize();
     }
-    boolean hasSecrets = hasKey || !extraHeaders.get().isEmpty();
+    boolean hasSecrets = hasKey || !extraHeaders.current(0).isEmpty();
     var policy = new Router.Policy(settings.followsMembers, settings.followsLeader, hasSecrets);
     router =
         new Router(
@@ -87,15 +88,35 @@ final class Transport {
    * a key supplier.
    */
   Map<String, String> headers(String cluster, long patienceMs) throws IOException {
+    Map<String, String> extra = extraHeaders.current(patienceMs);
+    String bearer = key.current(patienceMs);
+    if (bearer.isEmpty() && !key.equals(AccessKey.NONE)) {
+      throw new IOException("the keySupplier has not returned a key");
+    }
+    return headers(cluster, extra, bearer);
+  }
+
+  /**
+   * Returns whether a request that was denied has the current headers. That is false while a
+   * credential is still being read.
+   */
+  boolean areCurrent(Map<String, String> sent, String cluster, long patienceMs) {
+    Optional<Map<String, String>> extra = extraHeaders.reread(patienceMs);
+    Optional<String> bearer = key.reread(patienceMs);
+    return extra.isPresent()
+        && bearer.isPresent()
+        && sent.equals(headers(cluster, extra.get(), bearer.get()));
+  }
+
+  private Map<String, String> headers(String cluster, Map<String, String> extra, String bearer) {
     Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
     headers.put("User-Agent", "holdfast-java");
     headers.put("Holdfast-Api", "7");
-    headers.putAll(extraHeaders.get());
+    headers.putAll(extra);
     String addressee = cluster.isEmpty() ? router.cluster() : cluster;
     if (!addressee.isEmpty()) {
       headers.put("Holdfast-Cluster", addressee);
     }
-    String bearer = key.current(patienceMs);
     if (!bearer.isEmpty()) {
       headers.put("Authorization", "Bearer " + bearer);
     }
