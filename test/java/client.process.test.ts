@@ -25,5 +25,8 @@ t.test('the client passes the cells that wait for no lease', { ...options }, asy
     plans.filter(({ event, row }) => events.includes(event) && row.mode === 'exclusive')
   const testbed = await startTestbed(t)
   await runMatrix(t, testbed, { ...adapter, select })
-  await runConnectionCases(t, testbed, { ...adapter, select: /rotation of all files/ })
+  await runConnectionCases(t, testbed, {
+    ...adapter,
+    select: /rotation of all files|node's 400 that crosses|denial forbidden/,
+  })
 })

@@ -57,6 +57,8 @@ export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' |
   readonly environment: true
   /** The client's timeout. With it, the call waits at most a second for the lock. */
   readonly timeoutMs?: number
+  /** For this long, the work keeps the process as busy as the client's documentation allows. */
+  readonly busyMs?: number
 }
 
 export type Command =

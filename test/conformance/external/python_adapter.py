@@ -5,6 +5,7 @@ Its argument is `blocking` or `asyncio` for an interface of clients/python, or `
 
 import asyncio
 import contextlib
+import ctypes
 import json
 import os
 import queue
@@ -52,6 +53,13 @@ def shift_clock(seconds):
     time.time = lambda: read() + seconds
 
 
+def hold_gil(seconds, *, each):
+    """Makes C calls that keep the GIL. They sleep, so that they take no CPU time from other cases."""
+    end = time.monotonic() + seconds
+    while time.monotonic() < end:
+        ctypes.PyDLL(None).usleep(round(each * 1_000_000))
+
+
 class Cell:
     """What both interfaces share. A subclass has `connect`, `run`, `close`, and `spawn` to start the last two."""
 
@@ -73,6 +81,7 @@ class Cell:
         self.options = {"ttl": start["ttlMs"] / 1000, "max_hold": start.get("maxHoldMs", 0) / 1000 or None}
         self.mode = {"shared": {"shared": True}, "permits": {"limit": start.get("limit")}}.get(start["mode"], {})
         self.value = start.get("value")
+        self.busy_seconds = start.get("busyMs", 0) / 1000
         if "timeoutMs" in start:
             self.options["wait"] = 1
         if self.recipe == "lead" and "keyFile" in start:
@@ -109,6 +118,7 @@ class Cell:
             self.report("started", lock, partition=str(lock.partition))
         else:
             self.report("started", token=lock.token)
+        hold_gil(self.busy_seconds, each=self.options["ttl"] / 20)
 
     def report_stop(self, lock):
         try:

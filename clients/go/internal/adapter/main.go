@@ -9,6 +9,7 @@ import (
 	"io"
 	"log"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,7 +21,7 @@ type command struct {
 	Cell, Command, Recipe, Endpoint, Key, KeyFile, Lock, Mode, Value           string
 	Cron, TimeZone                                                             string
 	Endpoints, Names                                                           []string
-	Token, TTLMs, MaxHoldMs, TimeoutMs                                         int64
+	Token, TTLMs, MaxHoldMs, TimeoutMs, BusyMs                                 int64
 	Environment                                                                bool
 	Limit, Count                                                               int
 	MaxPartitions, MaxAttempts                                                 *int
@@ -131,12 +132,31 @@ func (c *cell) run(ctx context.Context, start command) error {
 		}
 		return errors.Join(c.work(lock.Context(), lock), lock.Release())
 	case "withLock":
-		return c.client.WithLock(ctx, start.Lock, c.work, opts...)
+		return c.client.WithLock(ctx, start.Lock, func(ctx context.Context, lock *holdfast.Lock) error {
+			if start.BusyMs > 0 {
+				starve(time.Duration(start.BusyMs)*time.Millisecond, time.Duration(start.TTLMs)*time.Millisecond/6)
+			}
+			return c.work(ctx, lock)
+		}, opts...)
 	case "once":
 		_, err := c.client.Once(ctx, start.Lock, "only", c.work, opts...)
 		return err
 	default:
 		return c.client.Lead(ctx, start.Lock, c.work, append(opts, holdfast.Value(start.Value), holdfast.RetryDenied(start.KeyFile != ""), onError)...)
+	}
+}
+
+// starve delays every runnable goroutine by up to lag. It occupies only one CPU.
+func starve(duration, lag time.Duration) {
+	const timeSlice = 25 * time.Millisecond // It is 20 ms on an idle machine.
+	runtime.GOMAXPROCS(1)
+	// The work reports its start first.
+	begin := time.Now().Add(100 * time.Millisecond)
+	for range lag / timeSlice {
+		time.AfterFunc(time.Until(begin), func() {
+			for time.Since(begin) < duration { //nolint:revive // The loop is the load.
+			}
+		})
 	}
 }
 

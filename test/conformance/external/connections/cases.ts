@@ -6,6 +6,7 @@ import { until } from '../../../support/processes/process-cluster.ts'
 import { burstCases } from './burst-cases.ts'
 import type { Certificates } from './certificates.ts'
 import { nameCases } from './name-cases.ts'
+import { reconnectionCases } from './reconnection-cases.ts'
 import { secret } from './scene.ts'
 import type { FileName, Scene } from './scene.ts'
 
@@ -485,6 +486,7 @@ export function connectionCases(
 ): Cases {
   const unreadableCa = needsReadableCa ? rejectedUnreadableCa : toleratedUnreadableCa(stores)
   return {
+    ...reconnectionCases,
     ...rotation,
     ...unreadableCa,
     ...defaultTrust(stores),

@@ -13,7 +13,7 @@ const concurrency = 8
 
 /** The cases that CI runs. None of them waits for a timeout, or for more than one renewal. */
 export const shortSelection =
-  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA|without the opt-in|grant under a changed name/
+  /rotation of all files|without final line breaks|UTF-16LE|commented out|warns of each CA|with only an unreadable CA|without the opt-in|grant under a changed name|node's 400 that crosses/
 
 export interface ConnectionSubject {
   readonly name: string

@@ -18,10 +18,14 @@ function describe(error: unknown): object {
   return { code: isHoldfastError(error) ? error.code : 'unexpected', message: String(error) }
 }
 
-async function hold(cell: string, { token, signal }: { token: number; signal: AbortSignal }): Promise<void> {
+async function hold(
+  { cell, busyMs }: Line<EnvironmentStart>,
+  { token, signal }: { token: number; signal: AbortSignal },
+): Promise<void> {
   const onAbort = (): void => write(cell, { report: 'stopped', token, ...describe(signal.reason) })
   signal.addEventListener('abort', onAbort)
   write(cell, { report: 'started', token })
+  if (busyMs !== undefined) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, busyMs)
   await new Promise<void>((resolve) => ends.set(token, resolve).set(cell, resolve))
   signal.removeEventListener('abort', onAbort)
 }
@@ -29,7 +33,7 @@ async function hold(cell: string, { token, signal }: { token: number; signal: Ab
 async function run(start: Line<EnvironmentStart>): Promise<void> {
   const { cell, recipe, lock, ttlMs, timeoutMs, cron = '', count = 0 } = start
   client ??= new LockClient({ timeoutMs })
-  const work = hold.bind(null, cell)
+  const work = hold.bind(null, start)
   const onError = (error: unknown): void => write(cell, { report: 'error', ...describe(error) })
   if (recipe === 'schedule') {
     client.schedule(lock, cron, work, { ttlMs, onError })

@@ -92,8 +92,13 @@ export class Scene implements Disposable {
 
   /** Sets the file's variable, and replaces the file as Kubernetes does, by swapping a symbolic link. */
   write(name: FileName, content: string | Buffer): void {
+    this.link(name, this.save(content))
+  }
+
+  /** Like `write`, for a file that has been saved. */
+  link(name: FileName, saved: string): void {
     const path = this.pathOf(name)
-    symlinkSync(this.save(content), `${path}.next`)
+    symlinkSync(saved, `${path}.next`)
     renameSync(`${path}.next`, path)
     this.variables[`HOLDFAST_${name}_FILE`] = path
     if (name.startsWith('CLIENT_')) this.variables['HOLDFAST_PRESENT_CLIENT_CERT'] ??= 'true'
@@ -135,14 +140,33 @@ export class Scene implements Disposable {
   /** Closes all connections, and waits for a successful renewal. */
   async renew(): Promise<void> {
     this.gateway.disconnect()
+    await this.awaitRenewal()
+  }
+
+  /** Waits for a successful renewal since the gateway last closed all connections. */
+  async awaitRenewal(): Promise<void> {
     await until('the lock is renewed', async () => this.gateway.hasExtendedLease || this.#reports.length > 0)
     assert.deepEqual(this.#reports, [], `the lock was lost: ${JSON.stringify(this.#reports)}`)
   }
 
   async release(): Promise<void> {
+    this.endWork()
+    await this.awaitRelease()
+  }
+
+  endWork(): void {
     this.#holder?.send({ command: 'return' })
+  }
+
+  async awaitRelease(): Promise<void> {
     await until('the call has ended', async () => this.#reports.length > 0)
     assert.deepEqual(this.#reports, [{ report: 'settled', code: null }])
+  }
+
+  async whileStopped(action: () => Promise<void>): Promise<void> {
+    this.#adapter?.signal('SIGSTOP')
+    await action()
+    this.#adapter?.signal('SIGCONT')
   }
 
   /** Closes all connections, and waits until the client reports that it cannot renew the lock. */

@@ -47,7 +47,14 @@ export class TlsGateway {
   /** Converts the body of each JSON response, unless it is null. */
   editResponse: ((body: object) => object) | null = null
 
+  /** Returns raw bytes with which the connection ends instead of getting a response, or null. */
+  intercept = (_socket: Socket): string | null => null
+  /** The values of `Authorization` that the node denies, and how. */
+  readonly denials = new Map<string | undefined, 'unauthenticated' | 'forbidden'>()
+
   connections = 0
+  /** The connections whose handshake has finished. */
+  readonly secureSockets = new Set<Socket>()
   /** The connections that have carried a request other than an upgrade. */
   readonly usedSockets = new Set<Socket>()
   openRequests = 0
@@ -66,6 +73,7 @@ export class TlsGateway {
     this.#options = options
     this.#server = createServer({ requestCert: true, rejectUnauthorized: options.sendsAlert === true })
     this.#server.keepAliveTimeout = 0
+    this.#server.on('secureConnection', (socket) => this.secureSockets.add(socket))
     this.#server.on('request', (incoming, response) => this.#onRequest(incoming, response))
     this.#server.on('upgrade', (incoming, socket) => this.#onUpgrade(incoming, socket))
     this.#listener.on('connection', (socket) => {
@@ -98,6 +106,10 @@ export class TlsGateway {
     for (const socket of this.#sockets) socket.destroy()
   }
 
+  closeConnectionsWith(bytes: string): void {
+    for (const socket of this.secureSockets) if (socket.writable) socket.end(bytes)
+  }
+
   close(): void {
     this.#listener.close()
     this.disconnect()
@@ -109,6 +121,10 @@ export class TlsGateway {
       response.writeHead(rejection.status, { 'content-type': 'text/html', connection: 'close' }).end(rejection.text)
       return
     }
+    // A server does not execute the requests on a connection that it has closed.
+    if (!incoming.socket.writable) return
+    const intercepted = this.intercept(incoming.socket)
+    if (intercepted !== null) return void incoming.socket.end(intercepted)
     this.usedSockets.add(incoming.socket)
     this.openRequests++
     response.on('close', () => this.openRequests--)
@@ -179,10 +195,13 @@ export class TlsGateway {
   /** The node gets the testbed's key, so that a case can make up and rotate the client's. */
   #forward({ method, url = '', headers }: IncomingMessage) {
     const { testbed } = this.#options
+    const { allowed, denied } = testbed.keys
+    const keys = { allowed, forbidden: denied, unauthenticated: `hf_${'0'.repeat(12)}_${'0'.repeat(64)}` }
+    const key = keys[this.denials.get(headers.authorization) ?? 'allowed']
     return request(testbed.url, {
       method,
       path: this.rewrite(url.slice(this.prefix.length)),
-      headers: { ...headers, authorization: `Bearer ${testbed.keys.allowed}` },
+      headers: { ...headers, authorization: `Bearer ${key}` },
     })
   }
 
