@@ -17,7 +17,7 @@ export interface Client {
   readonly name: string
   /** One for each process of a replica. */
   readonly commands: readonly Command[]
-  /** The processes for the leader and the critical sections, if those need their own. */
+  /** The processes for the leader, the critical sections and stalled work, if those need their own. */
   readonly otherCommands?: readonly Command[]
   /** Files to add to the working directory. */
   readonly files?: Readonly<Record<string, string>>
@@ -168,6 +168,7 @@ function cliClient(): Client {
     otherCommands: [
       inShell('./repeat.sh holdfast elect "$APP/leader" -- ./consume.sh'),
       inShell('./repeat.sh holdfast run "$APP/section" -- ./report.sh'),
+      ['./delegate.sh'],
     ],
     files: { 'billing.sh': transaction('psql', 'sh') },
     exit: 'SIGTERM',

@@ -1,4 +1,5 @@
-// The database of one application. It has the manual's tables, and the evidence that verdict.ts compares with them.
+// The database of one application. It has the manual's tables, which require the guard, and the evidence that verdict.ts
+// compares with them.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -39,6 +40,9 @@ export class Database {
     t.teardown(() => database.#connection.end())
     const evidence = readFileSync(join(root, 'test/drill/schema.sql'), 'utf8')
     await database.#connection.query([postgresGuardSql(), transaction('Tables', 'sql'), evidence].join('\n'))
+    // The names of the application's locks begin with its own.
+    for (const table of ['invoices', 'charges'])
+      await database.#connection.query('SELECT holdfast_require_guard($1, $2)', [table, `${name}*`])
     return database
   }
 

@@ -2,15 +2,17 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { current } from '../released/builds.ts'
 import type { Random } from '../support/random.ts'
-import { holdBurst } from './burst.ts'
+import type { HoldBurst } from './burst.ts'
 import { routes } from './cluster.ts'
 import type { Cluster, Route } from './cluster.ts'
 import type { PriceState } from './ledger.ts'
 import type { Replica, Service } from './service.ts'
 import { freeze } from './signals.ts'
-import { lostThroughput } from './verdict.ts'
+import { lostThroughput, missingSuccessors, unfencedWork, unstalledWorkers } from './verdict.ts'
 
 export const runPeriodSeconds = 5
+/** Allows for an expired lease, followed by the longest backoff of failed work. */
+export const recoveryMs = 90_000
 /** Longer than the default TTL. */
 const beyondLeaseMs = 34_000
 /** Longer than a client's `close` waits by default, and shorter than any lease that it then leaves to expire. */
@@ -34,7 +36,8 @@ export interface Event {
   play(deployment: Deployment): Promise<void>
 }
 
-type Target = 'the older replica' | 'the newer replica' | 'both replicas'
+type OneReplica = 'the older replica' | 'the newer replica'
+type Target = OneReplica | 'both replicas'
 
 function replicasOf({ running }: Service, target: Target): readonly Replica[] {
   if (target === 'both replicas') return running
@@ -112,6 +115,35 @@ function freezeReplicas(target: Target, durationMs: number): Event {
   }
 }
 
+/** In all other events, a client stops its work, or the idle timeout ends it, before a stale token can reach the guard. */
+function overtakeReplica(target: OneReplica): Event {
+  return {
+    title: `${target} stalls before its transactions until its successors have committed`,
+    play: (deployment) =>
+      deployment.forEach(async (service) => {
+        for (const replica of replicasOf(service, target)) await overtake(service, replica)
+      }),
+  }
+}
+
+async function overtake(service: Service, { name, processes }: Replica): Promise<void> {
+  const { database, ledger } = service
+  const from = Date.now()
+  ledger.stallWork(name)
+  // A run stalls too, if this replica gets the next one.
+  await sleep(runPeriodSeconds * 1000)
+  await service.expectWithin(recoveryMs, () => unstalledWorkers(database, { replica: name, since: from }))
+  // A running client would keep renewing the locks of its stalled work.
+  const signal = freeze(processes)
+  await service.expectWithin(recoveryMs, () => missingSuccessors(database))
+  // Work that records its stall only after the pause may have no successor yet.
+  const lineCount = ledger.lines().length
+  ledger.resumeWork(name)
+  signal('SIGCONT')
+  await service.expectWithin(recoveryMs, () => unfencedWork(database, { lineCount }))
+  await database.addPeriod({ kind: 'frozen', replica: name, from })
+}
+
 function revoke(prices: PriceState): Event {
   return {
     title: `an operator revokes all locks while prices are ${prices}`,
@@ -183,7 +215,7 @@ const rotateCredentials: Event = {
   },
 }
 
-function burst(route: Route): Event {
+function burst(route: Route, holdBurst: HoldBurst): Event {
   return {
     title: `other processes take 1,500 locks at once (${route})`,
     isHarmless: true,
@@ -210,20 +242,21 @@ export const restartNodes: Event = {
 }
 
 /** Draws one event of every kind, except for the steps of an upgrade. */
-export function drawEvents(random: Random): readonly Event[] {
-  const one = (): Target => random.pick(['the older replica', 'the newer replica'])
+export function drawEvents(random: Random, holdBurst: HoldBurst): readonly Event[] {
+  const one = (): OneReplica => random.pick(['the older replica', 'the newer replica'])
   const any = (): Target => (random.chance(0.3) ? 'both replicas' : one())
   return [
     deployBesideStuckWork,
     deploy(any(), random.pick(['normal', 'slow', 'stuck'])),
     killReplicas(any()),
     freezeReplicas(any(), random.chance(0.7) ? beyondLeaseMs : 4000),
+    overtakeReplica(one()),
     revoke(random.pick(['slow', 'stuck'])),
     failWork,
     killLeader,
     silenceNode(random.pick(['leader', 'follower'])),
     restartGateways,
     rotateCredentials,
-    burst(random.pick(routes)),
+    burst(random.pick(routes), holdBurst),
   ]
 }

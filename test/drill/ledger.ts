@@ -5,6 +5,10 @@
 // has the run's name. It records `waiting` again and again while its transaction waits for the price service, and ends as
 // `finished` or `failed`. Before its transaction, a run lasts while the file `hold` exists. If it is `interrupted` there,
 // it returns normally. Python also records when it has `collected` its garbage.
+//
+// While the file `stall-REPLICA` exists, that replica's work is `stalled` before its transaction. Such work then ignores
+// every stop, like a holder that resumes before its client has noticed the loss. Work records `rejected` before `failed`
+// if the guard has rejected its token.
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { root } from '../support/compiled.ts'
@@ -34,6 +38,14 @@ export class Ledger {
 
   letRunsFinish(): void {
     rmSync(join(this.directory, 'hold'))
+  }
+
+  stallWork(replica: string): void {
+    writeFileSync(join(this.directory, `stall-${replica}`), '')
+  }
+
+  resumeWork(replica: string): void {
+    rmSync(join(this.directory, `stall-${replica}`))
   }
 
   /** Keeps the price service in a state during an action. */

@@ -1,24 +1,22 @@
 // Plays the events of a seed against the whole deployment, and judges each application by its database after each.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { startPostgres } from '../guards-real/postgres-server.ts'
 import { latestRelease, releaseOf } from '../released/builds.ts'
 import { root } from '../support/compiled.ts'
 import { createRandom } from '../support/random.ts'
 import type { Random } from '../support/random.ts'
+import { prepareBurst } from './burst.ts'
 import type { Client } from './clients.ts'
 import { Cluster, routes } from './cluster.ts'
-import { deploy, drawEvents, installRelease, restartNodes, runPeriodSeconds } from './events.ts'
+import { deploy, drawEvents, installRelease, recoveryMs, restartNodes, runPeriodSeconds } from './events.ts'
 import type { Deployment, Event } from './events.ts'
 import { Service } from './service.ts'
 import { brokenInvariants, idleWorkers, openTransactions, unreportedRuns, unstartedReplicas } from './verdict.ts'
 
 /** On two slow cores, sixteen replicas need more than a minute to load their frameworks. */
 const startupMs = 180_000
-/** Allows for an expired lease, followed by the longest backoff of failed work. */
-const recoveryMs = 90_000
 /** Once all workers make progress again, their earlier transactions have only this long to end. */
 const cleanupMs = 5000
 
@@ -45,10 +43,10 @@ function shuffled<Item>(items: readonly Item[], random: Random): Item[] {
 }
 
 /** Each seed begins with an upgrade. If the files are replaced first, the old nodes get their first calls afterwards. */
-function drawPlan(random: Random, isShort: boolean) {
+async function drawPlan(t: Test, random: Random, isShort: boolean) {
   const redeploy = deploy('both replicas', 'slow')
   if (isShort) return { from: latestRelease, events: [installRelease, startReplicas, restartNodes, redeploy] }
-  const events = shuffled(drawEvents(random), random)
+  const events = shuffled(drawEvents(random, await prepareBurst(t)), random)
   if (random.chance(0.5))
     return { from: latestRelease, events: [startReplicas, installRelease, restartNodes, redeploy, ...events] }
   // The clients of 0.8.0 cannot use the nginx recipe, but its nodes can serve it.
@@ -58,7 +56,7 @@ function drawPlan(random: Random, isShort: boolean) {
 
 export async function playSeed(t: Test, clients: readonly Client[], { seed, isShort = false }: Seed): Promise<void> {
   const random = createRandom(seed)
-  const { from, events } = drawPlan(random, isShort)
+  const { from, events } = await drawPlan(t, random, isShort)
   const postgres = await startPostgres(t)
   const cluster = await Cluster.start(t, from)
   const services: Service[] = []
@@ -98,21 +96,10 @@ async function awaitRecovery(service: Service): Promise<void> {
   const { database, running } = service
   if (running.length === 0) return
   const expected = { replicas: running.map(({ name }) => name), since: Date.now() }
-  await expectWithin(startupMs, service, () => unstartedReplicas(database, expected.replicas))
-  await expectWithin(recoveryMs, service, () => idleWorkers(database, expected))
+  await service.expectWithin(startupMs, () => unstartedReplicas(database, expected.replicas))
+  await service.expectWithin(recoveryMs, () => idleWorkers(database, expected))
   const recoveredAt = Date.now()
-  await expectWithin(cleanupMs, service, () => openTransactions(database, { since: recoveredAt }))
-}
-
-/** Reports the violations that remain after a time, unless another problem explains them. */
-async function expectWithin(limitMs: number, service: Service, check: () => Promise<readonly string[]>): Promise<void> {
-  const deadline = performance.now() + limitMs
-  let violations = await check()
-  while (violations.length > 0 && service.problems.length === 0 && performance.now() < deadline) {
-    await sleep(500)
-    violations = await check()
-  }
-  if (service.problems.length === 0) service.report(violations)
+  await service.expectWithin(cleanupMs, () => openTransactions(database, { since: recoveredAt }))
 }
 
 async function shutDown(service: Service): Promise<void> {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import type { PostgresServer } from '../guards-real/postgres-server.ts'
 import { postgresProgram } from '../guards-real/programs.ts'
@@ -85,6 +86,17 @@ export class Service {
 
   report(problems: readonly string[]): void {
     this.problems.push(...problems)
+  }
+
+  /** Reports the violations that remain after a time, unless another problem explains them. */
+  async expectWithin(limitMs: number, check: () => Promise<readonly string[]>): Promise<void> {
+    const deadline = performance.now() + limitMs
+    let violations = await check()
+    while (violations.length > 0 && this.problems.length === 0 && performance.now() < deadline) {
+      await sleep(500)
+      violations = await check()
+    }
+    if (this.problems.length === 0) this.report(violations)
   }
 
   /** The replicas that have not been told to stop, oldest first. */

@@ -97,6 +97,37 @@ export function idleWorkers(
   return violations(database, 'a worker makes no progress', sql, [replicas, since])
 }
 
+/** Every replica has a partition and enters critical sections. The leader and the job may be at another replica. */
+export function unstalledWorkers(
+  database: Database,
+  { replica, since }: { replica: string; since: number },
+): Promise<readonly string[]> {
+  const sql = `
+    SELECT name FROM unnest(ARRAY['%/partitions/%', '%/section']) AS name WHERE NOT EXISTS (
+      SELECT FROM ledger WHERE time >= $2 AND event = 'stalled' AND replica = $1 AND lock LIKE name
+    )`
+  return violations(database, 'a worker does not stall', sql, [replica, since])
+}
+
+/** Returns the stalled work whose token is not yet stale, because no later holder of its lock has committed. */
+export function missingSuccessors(database: Database): Promise<readonly string[]> {
+  const sql = `
+    SELECT * FROM ledger AS stall WHERE event = 'stalled' AND NOT EXISTS (
+      SELECT FROM ledger WHERE event = 'finished' AND lock = stall.lock AND token > stall.token
+    )`
+  return violations(database, 'stalled work has no successor', sql)
+}
+
+/** Returns the work that stalled in a ledger's first lines and was not rejected. Any other failure would prove no fencing. */
+export function unfencedWork(database: Database, { lineCount }: { lineCount: number }): Promise<readonly string[]> {
+  const sql = `
+    SELECT replica, invoice, lock, token, array_agg(event ORDER BY line) AS events
+    FROM ledger WHERE event IN ('stalled', 'rejected', 'failed', 'finished') GROUP BY replica, invoice, lock, token
+    HAVING bool_or(event = 'stalled' AND line <= $1)
+      AND array_agg(event ORDER BY line) <> '{stalled, rejected, failed}'`
+  return violations(database, 'the guard has not rejected a former holder', sql, [lineCount])
+}
+
 /** Python collects abandoned sessions at most once a minute, so work that fails around or after a collection must wait for the next. */
 export function openTransactions(database: Database, { since }: { since: number }): Promise<readonly string[]> {
   const sql = `

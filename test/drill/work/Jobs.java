@@ -1,8 +1,10 @@
 package workers;
 
 import holdfast.*;
+import java.sql.SQLException;
 import java.time.Duration;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 
 /** The four uses of the Java client, for any transaction. */
 record Jobs(Jobs.Transaction transaction) {
@@ -23,12 +25,45 @@ record Jobs(Jobs.Transaction transaction) {
       return;
     }
     try {
-      transaction.bill(grant, invoice);
+      if (Ledger.mustStall()) {
+        billAfterStall(grant, invoice);
+      } else {
+        transaction.bill(grant, invoice);
+      }
     } catch (Exception e) {
+      if (isRejection(e)) {
+        Ledger.record("rejected");
+      }
       Ledger.record("failed");
       throw e;
     }
     Ledger.record("finished");
+  }
+
+  /** Uses another thread, which the client does not interrupt. A join ignores interrupts. */
+  private void billAfterStall(Grant grant, String invoice) {
+    var outcome = new CompletableFuture<Void>();
+    Runnable work = () -> {
+      try {
+        Ledger.record("stalled");
+        while (Ledger.mustStall()) {
+          Thread.sleep(100);
+        }
+        transaction.bill(grant, invoice);
+        outcome.complete(null);
+      } catch (Exception e) {
+        outcome.completeExceptionally(e);
+      }
+    };
+    new Thread(work).start();
+    outcome.join();
+  }
+
+  private static boolean isRejection(Throwable failure) {
+    if (failure instanceof SQLException e && "LK412".equals(e.getSQLState())) {
+      return true;
+    }
+    return failure.getCause() != null && isRejection(failure.getCause());
   }
 
   void consume(Grant grant) throws Exception {

@@ -27,6 +27,18 @@ async def report(lock):
     except asyncio.CancelledError:
         ledger.record("interrupted")
         return
+    if ledger.must_stall():
+        await holdfast.uninterrupted(bill_after_stall(lock, invoice))
+    else:
+        await bill_and_record(lock, invoice)
+
+
+async def bill_after_stall(lock, invoice):
+    await asyncio.to_thread(ledger.stall)
+    await bill_and_record(lock, invoice)
+
+
+async def bill_and_record(lock, invoice):
     with ledger.recording_outcome():
         await bill(await asyncio.shield(open_pool()), lock, invoice)
 

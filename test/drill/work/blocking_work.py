@@ -20,6 +20,8 @@ class Work:
             if lock.lost.wait(0.1):
                 ledger.record("interrupted")
                 return
+        if ledger.must_stall():
+            ledger.stall()
         with ledger.recording_outcome():
             self.bill(lock, invoice)
 

@@ -6,6 +6,8 @@ import os
 import time
 import uuid
 
+import holdfast
+
 current_work = contextvars.ContextVar("current_work", default="- - 0")
 
 
@@ -26,11 +28,23 @@ def start(lock):
     return invoice
 
 
+def must_stall():
+    return is_set(f"stall-{os.environ['REPLICA']}")
+
+
+def stall():
+    record("stalled")
+    while must_stall():
+        time.sleep(0.1)
+
+
 @contextlib.contextmanager
 def recording_outcome():
     try:
         yield
-    except BaseException:
+    except BaseException as error:
+        if isinstance(error, holdfast.StaleToken):
+            record("rejected")
         record("failed")
         raise
     record("finished")

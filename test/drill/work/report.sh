@@ -10,6 +10,11 @@ while [ -n "$HOLDFAST_ONCE" ] && [ -e hold ]; do
   sleep 0.3 &
   wait
 done
+if [ -e "stall-$REPLICA" ]; then
+  echo "$invoice $HOLDFAST_LOCK $HOLDFAST_TOKEN" >"delegated-$REPLICA"
+  # The CLI ends this command when it loses the lock.
+  exec sleep 600
+fi
 # The tests of the installation methods have no database.
 if [ -n "$DATABASE_URL" ] && ! sh billing.sh "$invoice"; then
   record failed

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/jackc/pgx/v5/pgconn"
 	_ "github.com/jackc/pgx/v5/stdlib"
 	"holdfast.invalid/holdfast"
 )
@@ -39,6 +40,13 @@ func record(ctx context.Context, event string) {
 func isSet(state string) bool {
 	_, err := os.Stat(state)
 	return err == nil
+}
+
+func mustStall() bool { return isSet("stall-" + os.Getenv("REPLICA")) }
+
+func isRejection(err error) bool {
+	var failure *pgconn.PgError
+	return errors.As(err, &failure) && failure.Code == "LK412"
 }
 
 func sleep(ctx context.Context, duration time.Duration) error {
@@ -78,7 +86,17 @@ func report(ctx context.Context, lock *holdfast.Lock) error {
 			return nil
 		}
 	}
+	if mustStall() {
+		ctx = context.WithoutCancel(ctx)
+		record(ctx, "stalled")
+		for mustStall() {
+			time.Sleep(100 * time.Millisecond)
+		}
+	}
 	if err := bill(ctx, db, lock, invoice); err != nil {
+		if isRejection(err) {
+			record(ctx, "rejected")
+		}
 		record(ctx, "failed")
 		return err
 	}

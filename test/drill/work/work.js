@@ -7,6 +7,8 @@ import { bill } from './billing.js'
 
 export { pool } from './app.js'
 
+const stallFile = `stall-${process.env.REPLICA}`
+
 function execute(held, invoice = randomUUID()) {
   return currentWork.run(`${invoice} ${held.lock.name} ${held.token}`, async () => {
     record('started')
@@ -14,9 +16,12 @@ function execute(held, invoice = randomUUID()) {
       if (held.signal.aborted) return record('interrupted')
       await sleep(100)
     }
+    if (existsSync(stallFile)) record('stalled')
+    while (existsSync(stallFile)) await sleep(100)
     try {
       await bill(held, invoice)
     } catch (error) {
+      if (error.code === 'token_stale') record('rejected')
       record('failed')
       throw error
     }
