@@ -28,11 +28,8 @@ TIMEOUTS = {
     "older node": rejection("the request did not arrive in time"),
     "proxy": response(408),
 }
-OTHER_MESSAGES = {
-    "rejection": rejection("go away"),
-    "proxy's 400": response(400),
-    "result": response(200, b'{"lock": "a", "holders": [{"token": 1}]}'),
-}
+REJECTIONS = {"rejection": rejection("go away"), "proxy's 400": response(400)}
+ALL_MESSAGES = TIMEOUTS | REJECTIONS | {"result": response(200, b'{"lock": "a", "holders": [{"token": 1}]}')}
 
 
 def cases(messages):
@@ -67,7 +64,7 @@ def spare(request, serve, on_connect, gate):
         yield client, connection.socket, node.connections[number]
 
 
-@cases(TIMEOUTS | OTHER_MESSAGES)
+@cases(ALL_MESSAGES)
 def test_a_call_leaves_a_connection_to_which_the_server_has_written(spare, message):
     client, near, far = spare
     far.sendall(message)
@@ -76,7 +73,7 @@ def test_a_call_leaves_a_connection_to_which_the_server_has_written(spare, messa
     assert pool_of(client).failed_at < 0, "the client must not fail over"
 
 
-@cases(TIMEOUTS)
+@cases(TIMEOUTS | REJECTIONS)
 def test_a_timeout_that_crosses_the_request_is_not_its_response(spare, message, monkeypatch):
     client, near, far = spare
     send = Connection.send
@@ -91,7 +88,7 @@ def test_a_timeout_that_crosses_the_request_is_not_its_response(spare, message, 
     assert pool_of(client).failed_at < 0, "the client must not fail over"
 
 
-@cases(TIMEOUTS | OTHER_MESSAGES)
+@cases(ALL_MESSAGES)
 async def test_a_new_connection_can_time_out_while_the_process_is_stopped(serve, message, monkeypatch):
     node = serve(Request.succeed)
     create = Connection.__init__
@@ -108,11 +105,19 @@ async def test_a_new_connection_can_time_out_while_the_process_is_stopped(serve,
     assert node.methods == ["GET"]
 
 
-def test_a_rejection_of_the_request_itself_is_final_even_if_it_closes_the_connection(serve):
+@cases(TIMEOUTS)
+def test_a_timeout_is_not_final_on_a_new_connection_either(serve, message):
+    node = serve(lambda request: request.succeed() if request.connection_number else request.wfile.write(message))
+    with holdfast.Client(node.url, timeout=600) as client:
+        assert client.leader("a") is None
+
+
+@pytest.mark.parametrize(("connection", "attempts"), [("keep-alive", 1), ("close", 2)])
+def test_a_rejection_of_the_request_itself_is_final(serve, connection, attempts):
     node = serve(Request.succeed)
     with holdfast.Client(node.url, timeout=600) as client:
         client.leader("a")
-        node.respond = lambda request: request.reject(400, "invalid_request", {"Connection": "close"})
+        node.respond = lambda request: request.reject(400, "invalid_request", {"Connection": connection})
         with pytest.raises(holdfast.HoldfastError, match=r"^invalid_request"):
             client.leader("a")
-    assert node.methods == ["GET", "GET"]
+    assert len(node.methods) == 1 + attempts

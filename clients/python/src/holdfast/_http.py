@@ -50,6 +50,8 @@ class Connection:
         self.address = address
         self.opened_at = now()
         self.was_idle = False
+        # Whether it had to wait for its first call.
+        self.was_unused = False
         # Whether the last response was a result. After any other, its caller soon needs a connection again.
         self.has_completed_call = False
         self._uses_tls = endpoint.scheme == "https"
