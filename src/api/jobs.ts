@@ -100,6 +100,9 @@ export const Run = Type.Object(
     ),
     retryInMs: Type.Optional(count('during a backoff: the time until the next attempt can start')),
     keep: Type.Optional(Type.Boolean({ description: 'true if the run is never evicted; otherwise absent' })),
+    unconfirmed: Type.Optional(
+      Type.Boolean({ description: 'true while the run is granted and awaits its `confirm`; otherwise absent' }),
+    ),
   },
   { title: 'Run', description: 'a run of a job' },
 )

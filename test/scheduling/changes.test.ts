@@ -177,6 +177,28 @@ for (const [other, settings] of Object.entries({ 'an expression': {}, 'no expres
     t.same(warningsUntil('Mon 12:50'), [], 'a later rollout')
   })
 
+t.test('it makes no difference whether the last scheduler ended before it announced its next run', async (t) => {
+  const deployments = [
+    { cron: '30 2 * * *', time: 'Fri 12:00', says: 'three missed runs' },
+    { cron: '30 2 * * *', time: 'Tue 12:00', says: 'nothing' },
+    { cron: '0 2 * * *', time: 'Wed 02:10', says: 'a moved run' },
+    { cron: '30 2 * * 0', time: 'Fri 12:00', says: 'a dropped run' },
+    { cron: '30 * * * *', time: 'Tue 12:00', says: 'nothing about the hours that were never due' },
+  ]
+  for (const { cron, time, says } of deployments) {
+    const [announced, unannounced] = [false, true].map((endsAfterRun) => {
+      const job = jobWith('30 2 * * *', { until: 'Tue 02:00' })
+      job.endsAfterRun = endsAfterRun
+      job.runUntil(at('Tue 03:00'))
+      Object.assign(job, { schedulers: [], endsAfterRun: false, now: at(time) })
+      job.add(cron)
+      const { executed, missed, isOverdue } = job
+      return { executed, missed, isOverdue, warnings: job.takeWarnings() }
+    })
+    t.same(unannounced, announced, says)
+  }
+})
+
 t.test('below version 9, a scheduler remembers no disagreement, so that older nodes accept its cursor', async (t) => {
   const job = jobWith('0 2 * * *', { until: 'Mon 12:00', version: 8 })
   job.add('0 3 * * *')

@@ -28,7 +28,7 @@ const scenarios = fc.record({
       who,
       kind: fc.constantFrom(
         ...(['decide', 'decide', 'decide', 'cutOff', 'succeed', 'succeed', 'fail'] as const),
-        ...(['crash', 'deploy', 'fastClock', 'runNow'] as const),
+        ...(['crash', 'deploy', 'fastClock', 'runNow', 'outage', 'outageAtGrant', 'outageAfterRun'] as const),
       ),
     }),
     { maxLength: 40, size: 'max' },
@@ -52,6 +52,8 @@ class Model {
   readonly schedulers: Scheduler[] = []
   #holder: Scheduler | null = null
   #tokens = 0
+  /** Whether the next grant stays unconfirmed, or its scheduler makes no further decision. */
+  #nextGrant: 'normal' | 'unconfirmed' | 'blocking' = 'normal'
   readonly #scenario: Scenario
 
   constructor(scenario: Scenario) {
@@ -88,7 +90,7 @@ class Model {
         // A report from a host with a wrong clock cannot stand for a run that is not yet due.
         if (Date.parse(name) <= this.now) this.reported.add(name)
       }
-    if (decision.announce !== undefined && !isStopping) this.dueAt = decision.announce
+    if (decision.announce !== undefined) this.dueAt = decision.announce
     if (decision.request !== null) this.#request(scheduler, decision.request.run, observation.now)
     return decision
   }
@@ -111,10 +113,26 @@ class Model {
       this.#holder = scheduler
       const attempt = { attempt: (earlier?.attempt ?? 0) + 1, maxAttempts: 2, token: ++this.#tokens, owner: null }
       const others = this.runs.filter((run) => run !== earlier)
-      this.runs = [{ name, state: 'running', startedAt: iso(this.now), ...attempt }, ...others]
+      const unconfirmed = this.#nextGrant === 'unconfirmed'
+      this.runs = [{ name, state: 'running', startedAt: iso(this.now), unconfirmed, ...attempt }, ...others]
       // A scheduler decides again as soon as its work has started.
-      this.decide(scheduler)
+      if (this.#nextGrant !== 'blocking') this.decide(scheduler)
     }
+  }
+
+  /** All schedulers end, and their successors start some periods later. */
+  #outage(last: Scheduler, kind: 'outage' | 'outageAtGrant' | 'outageAfterRun'): void {
+    this.endWork(false)
+    const { runs } = this
+    this.#nextGrant = kind === 'outageAtGrant' ? 'unconfirmed' : 'blocking'
+    if (kind !== 'outage') this.decide(last)
+    this.#nextGrant = 'normal'
+    if (kind === 'outageAtGrant') {
+      this.runs = runs
+      this.#holder = null
+    } else this.endWork(true)
+    this.now += 2.5 * periodMs
+    for (const index of this.schedulers.keys()) this.schedulers[index] = this.start()
   }
 
   endWork(isDone: boolean, of = this.#holder): void {
@@ -132,6 +150,7 @@ class Model {
     const scheduler = this.schedulers[index] ?? assert.fail()
     if (kind === 'decide' || kind === 'cutOff') this.decide(scheduler, { isCutOff: kind === 'cutOff' })
     else if (kind === 'succeed' || kind === 'fail') this.endWork(kind === 'succeed')
+    else if (kind === 'outage' || kind === 'outageAtGrant' || kind === 'outageAfterRun') this.#outage(scheduler, kind)
     else if (kind === 'runNow') {
       const name = `${iso(this.now).slice(0, 19)}+00:00`
       if (this.stateOf(name) === undefined && !this.requested.includes(name)) this.requested = [...this.requested, name]

@@ -27,6 +27,8 @@ export class DeployedJob {
   readonly executed: number[] = []
   readonly missed: string[] = []
   schedulers: Scheduler[] = []
+  /** Whether a scheduler ends as soon as it has executed a run, before it announces the next. */
+  endsAfterRun = false
   readonly #warnings = new Map<string, ScheduleWarning>()
   readonly #runs: RunInfo[] = []
   readonly #state = createState(defaultLimits)
@@ -102,7 +104,8 @@ export class DeployedJob {
     const at = new Date(this.now).toISOString()
     this.#runs.unshift({ name, state: 'done', token: this.executed.length, startedAt: at, endedAt: at })
     scheduler.progress = closeRun(scheduler.progress, name)
-    this.#decide(scheduler)
+    if (this.endsAfterRun) this.schedulers = this.schedulers.filter((other) => other !== scheduler)
+    else this.#decide(scheduler)
   }
 
   #history(): History {

@@ -82,6 +82,49 @@ t.test('runs do not pile up behind slow work or an outage', async (t) => {
   t.same(missedIn(errors), ['2026-12-24T23:59:20Z', '2026-12-24T23:59:25Z', '2026-12-24T23:59:30Z'])
 })
 
+t.test('H51 the runs after one whose scheduler stopped before it announced the next are reported', async (t) => {
+  const { errors, start, announced } = jobOf(t)
+  const { schedule } = start({ work: () => void schedule.stop() })
+  await cluster.advance(3_000)
+  t.match(await announced(), { dueAt: '2026-12-24T23:59:00.000Z' })
+  await jumpTo('2026-12-27T12:00Z')
+  start()
+  await cluster.advance(1_000)
+  t.same(missedIn(errors), ['2026-12-25T23:59:00Z', '2026-12-26T23:59:00Z'])
+})
+
+for (const isConfirmed of [false, true])
+  t.test(`H51 a withdrawn ${isConfirmed ? 'confirmed' : 'unconfirmed'} grant leaves its run expected`, async (t) => {
+    const { begun, errors, start, crash, announced } = jobOf(t)
+    const lock = `${cluster.endpoints[0]}/v1/locks/${encodeURIComponent(t.name)}`
+    const post = (verb: string, body: object) =>
+      fetch(`${lock}/${verb}`, {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+      })
+    const [run, requestId] = ['2026-12-24T23:59:00Z', `request-confirmed-${isConfirmed}`]
+    const standby = start({ clockAheadMs: -1_000 })
+    await cluster.advance(1_000)
+    const { token } = Object(await (await post('acquire', { once: run, confirm: true, requestId })).json())
+    if (isConfirmed) await post('confirm', { token })
+    await cluster.advance(2_000)
+    t.match(await announced(), { dueAt: isConfirmed ? '2026-12-25T23:59:00.000Z' : '2026-12-24T23:59:00.000Z' })
+
+    // The standby loses its connection first, or it would be granted the run.
+    const partition = cluster.partition([standby.client])
+    if (!isConfirmed) crash(standby.client)
+    await cluster.advance(1_000)
+    await fetch(`${lock}/requests/${requestId}`, { method: 'DELETE' })
+    const stopped = isConfirmed ? standby.schedule.stop() : Promise.resolve()
+    await partition.heal()
+    await cluster.until(stopped)
+    await jumpTo('2026-12-25T12:00Z')
+    start()
+    await cluster.advance(1_000)
+    t.same([begun, missedIn(errors)], [[], [run]])
+  })
+
 t.test('a new schedule catches up only if it is asked to', async (t) => {
   const { begun, start } = jobOf(t)
   start()

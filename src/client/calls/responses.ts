@@ -240,6 +240,7 @@ export const isRun: Check<RunInfo> = shapeOf({
   failures: orAbsent(listOf(isRunFailure)),
   retryInMs: orAbsent(isCount),
   keep: orAbsent(isBoolean),
+  unconfirmed: orAbsent(isBoolean),
 })
 const isExpression = shapeOf({ cron: isString, timeZone: isString })
 const isSchedule = shapeOf({

@@ -277,7 +277,8 @@ export class RunningSchedule implements Schedule {
     if (open.length === 0 && (this.#plan.timetable(checkedUntil) ?? Infinity) > this.#now()) return
     const history = await this.#read(this.#now() + lastReadMs)
     await this.#precompute(history)
-    this.#decide(history)
+    const { announce } = this.#decide(history)
+    if (announce !== undefined) await this.#announce(announce, this.#now() + lastReadMs)
   }
 
   /** Starts to wait for the run, unless work is in progress. Returns when to try again, if a backoff prevents it. */

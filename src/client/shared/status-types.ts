@@ -150,6 +150,8 @@ export interface RunInfo extends HeldRun {
   readonly retryInMs?: number | undefined
   /** True if the run is never evicted from the history. */
   readonly keep?: boolean | undefined
+  /** True while the run is granted to a client that has yet to confirm the grant and start the work. */
+  readonly unconfirmed?: boolean | undefined
 }
 
 /** An attempt that did not complete its run. */

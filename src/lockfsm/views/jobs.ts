@@ -94,7 +94,7 @@ function waitingFor(state: LockState, { name, requestCount }: Job): number {
 function runInProgress(state: LockState, lock: LockName): RunView | null {
   const holder = firstHolder(state, lock)
   if (holder === null || holder.options.once === null || hasRequestEnded(holder, state.time)) return null
-  const { run: name, attempt, maxAttempts, at: startedAt, keep } = holder.options.once
+  const { run: name, attempt, maxAttempts, at: startedAt, keep, mustConfirm } = holder.options.once
   const failures = findRun(state, lock, name)?.failures ?? null
   return {
     name,
@@ -107,6 +107,7 @@ function runInProgress(state: LockState, lock: LockName): RunView | null {
     ...identityField(holder.options.identity),
     ...(failures !== null && { failures }),
     ...(keep && { keep }),
+    ...(mustConfirm && { unconfirmed: true }),
   }
 }
 

@@ -58,6 +58,17 @@ export function isOwnDueTime({ timetable, startOf, expression }: Plan, history: 
   return planned !== null && (planned === dueAt || startOf(planned) === dueAt)
 }
 
+/** Whether the job's due time was announced with an expression other than this scheduler's. */
+export function hasOtherExpression({ expression }: Plan, { schedule }: History): boolean {
+  const stored = schedule?.expression ?? null
+  return stored !== null && !isSameExpression(stored, expression)
+}
+
+/** Returns the time that follows a run of another schedule, or null if that schedule is unknown or has ended. */
+export function nextTimeOfOther(plan: Plan, history: History, run: number): number | null {
+  return otherTimetableWith(plan, history, run)?.(run) ?? null
+}
+
 /** The stored expressions that are not this scheduler's, the latest first. */
 function otherExpressions(plan: Plan, { schedule }: History): readonly ScheduleExpression[] {
   const stored = [schedule?.expression ?? null, schedule?.previousExpression ?? null].filter((each) => each !== null)

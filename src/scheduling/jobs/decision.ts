@@ -6,13 +6,14 @@
 //
 // A deployment or a crash replaces the processes that had a run open. With its first read, a scheduler therefore also
 // inherits what they may have left: the unfinished runs, and the runs that the cluster expected but never saw begin.
+// The announced due time is the only trace of those, so it must never pass a run that may leave no record.
 //
 // During a pause, a scheduler waits for each run as it does behind slow work, so a resume starts only the latest.
 // changes.ts has the rules for a job whose schedule has changed.
 import type { Pause } from '../../base/pause-text.ts'
 import { isScheduledName, isSchedulerName } from '../../base/run-names.ts'
 import { isSameExpression } from '../../base/schedule-expression.ts'
-import { isOwnDueTime, movedFrom, runTimeFor } from './changes.ts'
+import { hasOtherExpression, isOwnDueTime, movedFrom, nextTimeOfOther, runTimeFor } from './changes.ts'
 import { outlastsRollout, trackDisagreement } from './disagreement.ts'
 import type { Disagreement } from './disagreement.ts'
 import { knownFrom, partsOf, pausedFrom, runsIn } from './gaps.ts'
@@ -100,10 +101,11 @@ export function closeRun(progress: Progress, run: string, givenUpToken?: number)
 export function decide(plan: Plan, before: Progress, observation: Observation): Decision {
   const { now, isStopping } = observation
   const isKnown = typeof observation.history !== 'string'
-  const history = isKnown ? observation.history : noHistory
+  const isInheriting = isKnown && !before.hasInherited
+  const stored = isKnown ? observation.history : noHistory
+  const history = isInheriting ? withNextDueTime(plan, stored) : stored
   const period = periodAt(plan, history, now)
   const next = plan.timetable(now) ?? Infinity
-  const isInheriting = isKnown && !before.hasInherited
   const due = dueRuns(plan, before, { now, period, history, isInheriting })
   const exhausted = isStopping ? [] : exhaustedExtraRuns(due.open, history)
   const wanted = [...exhausted, ...wantedRuns(plan, before, { now, period, history, open: due.open })]
@@ -130,7 +132,8 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const isAwaited = period !== null && wanted.includes(period.run) && !hasBegun(history, period.run)
   const deadline = isAwaited ? Math.min(next, period.start + plan.startDeadlineMs) : next
   const outlook = { now, period, history, isInheriting, isAwaited }
-  const dueTime = dueTimeOf(plan, outlook)
+  const dueTime = dueTimeOf(plan, outlook, announcedAt(stored))
+  const announce = isStopping ? restoredDueTime(plan, outlook) : dueTime.announce
   const disagreement = trackDisagreement(plan, before.disagreement, { now, history })
   const warnings = [...changedRuns(plan, before, outlook), ...dueTime.warnings]
   if (outlastsRollout(disagreement)) warnings.push({ kind: 'disagreement', own: plan.expression })
@@ -145,7 +148,7 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
     missed: missed.filter(({ runs }) => runs.length > 0),
     warnings: isStopping ? [] : warnings,
     request: run === undefined ? null : { run, until: deadline },
-    ...(dueTime.announce !== undefined && { announce: dueTime.announce }),
+    ...(announce !== undefined && { announce }),
     wakeAt: isDelayed ? period.start : deadline,
   }
 }
@@ -218,12 +221,27 @@ export function gapsOf(
 ): readonly Gap[] {
   const skipped = { after: before.checkedUntil, until: now }
   if (typeof history === 'string') return [skipped]
-  const gaps = before.hasInherited ? [skipped] : [skipped, inheritedGap(plan, history, now)]
+  const gaps = before.hasInherited ? [skipped] : [skipped, inheritedGap(plan, withNextDueTime(plan, history), now)]
   return gaps.flatMap((gap) => partsOf(plan, history, gap))
 }
 
 function inheritedGap(plan: Plan, history: History, now: number): Gap {
   return { after: expectedAfter(plan, timelyHistory(history)) ?? Infinity, until: Math.min(plan.startedAt, now) }
+}
+
+/**
+ * A scheduler announces the next time only after a run has begun, and may end before that. If the announced run has
+ * begun, this returns the history as that scheduler would have left it.
+ */
+function withNextDueTime(plan: Plan, history: History): History {
+  const { schedule, reopened = [] } = history
+  if (schedule === undefined || schedule === null || hasUnconfirmedRun(history)) return history
+  const begun = [...timelyHistory(history).runs.map(({ name }) => name), ...reopened].filter(isScheduledName)
+  const last = Math.max(...begun.map(Date.parse).filter((time) => time <= plan.startedAt))
+  if (last < plannedFor(plan, Date.parse(schedule.dueAt))) return history
+  const isOwn = isOwnDueTime(plan, history) && !hasOtherExpression(plan, history)
+  const dueAt = isOwn ? nextStart(plan, history, last) : nextTimeOfOther(plan, history, last)
+  return dueAt === null ? history : { ...history, schedule: { ...schedule, dueAt: new Date(dueAt).toISOString() } }
 }
 
 /** A run from a clock that was ahead says nothing about the runs that became due between then and its time. */
@@ -357,13 +375,14 @@ function substitutionAt(plan: Plan, history: History, planned: number): readonly
 
 /**
  * Decides what to announce. A time that has passed without a run stays announced, so that the job stays overdue,
- * unless it belongs to another schedule.
+ * unless it belongs to another schedule. `storedDueAt` is the time that the cluster has.
  */
 function dueTimeOf(
   plan: Plan,
   { now, period, history, isInheriting, isAwaited }: Outlook,
+  storedDueAt: number | null,
 ): Pick<Decision, 'announce' | 'warnings'> {
-  if (history.schedule === undefined) return { warnings: [] }
+  if (history.schedule === undefined || hasUnconfirmedRun(history)) return { warnings: [] }
   const expected = isAwaited && period !== null ? period.start : nextStart(plan, history, now)
   // A skipped run must not make the job overdue after the resume.
   const unmet = history.pause === undefined ? unmetDueAt(plan, history, now) : null
@@ -374,8 +393,21 @@ function dueTimeOf(
     return { announce: expected, warnings: isReplaced ? [] : [{ kind: 'dropped', dueAt: unmet }] }
   }
   const dueAt = unmet ?? expected
-  const isAnnounced = dueAt === announcedAt(history) && !lacksExpression(plan, history)
+  const isAnnounced = dueAt === storedDueAt && !lacksExpression(plan, history)
   return isAnnounced ? { warnings: [] } : { announce: dueAt, warnings: [] }
+}
+
+/**
+ * A stopping scheduler announces only the time of a run that was withdrawn after the next time had been announced. A
+ * client withdraws even a confirmed grant if it is stopped before the response arrives.
+ */
+function restoredDueTime(plan: Plan, { now, period, history, isAwaited }: Outlook): number | undefined {
+  if (!isAwaited || period === null || now < period.start || hasOtherExpression(plan, history)) return undefined
+  return (announcedAt(history) ?? -Infinity) > period.start ? period.start : undefined
+}
+
+function hasUnconfirmedRun({ runs }: History): boolean {
+  return runs.some(({ unconfirmed }) => unconfirmed === true)
 }
 
 /** Whether the cluster could store this scheduler's expression, and has another one or none. */

@@ -10,6 +10,8 @@ export interface RunInfo {
   readonly startedAt: string
   readonly endedAt?: string | undefined
   readonly retryInMs?: number | undefined
+  /** The run is granted, but leaves no record unless its holder confirms the grant. */
+  readonly unconfirmed?: boolean | undefined
 }
 
 interface AnnouncedSchedule {

@@ -30,8 +30,7 @@ export const nextRun = operation({
     const asker = { identity: auth.identity, isWaiting: () => responder.isOpen }
     const answer = await asRead(call, () => backend.cron.ask(question, asker))
     if ('problem' in answer) throw new ProblemError(answer.problem)
-    if (answer.announce !== undefined && body.stopping !== true)
-      answer.response.warnings.push(...(await announce(call, answer.announce)))
+    if (answer.announce !== undefined) answer.response.warnings.push(...(await announce(call, answer.announce)))
     return answer.response
   },
 })
@@ -41,9 +40,9 @@ type Job = Static<typeof api.JobView>
 
 /** Leaves out most of what the decision does not need, because the history is copied to another thread. */
 function historyOf({ runs, reopened, schedule, pause, cursor }: Job): Question['history'] {
-  const brief = runs.map(({ name, state, token, startedAt, endedAt, retryInMs, failures }) => {
+  const brief = runs.map(({ name, state, token, startedAt, endedAt, retryInMs, unconfirmed, failures }) => {
     const cause = state === 'given_up' ? (failures?.at(-1)?.cause ?? undefined) : undefined
-    return { name, state, token, startedAt, endedAt, retryInMs, cause }
+    return { name, state, token, startedAt, endedAt, retryInMs, unconfirmed, cause }
   })
   return { runs: brief, reopened, schedule, pause, isPartial: cursor !== null }
 }

@@ -5,7 +5,17 @@ import { asClusterVersion } from '../../../src/base/ids.ts'
 import { memberLockOf } from '../../../src/base/partition-groups.ts'
 import { findRoute } from '../../../src/http/mux/router.ts'
 import { runNameOf } from '../../../src/scheduling/jobs/timetable.ts'
-import { acquire, eventually, get, isProblem, openSession, post, release, tokenOf } from '../../support/http/calling.ts'
+import {
+  acquire,
+  eventually,
+  get,
+  isProblem,
+  openSession,
+  post,
+  release,
+  remove,
+  tokenOf,
+} from '../../support/http/calling.ts'
 import type { Answer } from '../../support/http/calling.ts'
 import { startGuarded } from '../../support/http/guarded.ts'
 import { startOneMember } from '../../support/http/one-member.ts'
@@ -45,6 +55,25 @@ t.test('a scheduler is told when to ask again, what to request, and what it has 
   const { missed } = await at('2020-02-01T01:30:01Z')
   const message = /^job report missed more than 10 runs from 2020-01-02T01:30:00Z to 2020-01-31T01:30:00Z: no process/
   t.match(missed, [{ reason: 'late', isAbridged: true, runs: { length: 10 }, message }])
+})
+
+t.test('H51 a run whose grant is withdrawn as all schedulers end is reported by the next scheduler', async (t) => {
+  const hourly = { cron: '0 * * * *' }
+  const run = '2020-01-01T01:00:00Z'
+  for (const job of ['crashed-before-confirming', 'stopped-while-confirming']) {
+    const standby = schedulerOf(job, hourly)
+    await standby('2020-01-01T00:59:00Z')
+    const token = tokenOf(await acquire(app, job, { once: run, confirm: true, requestId: job }))
+    const isConfirmed = job === 'stopped-while-confirming'
+    if (isConfirmed) await post(app, `/v1/locks/${job}/confirm`, { token })
+    await standby(run)
+    const dueAt = isConfirmed ? '2020-01-01T02:00:00.000Z' : '2020-01-01T01:00:00.000Z'
+    const unconfirmed = isConfirmed ? undefined : true
+    t.match((await get(app, `/v1/jobs/${job}`)).body, { runs: [{ unconfirmed }], schedule: { dueAt } }, job)
+    await remove(app, `/v1/locks/${job}/requests/${job}`)
+    if (isConfirmed) await standby('2020-01-01T01:00:01Z', { stopping: true })
+    t.match(await schedulerOf(job, hourly)('2020-01-01T01:30:00Z'), { missed: [{ runs: [run] }] }, job)
+  }
 })
 
 t.test('a scheduler that starts during an outage is responsible for the runs since its start', async (t) => {
