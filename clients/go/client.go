@@ -23,6 +23,7 @@ type Client struct {
 	held      atomic.Int64 // the number of locks and sessions
 	locks     sync.Map     // has each *Lock as a key
 	groups    sync.Map     // has the group of each *partitioner
+	schedules scheduleRegistry
 
 	// Close has three phases. The end of scheduling stops only the schedules that drain.
 	// The end of open stops all waits and all work. The end of running also stops

@@ -111,6 +111,12 @@ type runRequest struct {
 }
 
 func (s *scheduler) serve(ctx context.Context) error {
+	c := s.client
+	if c.schedules.add(ctx, s.name) {
+		c.log.Warn("holdfast: this client has several schedules of one job. When more than one is due, "+
+			"only one of them executes the run, so give each task its own job name", "name", s.name)
+	}
+	defer c.schedules.remove(ctx, s.name)
 	if s.drain > 0 {
 		return s.serveAndDrain(ctx)
 	}

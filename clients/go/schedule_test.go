@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 )
@@ -51,6 +52,25 @@ func TestScheduleExecutesTheRunThatTheNodeNames(t *testing.T) {
 		missed := new(MissedError)
 		wantEqual(t, "reports", len(w.errs.all()) == 1 && errors.As(w.errs.all()[0], &missed), true)
 		wantEqual(t, "missed", missed.Job+": "+missed.Runs[0], "job: a run")
+	})
+}
+
+func TestClientWarnsOnceOfSeveralLiveSchedulesOfAJob(t *testing.T) {
+	simulateWorker(t, func(t *testing.T, w *scriptedWorker) {
+		w.offer("", 0)
+		warnings := func() int { return strings.Count(string(w.state().log), "give each task its own job name") }
+		c := w.client(Config{}, "a")
+		replaced, stop := context.WithCancel(w.ctx)
+		inBackground(func() error { return c.Schedule(replaced, "job", "@daily", w.work) })
+		inBackground(func() error { return c.Schedule(w.ctx, "another job", "@daily", w.work) })
+		w.schedule(w.client(Config{}, "a"))
+		stop()
+		w.schedule(c)
+		wantEqual(t, "warnings of other clients, other jobs and stopped schedules", warnings(), 0)
+		w.schedule(c)
+		w.schedule(c)
+		wantEqual(t, "warnings", warnings(), 1)
+		w.wantErrs()
 	})
 }
 

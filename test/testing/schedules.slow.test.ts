@@ -125,6 +125,28 @@ for (const isConfirmed of [false, true])
     t.same([begun, missedIn(errors)], [[], [run]])
   })
 
+t.test('a client warns once of a job that has several of its live schedules', async (t) => {
+  const { errors, start } = jobOf(t)
+  const warnings = t.capture(process, 'emitWarning')
+  const { client, schedule } = start()
+  const add = (name: string, signal?: AbortSignal) => client.schedule(name, '@yearly', () => {}, { signal })
+  start()
+  add('another job')
+  add(t.name, AbortSignal.abort())
+  void schedule.stop()
+  const reload = new AbortController()
+  add(t.name, reload.signal)
+  reload.abort()
+  add(t.name)
+  t.same(warnings.args(), [], 'other clients, other jobs and stopped schedules do not count')
+  for (const name of [t.name, t.name, 'another job']) add(name)
+  t.match(warnings.args(), [
+    [/several schedules of job a client warns .* give each task its own job name$/, 'HoldfastWarning'],
+    [/several schedules of job another job\./, 'HoldfastWarning'],
+  ])
+  t.same(errors, [])
+})
+
 t.test('a new schedule catches up only if it is asked to', async (t) => {
   const { begun, start } = jobOf(t)
   start()

@@ -51,6 +51,43 @@ def test_the_time_zone_can_be_a_zoneinfo(client, name):
         assert locks.get().planned_at.strftime("%m-%d %H:%M") == "12-31 15:00"
 
 
+def shared_job_warnings(caplog):
+    return [message for message in caplog.messages if "give each task its own job name" in message]
+
+
+def test_a_client_warns_once_of_a_job_that_has_several_of_its_live_schedules(url, client, name, caplog):
+    errors = []
+
+    def schedule(client, job):
+        return client.schedule(job, "@yearly", print, on_error=errors.append)
+
+    with schedule(client, name):
+        pass
+    with holdfast.Client(url, timeout=600) as other, schedule(other, name):
+        with schedule(client, name), schedule(client, f"{name}-other"):
+            assert shared_job_warnings(caplog) == []
+            with schedule(client, name), schedule(client, name):
+                [warning] = shared_job_warnings(caplog)
+    assert f"several schedules of job {name!r}" in warning
+    assert errors == []
+
+
+async def test_an_async_client_warns_of_a_second_schedule_unless_the_first_is_canceled(async_client, name, caplog):
+    async def schedule():
+        task = asyncio.create_task(async_client.schedule(name, "@yearly", print))
+        await asyncio.sleep(0)
+        return task
+
+    replaced = await schedule()
+    replaced.cancel()
+    replacement = await schedule()
+    assert shared_job_warnings(caplog) == []
+    second = await schedule()
+    assert len(shared_job_warnings(caplog)) == 1
+    await async_client.close()
+    await asyncio.wait([replaced, replacement, second])
+
+
 def exit_successfully(_lock):
     sys.exit(0)
 

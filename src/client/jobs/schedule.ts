@@ -39,6 +39,7 @@ import type { CallOptions } from '../shared/types.ts'
 import { Drain } from './drain.ts'
 import { readHistory } from './history.ts'
 import { runOnce } from './once.ts'
+import { ScheduleRegistry } from './schedule-registry.ts'
 import { createStoredParser, expressionOf, inTimeZone, timetableOf } from './timetable.ts'
 
 export interface ScheduleRequest {
@@ -61,8 +62,7 @@ const timesPerTurn = 20
 /** The longest delay of a Node.js timer, with a margin. */
 const timerMaxMs = 2 ** 30
 
-/** The running and draining schedules of each client, so that retiring a job or closing the client can stop them. */
-const schedulesOf = new WeakMap<ClientContext, Set<RunningSchedule>>()
+const registries = new WeakMap<ClientContext, ScheduleRegistry<RunningSchedule>>()
 
 /** This scheduler's request for a run. It ends with its work, or when the work loses its lock. */
 interface Attempt {
@@ -160,7 +160,7 @@ export class RunningSchedule implements Schedule {
 
   /** Stops the client's own schedules of the job first, because they would announce its next run again. */
   static async retire(context: ClientContext, name: string, { signal, timeoutMs }: CallOptions): Promise<void> {
-    const own = [...(schedulesOf.get(context) ?? [])].filter((schedule) => schedule.name === name)
+    const own = registries.get(context)?.ofJob(name) ?? []
     for (const schedule of own) schedule.#beginStop()
     await Promise.all(own.map((schedule) => schedule.#loopEnded))
     const { operations, scope } = context
@@ -170,7 +170,7 @@ export class RunningSchedule implements Schedule {
   /** Stops all schedules of a client that is closing. Returns the end of each drain that it must wait for. */
   static stopAll(context: ClientContext): Promise<void>[] {
     const drains: Promise<void>[] = []
-    for (const schedule of schedulesOf.get(context) ?? []) {
+    for (const schedule of registries.get(context)?.all() ?? []) {
       schedule.#beginStop()
       const drain = schedule.#drain
       if (drain !== null && schedule.#attempt !== null && !drain.expired.aborted) drains.push(drain.ended)
@@ -198,8 +198,10 @@ export class RunningSchedule implements Schedule {
     // `client.close()` waits for the last report.
     const resource = { what: 'request', name: this.name, ttlMs: 0, end: () => this.#loopEnded } as const
     resources.add(resource)
-    const siblings = schedulesOf.get(this.#context) ?? new Set()
-    schedulesOf.set(this.#context, siblings.add(this))
+    const registry =
+      registries.get(this.#context) ?? new ScheduleRegistry<RunningSchedule>((each) => !each.#isStopped())
+    registries.set(this.#context, registry)
+    registry.add(this)
     try {
       for (let wakeAt = this.#plan.timetable(this.#now()) ?? Infinity; !this.#isStopped();) {
         this.#wakeUp = new Stopper()
@@ -225,7 +227,7 @@ export class RunningSchedule implements Schedule {
     } finally {
       this.#beginStop()
       resources.remove(resource)
-      void this.#attemptEnded.then(() => siblings.delete(this))
+      void this.#attemptEnded.then(() => registry.delete(this))
       leave()
     }
   }

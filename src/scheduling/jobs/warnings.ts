@@ -1,4 +1,4 @@
-// Describes the consequences of a changed schedule in the same words for every client.
+// Describes the consequences of a changed or shared schedule in the same words for every client.
 import type { ScheduleExpression } from '../../base/schedule-expression.ts'
 import { rolloutMs } from './disagreement.ts'
 import { runNameOf } from './timetable.ts'
@@ -29,7 +29,8 @@ export function describeWarning(job: string, warning: ScheduleWarning): string {
     case 'disagreement':
       return (
         `the schedulers of job ${job} have had different schedules for more than ${rolloutMs / 60_000} minutes` +
-        `${describeOwn(warning.own)}. The job runs at the times of each until all have the same schedule`
+        `${describeOwn(warning.own)}. Until all have the same schedule, the job runs at the times of each, and any of them ` +
+        "may execute a run. If they are different tasks, give each its own job name, or they drop each other's work"
       )
   }
 }

@@ -33,7 +33,7 @@ from ._options import (
 from ._partitions import PartitionWorker
 from ._request import Request
 from ._routing import Router
-from ._schedule import Scheduler, begin_drains
+from ._schedule import Scheduler, begin_drains, count_live_schedulers
 from ._settings import Credentials, parse_endpoints
 from ._thread_cache import ThreadCache
 from ._tracking.submissions import record_submissions, trace_context, unrecorded_threads
@@ -73,6 +73,8 @@ class Process:
         # An activity stays alive as long as its thread runs, and a cancellation as long as its call.
         self.activities: weakref.WeakSet[Activity] = weakref.WeakSet()
         self.cancellations: weakref.WeakSet[Cancellation] = weakref.WeakSet()
+        # The jobs that have had several live schedules, and have caused a warning.
+        self.shared_jobs: set[str] = set()
 
 
 class BaseClient:
@@ -181,6 +183,20 @@ class BaseClient:
                 raise ClientClosed
             process.activities.add(activity)
         activity.start(process.threads)
+        if isinstance(activity, Scheduler):
+            self._warn_of_shared_job(activity.name)
+
+    def _warn_of_shared_job(self, job: str) -> None:
+        process = self._process
+        with process.mutex:
+            if job in process.shared_jobs or count_live_schedulers(process.activities, job) < 2:
+                return
+            process.shared_jobs.add(job)
+        logger.warning(
+            "this client has several schedules of job %r. When more than one is due, only one of them executes the "
+            "run, so give each task its own job name",
+            job,
+        )
 
     def _start_block(self, request: Request, *, holder: object) -> None:
         """Starts the request for a block of the given thread or task."""

@@ -181,6 +181,11 @@ class Scheduler(Worker[RunRequest]):
         self._wake()
 
 
+def count_live_schedulers(activities: Iterable[Activity], job: str) -> int:
+    """Counts the schedulers of the job that have not been told to stop."""
+    return sum(isinstance(each, Scheduler) and each.name == job and not each.is_stopping() for each in activities)
+
+
 def begin_drains(activities: Iterable[Activity]) -> list[Scheduler]:
     """Stops all schedulers that have the `drain` option, and returns those whose runs have yet to finish."""
     schedulers = [each for each in activities if isinstance(each, Scheduler) and each.drain_limit is not None]

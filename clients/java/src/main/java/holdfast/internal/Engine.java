@@ -17,6 +17,7 @@ final class Engine {
   final Log log;
   final Transport transport;
   final ReentryDetector reentries;
+  final ScheduleRegistry schedules;
 
   /** The first phase of closing, which stops only the schedulers in {@link #drains}. */
   final Cancellation draining = new Cancellation();
@@ -51,6 +52,7 @@ final class Engine {
     loop = threads.loop();
     log = new Log(threads);
     reentries = new ReentryDetector(clock, log);
+    schedules = new ScheduleRegistry(log);
     try {
       transport = new Transport(settings, clock, threads, log);
     } catch (RuntimeException invalid) {

@@ -84,7 +84,9 @@ final class ScheduleRecipe extends Recipe<ScheduledJob> implements ScheduledJob 
     var supervisor = new Supervisor(engine, "job \"" + name + "\"", options);
     Json fields =
         options.toJson(Option.CATCH_UP, Option.JITTER, Option.START_DEADLINE).putAll(schedule);
-    return supervisor.start(
-        new Scheduler(supervisor, name, options, fields, requireNonNull(work))::run);
+    var scheduler = new Scheduler(supervisor, name, options, fields, requireNonNull(work));
+    Worker worker = supervisor.start(scheduler::run);
+    engine.schedules.add(name, supervisor.stopping);
+    return worker;
   }
 }

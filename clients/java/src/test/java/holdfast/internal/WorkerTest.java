@@ -78,6 +78,23 @@ class WorkerTest extends NodeFixture {
   }
 
   @Test
+  void clientWarnsOnceOfSeveralLiveSchedulesOfOneJob() {
+    String warning = "give each task its own job name";
+    ScheduledJob job = client.scheduledJob(name, "@yearly");
+    try (var log = new LogCapture()) {
+      job.start(run -> {}).stop();
+      // A worker writes the client's pending messages before it ends.
+      try (Worker replacement = job.start(run -> {})) {
+        client.scheduledJob(name + "-other", "@yearly").start(run -> {}).close();
+        assertEquals(0, log.count(warning));
+        job.start(run -> {}).close();
+        job.start(run -> {}).close();
+        assertEquals(1, log.count(warning));
+      }
+    }
+  }
+
+  @Test
   void failedRunIsRetriedUnlessItWasMarkedDone() throws Exception {
     RunOnceJob job = client.job(name).withRetryDelay(Duration.ZERO).withKeepRuns(true);
     // The limit on the cause must not split a surrogate pair, at either parity.
