@@ -88,7 +88,7 @@ func ExampleClient_Schedule() {
 		fmt.Println("report for", lock.PlannedAt())
 		return write(ctx, lock.Token())
 	}
-	err := client.Schedule(ctx, "nightly-report", "30 2 * * *", report, holdfast.Drain(10*time.Minute),
+	err := client.Schedule(ctx, "nightly-report", "30 2 * * *", report, holdfast.MaxAttempts(8), holdfast.Drain(10*time.Minute),
 		holdfast.TimeZone("Europe/Berlin"), holdfast.MaxHold(time.Hour), holdfast.CatchUp(time.Hour),
 		holdfast.OnError(func(err error) {
 			if missed := new(holdfast.MissedError); errors.As(err, &missed) {

@@ -206,7 +206,7 @@ func OnError(f func(error)) Option {
 }
 
 // MaxAttempts gives up a run of [Client.Once] or [Client.Schedule] after n failed
-// attempts. The default is 3.
+// attempts by all clients together. The default is 3.
 func MaxAttempts(n int) Option {
 	return func(o *options) error {
 		o.body.MaxAttempts = n

@@ -19,12 +19,17 @@ const (
 
 // Schedule executes each run of a cron schedule on one of the clients that call it,
 // in any language. A run is named after its scheduled time, which [Lock.PlannedAt]
-// returns. It is executed as by [Client.Once], at least once, and is retried until the
-// next run is due. After an outage or a slow run, only the latest due run is executed.
+// returns. Execution is at least once. After an outage or a slow run, only the latest
+// due run is executed. Give each task its own job name, because all schedules of a
+// name share its runs.
+//
+// By default, a run gets three attempts by all clients together, 15 and 30 seconds
+// apart, so an outage of a minute can cost the run. With [MaxAttempts] of 8, the
+// attempts span 32 minutes. They end when the next run is due.
 //
 // Each run that becomes due meanwhile is either completed by some client, or reported
 // to [OnError] as a [MissedError]. Most jobs should set [MaxHold] and [CatchUp]. Work
-// that hangs then loses its lock, and later runs start beside it.
+// that hangs then loses its lock, and later attempts and runs start beside it.
 //
 // When ctx ends or the client is closed, the work is told to stop, and another client
 // repeats its run. Set [Drain] to let the run finish instead. Schedule returns the cause

@@ -38,9 +38,11 @@ func (c *Client) WithLock(ctx context.Context, name string, work Work, opts ...O
 // A nil error means that the run is done, and ran says whether this call
 // executed the work.
 //
-// If the work fails or loses its lock, Once returns the error, and a standby or
-// a later call makes the next attempt. Work that was told to stop does not
-// complete its run, even if it returns nil, unless it calls [Lock.MarkDone].
+// A call makes at most one attempt. If the work fails or loses its lock, Once
+// returns the error, and a standby or a later call makes the next attempt. Work
+// that continues after losing the lock can overlap with that attempt. Work that
+// was told to stop does not complete its run, even if it returns nil, unless it
+// calls [Lock.MarkDone].
 //
 // Execution is at least once: if a process crashes after the work and before
 // reporting it, the work runs again.

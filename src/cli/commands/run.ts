@@ -67,7 +67,7 @@ export function addRun(program: Command): void {
     'holdfast run nightly-report -- ./report.sh',
     'holdfast run --ttl 10s --wait 5m deploy -- make deploy',
     'holdfast run --limit 3 --wait 1h encode -- ./encode.sh   # semaphore: three at a time across all hosts',
-    'holdfast run --once "$(date -u +%F)" backup -- ./backup.sh   # once a day, on any one host',
+    'holdfast run --once "$(date +%F)" --retry-delay 35m backup -- ./backup.sh   # once a day, on any one host',
   )
     .summary('run a command while holding a lock')
     .description(about)
@@ -138,8 +138,10 @@ Signals:
 Run-once jobs:
   With --once, the run is complete when the command exits with 0 on one host.
   The other hosts wait (--wait defaults to 24h), then exit with 0 without
-  running the command. If the command or its host fails, the next waiter
-  retries after --retry-delay. After --max-attempts, the waiters exit with ${exitCodes.refused.code}.
+  running the command. Give each task its own name, or only one is executed.
+  Each call makes at most one attempt, so two hosts make at most two. If the
+  command or its host fails, the next waiter retries after --retry-delay. After
+  --max-attempts, the waiters exit with ${exitCodes.refused.code}.
   Without --wait, a run of a paused job is skipped with exit code ${exitCodes.not_acquired.code}.
   A command that was sent SIGTERM, SIGINT, SIGHUP or SIGQUIT has not completed
   its run, even if it exits with 0; holdfast then ends by that signal (for

@@ -68,7 +68,7 @@ const nextRunsShown = 3
 export function addSchedule(program: Command): void {
   const command = withExamples(
     program.command('schedule'),
-    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin --drain 10m -- ./report.sh",
+    "holdfast schedule report '0 2 * * *' --time-zone Europe/Berlin --max-attempts 8 --drain 10m -- ./report.sh",
     "holdfast schedule sync '*/5 * * * *' --max-hold 4m --drain 4m --catch-up 5m -- ./sync.sh",
   )
     .summary('run a command on a cron schedule, on one host at a time')
@@ -167,6 +167,11 @@ run, which is its scheduled time in UTC, and HOLDFAST_ATTEMPT the attempt.
 Failed attempts and missed runs are reported on stderr. A run that is stopped
 by a signal to holdfast is executed again, so set --drain to let it finish
 first. With systemd, that needs KillMode=mixed.
+
+By default, a run gets three attempts on all hosts together, 15 and 30 seconds
+apart. With --max-attempts 8, they span 32 minutes. They end when the next run
+is due. Give each task its own name, because all schedules of a name share its
+runs.
 `
 
 const workDetails = `

@@ -146,7 +146,8 @@ export interface RunOptions {
    */
   readonly once?: string | undefined
   /**
-   * After this many failed or lost attempts at the run, calls reject with `attempts_exhausted`. 1 to 1000. Default: 3.
+   * After this many failed or lost attempts by all clients together, the run is given up, and calls reject with
+   * `attempts_exhausted`. 1 to 1000. Default: 3.
    */
   readonly maxAttempts?: number | undefined
   /**

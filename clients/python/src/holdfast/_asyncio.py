@@ -160,7 +160,12 @@ class AsyncClient(BaseClient):
         wait: Duration | None = None,
         **options: Unpack[RunOptions],
     ) -> OnceResult[T]:
-        """Executes one run of a job, or waits as a standby until another client has completed it."""
+        """Executes one run of a job, or waits as a standby until another client has completed it.
+
+        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
+        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
+        Raises AttemptsExhausted if the run was given up.
+        """
         check_work(work)
         request = self._request(job, run_fields(run, options), wait_seconds(wait))
         try:
@@ -209,7 +214,14 @@ class AsyncClient(BaseClient):
         on_error: ErrorHandler | None = None,
         **options: Unpack[ScheduleOptions],
     ) -> None:
-        """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed."""
+        """Executes each run of a cron schedule on one of the clients that await this, until canceled or closed.
+
+        Give each task its own job name, because all schedules of a name share its runs.
+
+        By default, a run gets three attempts by all clients together, 15 and 30 seconds apart, so an outage of a minute
+        can cost the run. With `max_attempts=8`, the attempts span 32 minutes. They end when the next run is due. Work
+        that continues after losing the lock can overlap with later attempts and runs.
+        """
         with _logging_rejection(job):
             tasks = _WorkerTasks(self, self._scheduler(job, cron, options), work, on_error)
         await tasks.run()

@@ -159,8 +159,9 @@ class Client(BaseClient):
     ) -> OnceResult[T]:
         """Executes one run of a job, or waits as a standby until another client has completed it.
 
-        If the work raises or loses the lock, the attempt fails, and this call raises. A standby then makes the next
-        attempt. Raises AttemptsExhausted if the run was given up.
+        A call makes at most one attempt. If the work raises or loses the lock, the call raises, and a standby or a
+        later call makes the next attempt. Work that continues after losing the lock can overlap with that attempt.
+        Raises AttemptsExhausted if the run was given up.
         """
         check_work(work)
         request = self._request(job, run_fields(run, options), wait_seconds(wait))
@@ -214,6 +215,12 @@ class Client(BaseClient):
         **options: Unpack[ScheduleOptions],
     ) -> Running:
         """Executes each run of a cron schedule on one of the clients that make this call, in a thread.
+
+        Give each task its own job name, because all schedules of a name share its runs.
+
+        By default, a run gets three attempts by all clients together, 15 and 30 seconds apart, so an outage of a minute
+        can cost the run. With `max_attempts=8`, the attempts span 32 minutes. They end when the next run is due. Work
+        that continues after losing the lock can overlap with later attempts and runs.
 
         Failures and missed runs are passed to `on_error`, or logged. It returns when a node has accepted the schedule,
         or the first error has been reported.

@@ -49,7 +49,7 @@ class RunOptions(HoldOptions, total=False):
     """The options of `once`."""
 
     max_attempts: int
-    """The run is given up after this many failed attempts. Default: 3."""
+    """The run is given up after this many failed attempts by all clients together. Default: 3."""
     retry_delay: Duration
     """The backoff after the first failed attempt. It doubles with each further one. Default: 15 seconds."""
     keep: bool

@@ -31,7 +31,7 @@ public interface RunOnceJob {
    */
   RunOnceJob withMaxWait(Duration maxWait);
 
-  /** Gives up a run after this many failed attempts. The default is 3. */
+  /** Gives up a run after this many failed attempts by all clients together. The default is 3. */
   RunOnceJob withMaxAttempts(int attempts);
 
   /**
@@ -50,9 +50,10 @@ public interface RunOnceJob {
    * Executes a run in this thread, or waits as a standby while another client does. If this method
    * returns, the run is done.
    *
-   * <p>It throws as {@link DistributedLock#runLocked} does, and a standby or a later call then
-   * makes the next attempt. Work that was told to stop does not complete its run, unless it calls
-   * {@link JobRun#markDone}.
+   * <p>A call makes at most one attempt. It throws as {@link DistributedLock#runLocked} does, and a
+   * standby or a later call then makes the next attempt. Work that continues after losing the lock
+   * can overlap with that attempt. Work that was told to stop does not complete its run, unless it
+   * calls {@link JobRun#markDone}.
    *
    * @param run the name of the run, such as {@code 2026-12}, with at most 128 bytes
    * @return true if this call executed the work, and false if another had completed the run

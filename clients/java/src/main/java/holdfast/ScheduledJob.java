@@ -9,7 +9,13 @@ import java.util.function.Consumer;
 /**
  * A job whose scheduled runs are each completed by one client, in any language, or reported as a
  * {@link RunMissedException}. Execution is at least once. After an outage or a slow run, only the
- * latest due run is executed.
+ * latest due run is executed. Give each task its own job name, because all schedules of a name
+ * share its runs.
+ *
+ * <p>By default, a run gets three attempts by all clients together, 15 and 30 seconds apart, so an
+ * outage of a minute can cost the run. With {@code withMaxAttempts(8)}, the attempts span 32
+ * minutes. They end when the next run is due. Work that continues after losing the lock can overlap
+ * with later attempts and runs.
  */
 @CheckReturnValue
 public interface ScheduledJob {
@@ -28,7 +34,7 @@ public interface ScheduledJob {
   /** Keeps a lock unavailable for this long after its holder has lost it. The default is 0. */
   ScheduledJob withLockDelay(Duration delay);
 
-  /** Gives up a run after this many failed attempts. The default is 3. */
+  /** Gives up a run after this many failed attempts by all clients together. The default is 3. */
   ScheduledJob withMaxAttempts(int attempts);
 
   /**
