@@ -4,6 +4,13 @@ import { isHoldfastError } from '../../src/client/index.ts'
 import type { LockClient, ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
 import type { TestCluster } from '../../src/testing/index.ts'
 
+interface SchedulerSettings extends ScheduleOptions {
+  readonly work?: ScheduledWork
+  readonly when?: When
+  readonly clockAheadMs?: number
+  readonly latencyMs?: number
+}
+
 export function jobFixture(cluster: TestCluster) {
   const jumpTo = async (date: string): Promise<void> => {
     cluster.setDate(date)
@@ -19,9 +26,9 @@ function jobOf(cluster: TestCluster, t: Test, when: When = '59 23 * * *') {
   const errors: unknown[] = []
   const crashed = new Set<LockClient>()
   const crash = (client: LockClient) => (crashed.add(client), cluster.crash(client))
-  const start = (given: ScheduleOptions & { work?: ScheduledWork; clockAheadMs?: number; when?: When } = {}) => {
-    const { work, clockAheadMs = 0, when: own = when, ...options } = given
-    const client = cluster.client({ clockAheadMs, ttlMs: 2_000, timeoutMs: 1_000 })
+  const start = (given: SchedulerSettings = {}) => {
+    const { work, clockAheadMs = 0, latencyMs = 0, when: own = when, ...options } = given
+    const client = cluster.client({ clockAheadMs, latencyMs, ttlMs: 2_000, timeoutMs: 1_000 })
     const noted: ScheduledWork = (held) => (begun.push(`${held.run.name} ${held.run.attempt}`), work?.(held))
     t.teardown(() => crashed.has(client) || cluster.until(client.close()))
     return { client, schedule: client.schedule(t.name, own, noted, { onError: (e) => errors.push(e), ...options }) }

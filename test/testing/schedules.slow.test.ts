@@ -93,37 +93,35 @@ t.test('H51 the runs after one whose scheduler stopped before it announced the n
   t.same(missedIn(errors), ['2026-12-25T23:59:00Z', '2026-12-26T23:59:00Z'])
 })
 
-for (const isConfirmed of [false, true])
-  t.test(`H51 a withdrawn ${isConfirmed ? 'confirmed' : 'unconfirmed'} grant leaves its run expected`, async (t) => {
-    const { begun, errors, start, crash, announced } = jobOf(t)
-    const lock = `${cluster.endpoints[0]}/v1/locks/${encodeURIComponent(t.name)}`
-    const post = (verb: string, body: object) =>
-      fetch(`${lock}/${verb}`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify(body),
+t.test('H51 a run is executed or reported, if all its schedulers end just as it is granted', async (t) => {
+  for (const ending of ['stop', 'crash'])
+    for (const afterMs of [550, 750])
+      await t.test(`${ending} after ${afterMs} ms`, async (t) => {
+        const { begun, errors, start, crash } = jobOf(t)
+        // The grant takes effect after 500 ms, and its confirmation after 700 ms. A standby reads the job after each.
+        const machines = [{ latencyMs: 200 }, { clockAheadMs: -520 }, { clockAheadMs: -720 }]
+        // With a catch-up time, a stopping scheduler leaves the run to its replacement.
+        const schedulers = machines.map((machine) => start({ catchUpMs: 60_000, retryMs: 0, ...machine }))
+        await cluster.advance(1_000 + afterMs)
+        for (const { client, schedule } of schedulers) void (ending === 'stop' ? schedule.stop() : crash(client))
+        await cluster.advance(3_000)
+        cluster.setDate('2026-12-25T12:00Z')
+        start()
+        await cluster.advance(500)
+        t.ok(begun.length > 0 || missedIn(errors).includes('2026-12-24T23:59:00Z'))
       })
-    const [run, requestId] = ['2026-12-24T23:59:00Z', `request-confirmed-${isConfirmed}`]
-    const standby = start({ clockAheadMs: -1_000 })
-    await cluster.advance(1_000)
-    const { token } = Object(await (await post('acquire', { once: run, confirm: true, requestId })).json())
-    if (isConfirmed) await post('confirm', { token })
-    await cluster.advance(2_000)
-    t.match(await announced(), { dueAt: isConfirmed ? '2026-12-25T23:59:00.000Z' : '2026-12-24T23:59:00.000Z' })
+})
 
-    // The standby loses its connection first, or it would be granted the run.
-    const partition = cluster.partition([standby.client])
-    if (!isConfirmed) crash(standby.client)
-    await cluster.advance(1_000)
-    await fetch(`${lock}/requests/${requestId}`, { method: 'DELETE' })
-    const stopped = isConfirmed ? standby.schedule.stop() : Promise.resolve()
-    await partition.heal()
-    await cluster.until(stopped)
-    await jumpTo('2026-12-25T12:00Z')
-    start()
-    await cluster.advance(1_000)
-    t.same([begun, missedIn(errors)], [[], [run]])
-  })
+t.test('a standby that stops during a long run leaves the next run announced', async (t) => {
+  const { start, announced } = jobOf(t)
+  const { work, finish } = slowWork()
+  start({ work })
+  const standby = start({ clockAheadMs: -500 })
+  await cluster.advance(7_000)
+  await cluster.until(standby.schedule.stop())
+  t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' })
+  finish()
+})
 
 t.test('a client warns once of a job that has several of its live schedules', async (t) => {
   const { errors, start } = jobOf(t)

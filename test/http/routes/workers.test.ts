@@ -60,18 +60,21 @@ t.test('a scheduler is told when to ask again, what to request, and what it has 
 t.test('H51 a run whose grant is withdrawn as all schedulers end is reported by the next scheduler', async (t) => {
   const hourly = { cron: '0 * * * *' }
   const run = '2020-01-01T01:00:00Z'
-  for (const job of ['crashed-before-confirming', 'stopped-while-confirming']) {
+  for (const job of ['crash', 'stop-before-withdrawal', 'stop-after-withdrawal']) {
     const standby = schedulerOf(job, hourly)
     await standby('2020-01-01T00:59:00Z')
-    const token = tokenOf(await acquire(app, job, { once: run, confirm: true, requestId: job }))
-    const isConfirmed = job === 'stopped-while-confirming'
+    const requestId = `request-before-the-${job}`
+    const token = tokenOf(await acquire(app, job, { once: run, confirm: true, requestId }))
+    const isConfirmed = job !== 'crash'
     if (isConfirmed) await post(app, `/v1/locks/${job}/confirm`, { token })
     await standby(run)
     const dueAt = isConfirmed ? '2020-01-01T02:00:00.000Z' : '2020-01-01T01:00:00.000Z'
     const unconfirmed = isConfirmed ? undefined : true
     t.match((await get(app, `/v1/jobs/${job}`)).body, { runs: [{ unconfirmed }], schedule: { dueAt } }, job)
-    await remove(app, `/v1/locks/${job}/requests/${job}`)
-    if (isConfirmed) await standby('2020-01-01T01:00:01Z', { stopping: true })
+    const stop = () => standby('2020-01-01T01:00:01Z', { stopping: true })
+    if (job === 'stop-before-withdrawal') await stop()
+    await remove(app, `/v1/locks/${job}/requests/${requestId}`)
+    if (job === 'stop-after-withdrawal') await stop()
     t.match(await schedulerOf(job, hourly)('2020-01-01T01:30:00Z'), { missed: [{ runs: [run] }] }, job)
   }
 })
