@@ -63,11 +63,15 @@ def test_a_client_warns_once_of_a_job_that_has_several_of_its_live_schedules(url
 
     with schedule(client, name):
         pass
-    with holdfast.Client(url, timeout=600) as other, schedule(other, name):
-        with schedule(client, name), schedule(client, f"{name}-other"):
-            assert shared_job_warnings(caplog) == []
-            with schedule(client, name), schedule(client, name):
-                [warning] = shared_job_warnings(caplog)
+    with (
+        holdfast.Client(url, timeout=600) as other,
+        schedule(other, name),
+        schedule(client, name),
+        schedule(client, f"{name}-other"),
+    ):
+        assert shared_job_warnings(caplog) == []
+        with schedule(client, name), schedule(client, name):
+            [warning] = shared_job_warnings(caplog)
     assert f"several schedules of job {name!r}" in warning
     assert errors == []
 
