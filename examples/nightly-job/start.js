@@ -15,8 +15,10 @@ const job = `nightly-report/${basename(folder)}`
 // Pick a time zone far from 02:30, so that no second run becomes due during the example.
 const timeZone = new Date().getUTCHours() < 12 ? 'Asia/Tokyo' : 'Europe/Berlin'
 const client = new LockClient({ endpoints })
+// A short backoff keeps the example quick.
+const retryMs = '500'
 const machines = [1, 2, 3, 4].map((number) =>
-  startProgram(import.meta.dirname, 'scheduler.js', `host-${number}`, job, timeZone, report),
+  startProgram(import.meta.dirname, 'scheduler.js', `host-${number}`, job, timeZone, report, retryMs),
 )
 const firstToSay = (word) => Promise.any(machines.map((one) => one.heard((line) => word in line).then(() => one)))
 try {

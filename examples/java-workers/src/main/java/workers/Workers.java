@@ -22,6 +22,7 @@ class Workers implements SmartLifecycle {
   @Override
   public void start() {
     Worker reports = client.scheduledJob("report", "30 2 * * *")
+        .withMaxAttempts(8)
         .withDrain(Duration.ofMinutes(10))
         .withCatchUp(Duration.ofHours(1))
         .withMaxHold(Duration.ofHours(1))
