@@ -11,7 +11,8 @@ import type { TlsGateway } from './tls-gateway.ts'
 
 type Cases = Readonly<Record<string, (scene: Scene) => Promise<void>>>
 
-const ttlMs = 15_000
+/** The default TTL. With a shorter one, the CLI's grace period takes half of the time for a renewal. */
+const ttlMs = 30_000
 
 function errorResponse(status: string, type: string, body: string): string {
   const headers = [`content-type: ${type}`, `content-length: ${body.length}`, 'connection: close']
@@ -74,8 +75,8 @@ async function blockReads(path: string): Promise<() => void> {
 const busyHolders: Cases = {
   async 'keeps its lock through a reconnection while its work is busy'(scene) {
     const gateways = await useGateways(scene, 3)
-    const busyMs = ttlMs + 2000
-    await scene.acquire({ ttlMs, busyMs })
+    const busyMs = 17_000
+    await scene.acquire({ ttlMs: 15_000, busyMs })
     for (const gateway of gateways) gateway.disconnect()
     await sleep(busyMs)
     await scene.release()
