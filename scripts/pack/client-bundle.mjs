@@ -23,13 +23,14 @@ export async function bundleClient(directory) {
 }
 
 /**
- * Bundles both libraries and the CLI's interface to the client into one CommonJS file, which both module formats load.
+ * Bundles both libraries and the CLI's interfaces to them into one CommonJS file, which both module formats load.
  * The renewal worker starts from embedded source. Returns the input files.
  */
 async function bundleLibraries(outdir) {
   const contents = [
     ...libraries.map((name) => `export * as ${name} from './${name}/index.js'`),
     `export * as internal from './client/internal.js'`,
+    `export * as guardInternal from './guard/internal.js'`,
   ].join('\n')
   const { metafile } = await build({
     ...bundling,
@@ -74,11 +75,12 @@ async function bundleOtel(directory) {
   await build({ ...options, ...asCommonJs, outfile: join(directory, 'cjs/otel/index.js') })
 }
 
-/** Copies the bundled CLI, but lets it use the client of `bundleLibraries` instead of a second copy. */
+/** Copies the bundled CLI, but lets it use the client and the guard of `bundleLibraries` instead of second copies. */
 function copyCli(directory) {
-  const filter = (path) => !/\/(client\.js|LICENSES\.txt|[^/]*\.cache)$/.test(path)
+  const filter = (path) => !/\/(client\.js|guard\.js|LICENSES\.txt|[^/]*\.cache)$/.test(path)
   cpSync(cliDirectory, join(directory, 'bundled/cli'), { recursive: true, filter })
   write(join(directory, 'bundled/cli/client.js'), `module.exports = require('../../cjs/libraries.js').internal\n`)
+  write(join(directory, 'bundled/cli/guard.js'), `module.exports = require('../../cjs/libraries.js').guardInternal\n`)
   cpSync(join(source, 'cli/main.js'), join(directory, 'src/cli/main.js'))
 }
 

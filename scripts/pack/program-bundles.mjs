@@ -19,6 +19,7 @@ const librariesDirectory = 'build/bundled/lib'
 const cachedBundles = {
   start: 'src/cli/start.ts',
   client: 'src/client/internal.ts',
+  guard: 'src/guard/internal.ts',
   'file-transfer': 'src/cli/commands/file-transfer.ts',
   'watchdog-process': 'src/cli/supervise/watchdog-process.ts',
   inheritance: 'src/cli/supervise/inheritance.ts',
@@ -194,6 +195,7 @@ async function bundle(outdir, { rewrite = (text) => text, licenseFile = 'LICENSE
  */
 function loadOnDemand(bundler) {
   bundler.onResolve({ filter: /^\.\.\/.*\/client\/internal\.ts$/ }, () => ({ path: './client.js', external: true }))
+  bundler.onResolve({ filter: /^\.\.\/.*\/guard\/internal\.ts$/ }, () => ({ path: './guard.js', external: true }))
   bundler.onResolve({ filter: /^\..*\/(file-transfer|watchdog-process|inheritance)\.ts$/ }, ({ kind, path }) =>
     kind === 'entry-point' ? undefined : { path: `./${basename(path, '.ts')}.js`, external: true },
   )

@@ -57,7 +57,7 @@ export interface FenceEntries {
 
 /** Ends a history that reaches back to the first write. */
 const beforeFirstWrite: Position = { token: 0, sequence: 0 }
-/** Most file systems allow 255 bytes. This leaves room for at least four tokens, and usually for more than ten. */
+/** Most file systems allow 255 bytes. This leaves room for at least five tokens, and usually for more than ten. */
 const nameLengthMax = 200
 
 /** Sorts a directory listing by kind, and ignores the files of other programs. */

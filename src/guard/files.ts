@@ -2,20 +2,17 @@
 // processes of one machine, or all Linux clients of an NFS server. The highest token is stored in a directory next to
 // the file: `config.json.fence` for `config.json`. Deleting that directory lets former holders write again.
 //
-// This file validates the arguments and locates the file; fenced-file.ts chooses the protocol. File system errors pass
+// This file validates the arguments, and fenced-file.ts chooses the protocol. File system errors pass
 // through unchanged.
 import { createHash } from 'node:crypto'
-import { readlink, realpath } from 'node:fs/promises'
-import { basename, dirname, join, resolve } from 'node:path'
+import { realpath } from 'node:fs/promises'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { checkFenceOptions, checkOptions, invalidOption } from './arguments.ts'
 import { checkFence, checkToken } from './fence.ts'
 import type { HighestTokens, Verdict } from './fence.ts'
-import { listEntries } from './fence-directory.ts'
 import { admitToken, readWhole, writeFenced } from './fenced-file.ts'
-import type { LocatedFile } from './fenced-file.ts'
-import { isFileError, makeDirectory, nullIfMissing, realFileSystem as fileSystem } from './file-system.ts'
-import { checkFileSystem } from './file-system-types.ts'
+import { locateFence, locateFile } from './file-location.ts'
 
 export interface GuardedFile {
   readonly path: string
@@ -57,16 +54,9 @@ export function fileTokens(options: { readonly folder: string }): HighestTokens 
       // Hash the resource name, because names may be too long for a file name or differ only in case.
       const name = createHash('sha256').update(fence.resource).digest('hex')
       const path = join(await realpath(folder), name)
-      const file = { path, name: fence.resource, token: fence.token, warn: emitWarning }
-      return await admitToken({ fileSystem, ...file, ...(await openFenceDirectory(path, emitWarning)) })
+      return await admitToken(await locateFence({ path, name: fence.resource, token: fence.token, warn: emitWarning }))
     },
   }
-}
-
-/** Resolves the path, and creates the fence directory if needed. */
-export async function locateFile(file: GuardedFile, warn: (message: string) => void): Promise<LocatedFile> {
-  const path = await resolveRealPath(file.path)
-  return { fileSystem, path, name: file.path, token: file.token, warn, ...(await openFenceDirectory(path, warn)) }
 }
 
 function emitWarning(message: string): void {
@@ -84,33 +74,4 @@ function pathFrom(name: string, path: unknown): string {
   if (path instanceof URL) return fileURLToPath(path)
   if (typeof path === 'string' && path !== '') return path
   throw invalidOption(name, 'must be a path', path)
-}
-
-/** Resolves symbolic links, so that all names of a file share one fence directory next to its real path. */
-async function resolveRealPath(path: string): Promise<string> {
-  try {
-    return await realpath(path)
-  } catch (error) {
-    if (!isFileError(error, 'ENOENT', 'ESTALE')) throw error
-    const folder = await realpath(dirname(path))
-    // For a dangling symbolic link, the file is created at the link's target.
-    const target = await readlink(path).catch(() => null)
-    return target === null ? join(folder, basename(path)) : resolveRealPath(resolve(folder, target))
-  }
-}
-
-/**
- * Creates the file's fence directory if needed. The directory's entry must be durable before it
- * gets a mark; if it already has one, the process that created the mark has synced the entry.
- */
-async function openFenceDirectory(
-  path: string,
-  warn: (message: string) => void,
-): Promise<Pick<LocatedFile, 'fence' | 'usesNfs'>> {
-  const fence = `${path}.fence`
-  const entries = await listEntries({ fileSystem, fence }).catch(nullIfMissing)
-  if (entries === null) await makeDirectory(fence)
-  if ((entries?.highest ?? null) === null) await fileSystem.sync(dirname(fence))
-  const isOnNfs = await checkFileSystem(fence, warn)
-  return { fence, usesNfs: isOnNfs || entries?.usesNfs === true }
 }

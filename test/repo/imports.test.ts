@@ -56,7 +56,7 @@ const modules: Record<string, { values?: string[]; types?: string[] }> = {
   client: { values: ['scheduling', 'tls/certificate-errors.ts'], types: ['api'] },
   // Commands that need the server load it with a dynamic import, so that the client package can leave it out.
   cli: {
-    values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts', 'guard'],
+    values: ['client/internal.ts', 'client/shared', 'access', 'storage/backup-checksum.ts', 'guard/internal.ts'],
     types: ['api', 'tls/generate-certificates.ts', 'server/recover.ts'],
   },
   testing: {

@@ -5,8 +5,7 @@ import { spawn } from 'node:child_process'
 import { read } from 'node:fs'
 import { PassThrough, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
-import { readFenced, writeFenced } from '../../guard/fenced-file.ts'
-import { locateFile } from '../../guard/files.ts'
+import { locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
 
 export interface TransferredFile {
   readonly path: string
