@@ -100,6 +100,7 @@ t.test(
       await world.scheduler.runUntil(stalled)
       const results = world.history.filter(({ machine }) => machine === 'a').map(({ result }) => result)
       t.same(results, ['ok', 'ok'], `after ${steps} steps`)
+      t.equal(findViolation(world.history, 'original'), null)
       const kept = [...world.server.entries(fencePath)].filter(([name]) => name.includes('-version-'))
       t.ok(kept.every(([, version]) => version.permissions === permissions))
     }
@@ -160,6 +161,37 @@ t.test('a file that is replaced by hand after a writer has died, at any step, is
     t.ok(read?.result === 'file_conflict' || read?.content === 'by hand', `after ${steps} steps`)
     t.equal(world.published, 'by hand')
   }
+})
+
+t.test('a read whose listings miss the marks and versions of its successors returns no wrong content', async (t) => {
+  for (let seed = 1; seed <= 20; seed++) {
+    const world = new World({ seed, faults: { ...noFaults, caches: true }, protocol: currentProtocol })
+    await world.runAlone({ kind: 'write', machine: 'a', token: 1 })
+    const reader = world.start({ kind: 'read', machine: 'c', token: 2 })
+    await world.scheduler.runUntil(reader, /^remove .*token-/)
+    // A whole write with a higher token falls into each listing.
+    for (let token = 3; await world.scheduler.runUntil(reader, /^end listing/); token++) {
+      await world.runAlone({ kind: 'write', machine: 'b', token })
+      await world.scheduler.runStep(reader)
+    }
+    t.equal(findViolation(world.history, null), null, `seed ${seed}`)
+  }
+})
+
+t.test('an outdated file that an overlapping read repairs is not mistaken for a conflict', async (t) => {
+  const world = await writtenWorld()
+  const writer = world.start({ kind: 'write', machine: 'a', token: 1 })
+  await world.scheduler.runUntil(writer, /^link/)
+  world.scheduler.kill(writer)
+  // The guard removes the attempts of a process that has exited, which the model's processes never do.
+  for (const name of world.server.entries(fencePath).keys()) {
+    if (name.includes('-pins-')) world.server.remove(`${fencePath}/${name}`)
+  }
+  const reader = world.start({ kind: 'read', machine: 'b', token: 1 })
+  await world.scheduler.runUntil(reader, /^stat .*-version-/)
+  await world.runAlone({ kind: 'read', machine: 'c', token: 1 })
+  await world.scheduler.runUntil(reader)
+  t.match(world.history[2], { result: 'ok', content: writer })
 })
 
 t.test('versions do not pile up while calls with one token keep overlapping', async (t) => {
