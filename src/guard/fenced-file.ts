@@ -4,7 +4,7 @@ import { GuardError, isGuardError, staleToken } from './errors.ts'
 import type { Verdict } from './fence.ts'
 import { listEntries, recordToken, replace } from './fence-directory.ts'
 import type { WriteOutcome } from './fence-directory.ts'
-import { isFileError } from './file-system.ts'
+import { isFileError, isStream } from './file-system.ts'
 import type { Content } from './file-system.ts'
 import { inCall } from './nfs-call.ts'
 import type { FencedFile } from './nfs-call.ts'
@@ -42,7 +42,7 @@ export async function writeFenced(file: LocatedFile, content: Content): Promise<
   if (file.usesNfs) return await writeOnNfs(file, content)
   const access = (await file.fileSystem.stat(file.path))?.permissions ?? null
   if (hasActed(await replace({ content, access, ...file }, file.path), file)) return
-  if (typeof content === 'string' || ArrayBuffer.isView(content)) return await writeOnNfs(file, content)
+  if (!isStream(content)) return await writeOnNfs(file, content)
   const message = `an NFS client began to use ${file.name} during this write. Nothing was written; try again`
   throw new GuardError('file_conflict', message, { details: { resource: file.name, token: file.token } })
 }

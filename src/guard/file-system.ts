@@ -1,6 +1,6 @@
 // The file system operations of the file guard, each of which is atomic in POSIX. They sit behind an interface so that
 // tests can check the protocols by interleaving many processes with crashes, power failures and the caches of NFS.
-import { link, mkdir, open, readdir, rename, stat, unlink, writeFile } from 'node:fs/promises'
+import { link, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { constants } from 'node:os'
 import { dirname } from 'node:path'
@@ -23,6 +23,10 @@ export interface FileStatus {
 
 /** A stream is consumed once. If it throws, nothing is stored. */
 export type Content = string | Uint8Array | AsyncIterable<Uint8Array>
+
+export function isStream(content: Content): content is AsyncIterable<Uint8Array> {
+  return typeof content !== 'string' && !ArrayBuffer.isView(content)
+}
 
 export interface OpenFile {
   readonly fd: number
@@ -70,7 +74,7 @@ export const realFileSystem: NfsFileSystem = {
     const file = await open(path, 'wx', access === null ? 0o666 : 0o600)
     try {
       if (access !== null) await applyPermissions(file, access)
-      await writeFile(file, content)
+      for await (const chunk of isStream(content) ? content : [content]) await file.writeFile(chunk)
       await file.sync()
     } finally {
       await file.close()
