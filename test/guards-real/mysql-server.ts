@@ -1,6 +1,5 @@
 // Starts Debian's MariaDB or conda-forge's MySQL for one test, and connects to it with mysql2.
 import { execFile } from 'node:child_process'
-import { userInfo } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Test } from 'tap'
@@ -68,11 +67,12 @@ export async function startMysql(t: Test, flavor: MysqlFlavor): Promise<MysqlSer
 
   const address = { host: '127.0.0.1', port, user: 'root' }
   const listening = [`--bind-address=${address.host}`, `--port=${port}`, `--socket=${join(folder, 'socket')}`]
+  // The server runs as root only if it is told to.
+  const user = process.getuid?.() === 0 ? ['--user=root'] : []
   const server = new ServerProcess(t, {
     name: flavor,
     program,
-    // The server runs as root only if it is told to.
-    args: [...common, ...serverArgs, ...listening, `--user=${userInfo().username}`],
+    args: [...common, ...serverArgs, ...listening, ...user],
     folder,
     stopSignal: 'SIGTERM',
     isReady: () =>

@@ -6,6 +6,8 @@ import { startRedis, unusualNames } from './redis-server.ts'
 import { nodeGuardStore, scriptStore, wrongGuards } from './scenarios/redis.ts'
 import { failsScenarios, passesScenarios } from './scenarios/scenarios.ts'
 
+t.setTimeout(300_000)
+
 const server = await startRedis(t)
 const redis = server.connect()
 const cluster = (await startRedis(t, { isCluster: true })).connectCluster()

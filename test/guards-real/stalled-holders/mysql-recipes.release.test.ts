@@ -1,5 +1,5 @@
 // Stalls the transactions that the MySQL page prints for each language, on MySQL and on MariaDB. Only their timeouts are
-// shortened. The programs read in one transaction and write in another, and fail after the write if the amount is negative.
+// shortened. A holder only reads if the amount is 0, and fails after its write if the amount is negative.
 import { randomUUID } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -73,13 +73,18 @@ async function openCounter(t: Test, adapter: Adapter) {
 
 for (const flavor of ['mysql', 'mariadb'] as const) {
   await t.test(flavor, async (t) => {
-    t.setTimeout(900_000)
     const server = await startMysql(t, flavor)
     const admin = server.pool(t)
     const counters = await createMysqlCounters(t, server)
-    const adapters = [mysql2Adapter(server, counters, 2), ...programAdapters(server, counters)]
+    const adapters = [mysql2Adapter(server, counters, 1), ...programAdapters(server, counters)]
 
     for (const adapter of adapters) {
+      await t.test(`${adapter.name} commits a transaction that only reads`, async (t) => {
+        const { increment } = await openCounter(t, adapter)
+        t.equal(await increment({ token: 35, amount: 0 }), 'acknowledged')
+        t.equal(await increment({ token: 34 }), 'stale')
+      })
+
       await t.test(`${adapter.name} rolls back after an error, and its pool stays usable`, async (t) => {
         const { increment, read } = await openCounter(t, adapter)
         await t.rejects(increment({ amount: -5 }), /the work failed/)
@@ -111,9 +116,8 @@ for (const flavor of ['mysql', 'mariadb'] as const) {
       })
     }
 
-    await t.test('the recipes lose no update and block no successor', (t) => {
-      t.setTimeout(900_000)
-      return judgeGuards(t, [mysql2Adapter(server, counters, 1), ...adapters])
-    })
+    await t.test('the recipes lose no update and block no successor', (t) =>
+      judgeGuards(t, [...adapters, mysql2Adapter(server, counters, 2)]),
+    )
   })
 }

@@ -39,6 +39,7 @@ export function mysql2Adapter(server: MysqlServer, counters: MysqlCounters, tran
         const earlierValue = transactions === 2 ? await withGuard(pool, increment, read) : null
         await withGuard(pool, increment, async (connection) => {
           const value = earlierValue ?? (await read(connection))
+          if (amount === 0) return
           await connection.query('UPDATE counters SET value = ? WHERE name = ?', [value + amount, resource])
           if (amount < 0) throw new Error('the work failed')
         })

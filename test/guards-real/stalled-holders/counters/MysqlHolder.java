@@ -4,7 +4,6 @@ import java.sql.PreparedStatement;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.util.Scanner;
-import java.util.concurrent.atomic.AtomicInteger;
 import javax.sql.DataSource;
 
 /** Increments a counter for each line of input. */
@@ -12,18 +11,19 @@ public class MysqlHolder {
   // THE RECIPE
 
   static void increment(DataSource database, String resource, long token, int amount) throws Exception {
-    var value = new AtomicInteger();
     withGuard(database, resource, token, connection -> {
+      int value;
       try (var select = connection.prepareStatement("SELECT value FROM counters WHERE name = ?")) {
         select.setString(1, resource);
         var rows = select.executeQuery();
         rows.next();
-        value.set(rows.getInt(1));
+        value = rows.getInt(1);
       }
-    });
-    withGuard(database, resource, token, connection -> {
+      if (amount == 0) {
+        return;
+      }
       try (var update = connection.prepareStatement("UPDATE counters SET value = ? WHERE name = ?")) {
-        update.setInt(1, value.get() + amount);
+        update.setInt(1, value + amount);
         update.setString(2, resource);
         update.execute();
       }

@@ -12,15 +12,13 @@ import (
 )
 
 func increment(ctx context.Context, db *sql.DB, resource string, token int64, amount int) error {
-	var value int
-	err := withGuard(ctx, db, resource, token, func(tx *sql.Tx) error {
-		return tx.QueryRowContext(ctx, "SELECT value FROM counters WHERE name = ?", resource).Scan(&value)
-	})
-	if err != nil {
-		return err
-	}
 	return withGuard(ctx, db, resource, token, func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, "UPDATE counters SET value = ? WHERE name = ?", value+amount, resource)
+		var value int
+		err := tx.QueryRowContext(ctx, "SELECT value FROM counters WHERE name = ?", resource).Scan(&value)
+		if err != nil || amount == 0 {
+			return err
+		}
+		_, err = tx.ExecContext(ctx, "UPDATE counters SET value = ? WHERE name = ?", value+amount, resource)
 		if err == nil && amount < 0 {
 			return errors.New("the work failed")
 		}

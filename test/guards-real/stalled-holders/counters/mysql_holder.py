@@ -19,11 +19,7 @@ engine = create_engine(f"mysql+pymysql://holder@127.0.0.1:{os.environ['MYSQL_POR
 
 def increment(resource, token, amount):
     with guarded_session(engine, resource, token) as session:
-        counter = session.get(Counter, resource)
-        session.expunge(counter)
-    with guarded_session(engine, resource, token) as session:
-        session.add(counter)
-        counter.value += amount
+        session.get(Counter, resource).value += amount
         if amount < 0:
             session.flush()
             raise RuntimeError("the work failed")
