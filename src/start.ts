@@ -44,10 +44,12 @@ import {
   expectRecords,
   limitHeapGrowth,
   notifySystemdWhenReady,
+  runWhen,
 } from './server/process-setup.ts'
 import type { RedisPorts } from './server/redis-flags.ts'
 import { unknownVariableWarnings } from './server/unknown-variables.ts'
-import { readRestorable, resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
+import { resumeRestore, summaryOf, withPermissions } from './server/restore-file.ts'
+import { isTrialRestore, readWithinMemory, runTrialRestore } from './server/restore-memory.ts'
 import { auditSink } from './service/auth/audit.ts'
 import type { AuditSink } from './service/auth/audit.ts'
 import { whyNotReady } from './service/core/node-status.ts'
@@ -111,6 +113,7 @@ let safeStop: SafeStop | null = null
 let exiting: Promise<never> | null = null
 
 export function start(): void {
+  if (isTrialRestore(process.argv.slice(2))) return void runTrialRestore(process.argv.slice(2))
   if (process.argv.includes('--help') || process.argv.includes('-h')) return void process.stdout.write(`${usage()}\n`)
   if (process.argv.includes('--version')) return void process.stdout.write(`${ownRelease}\n`)
   process.on('uncaughtException', exitWithBug)
@@ -178,6 +181,7 @@ async function assemble(): Promise<Process> {
   ]
   const parts = { host, wire, store, state, resetState, bootstrapStore, volume, memory, certificates, configSources }
   const node = new HoldfastNode(nodeSetup(config, restored), { readsIdentities: accessFile !== null, ...parts })
+  if (restored !== null) releaseRunsAfterBootstrap(restored, node)
   const { replicatesIdentities, failsClosed, requiresKeyTtl } = config
   const settings = { replicatesIdentities, failsClosed, requiresKeyTtl, clientsMax, cron: new CronThread({ log }) }
   const service: Service = new Service(node, { ...settings, log, access: accessFile?.access, audit, loop: processLoop })
@@ -198,6 +202,14 @@ async function assemble(): Promise<Process> {
   )
   const files = [accessFile ?? [], tlsPorts.map(({ setup }) => setup.credentials)].flat()
   return { config, log, node, server, redis, wire, files }
+}
+
+/** The lock table then gets its own copy of the runs from the log, and the heap may be too small for both. */
+function releaseRunsAfterBootstrap(restored: { runs: Restorable['runs'] }, node: HoldfastNode): void {
+  runWhen(
+    () => node.replica !== null,
+    () => (restored.runs = []),
+  )
 }
 
 /** Whether the node has applied its log up to `index`, or up to its end if a leader has since truncated it. */
@@ -389,7 +401,7 @@ async function openResettableState(config: Config, log: Log): Promise<Pick<NodeD
 async function readRestore({ restore, restorePolicy, access }: Config, log: Log): Promise<Restorable | null> {
   if (restore === null) return null
   limitHeapGrowth()
-  const restored = await readRestorable(restore, await withPermissions(restorePolicy, access?.file))
+  const restored = await readWithinMemory(restore, await withPermissions(restorePolicy, access?.file))
   const { keptRuns, quarantineMs, quarantinedScopes, warnings } = summaryOf(restored)
   log.info({ keptRuns, quarantineMs, quarantinedScopes }, `restoring a backup of cluster ${restored.from}`)
   for (const warning of warnings) log.warn(warning)

@@ -96,7 +96,7 @@ export function notifySystemdWhenReady(isReady: () => boolean, failed: (error: E
 
 const pollMs = 100
 
-function runWhen(condition: () => boolean, action: () => void): void {
+export function runWhen(condition: () => boolean, action: () => void): void {
   if (condition()) action()
   else setTimeout(runWhen, pollMs, condition, action).unref()
 }

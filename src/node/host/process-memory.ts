@@ -31,6 +31,17 @@ export function tableBytesMax(): number {
   return tableBytesFor({ heapBytes: heapLimits().totalBytes, machineBytes: machineBytes() })
 }
 
+/** The most that long-lived objects can take before this process runs out of memory. */
+export function heapBytesMax(): number {
+  return Math.min(heapLimits().oldBytes, machineBytes())
+}
+
+/** The size of all reachable objects. Blocks for a full garbage collection. */
+export function liveHeapBytes(): number {
+  collectGarbage()
+  return getHeapStatistics().used_heap_size
+}
+
 /** What an idle connection takes, rounded up from the most expensive transport. OpenSSL's buffers are outside the heap. */
 const connectionBytes = { heap: 8 * 1024, plain: 16 * 1024, encrypted: 48 * 1024 }
 
