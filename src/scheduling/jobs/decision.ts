@@ -409,7 +409,8 @@ function restoredDueTime(
   { open }: Progress,
   { now, period, history, isAwaited }: Outlook,
 ): number | undefined {
-  if (period === null || hasOtherExpression(plan, history)) return undefined
+  // A run that stands in for the period has the due time of another schedule.
+  if (period === null || period.run !== runNameOf(period.planned) || hasOtherExpression(plan, history)) return undefined
   const run = open.includes(period.run) ? recordOf(history, period.run) : undefined
   const isJustGranted = run?.state === 'running' && now - Date.parse(run.startedAt) < confirmationMs
   const isPassed = (announcedAt(history) ?? -Infinity) > period.start
