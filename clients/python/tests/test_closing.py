@@ -105,7 +105,7 @@ def test_closing_waits_for_a_failed_release_beyond_the_deadline_only_for_a_run(u
 
     def release_in_outage(lock):
         with pytest.MonkeyPatch.context() as outage:
-            outage.setattr(socket.socket, "sendall", fail_slowly)
+            outage.setattr(socket.socket, "send", fail_slowly)
             with pytest.raises(holdfast.Unavailable):
                 lock.release()
             assert lock._request.is_cleaned_up() is not waits

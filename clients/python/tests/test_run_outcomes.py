@@ -26,7 +26,7 @@ def test_a_run_that_finishes_in_an_outage_is_done_when_the_outage_has_outlasted_
         with pytest.MonkeyPatch.context() as outage:
             ends_at = clock.read() + 1200
             with pytest.raises(holdfast.Unavailable):
-                client.once(name, "only", lambda lock: outage.setattr(socket.socket, "sendall", fail_slowly))
+                client.once(name, "only", lambda lock: outage.setattr(socket.socket, "send", fail_slowly))
             until(lambda: clock.read() >= ends_at)
         until(lambda: is_done(operator, name))
 
