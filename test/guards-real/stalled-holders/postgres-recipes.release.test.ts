@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
 import { guardOpenTransaction } from '../../../src/guard/index.ts'
+import { workDirectory } from '../../drill/ledger.ts'
 import { build } from '../../go/go.ts'
 import { compile, quickStart } from '../../java/java.ts'
 import { pythonEnvironment, pythons } from '../../python/python.ts'
@@ -85,7 +86,7 @@ function python(heading: string): Adapter {
   const directory = temporaryDirectory(t)
   cpSync(join(programs, 'holder.py'), join(directory, 'holder.py'))
   for (const file of ['__init__.py', 'models.py'])
-    cpSync(join(root, 'test/drill/work/reports', file), join(directory, 'reports', file))
+    cpSync(join(workDirectory, 'reports', file), join(directory, 'reports', file))
   writeFileSync(join(directory, 'recipe.py'), recipe(heading, 'python'))
   return program(heading, [pythons.oldest, 'holder.py', heading], directory)
 }
