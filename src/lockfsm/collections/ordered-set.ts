@@ -45,9 +45,11 @@ export function deleteOrdered<Item>(ordered: OrderedSet<Item>, item: Item): bool
   if (ordered.size === 0) return false
   const { chunks } = ordered
   const isBefore = (other: Item): boolean => ordered.isBefore(other, item)
-  const chunkIndex = findChunk(chunks, isBefore)
+  // An evicted job run is the first item of several sets, whose searches would be a large part of its cost.
+  const isFirst = chunks[0]?.[0] === item
+  const chunkIndex = isFirst ? 0 : findChunk(chunks, isBefore)
   const chunk = chunks[chunkIndex] ?? []
-  const offset = lowerBound(chunk, isBefore)
+  const offset = isFirst ? 0 : lowerBound(chunk, isBefore)
   if (chunk[offset] !== item) return false
   chunk.splice(offset, 1)
   ordered.size -= 1
@@ -57,6 +59,16 @@ export function deleteOrdered<Item>(ordered: OrderedSet<Item>, item: Item): bool
     joinWithNext(chunks, chunkIndex - 1)
   }
   return true
+}
+
+/** Returns the first item without a search. */
+export function firstItem<Item>({ chunks }: OrderedSet<Item>): Item | null {
+  return chunks[0]?.[0] ?? null
+}
+
+/** Returns the last item without a search. */
+export function lastItem<Item>({ chunks }: OrderedSet<Item>): Item | null {
+  return chunks.at(-1)?.at(-1) ?? null
 }
 
 const alwaysFalse = (): boolean => false

@@ -7,7 +7,7 @@
 //
 // The index is maintained in every cluster version, so an upgrade has nothing to build.
 import { assert } from '../../base/assert.ts'
-import { addOrdered, deleteOrdered, firstOrdered, lastOrdered } from '../collections/ordered-set.ts'
+import { addOrdered, deleteOrdered, firstItem, firstOrdered, lastOrdered } from '../collections/ordered-set.ts'
 import type { RunRecord } from './run-record.ts'
 import { createOldRuns } from './state.ts'
 import type { DatedRuns } from './state.ts'
@@ -31,8 +31,8 @@ export function deleteDated(dated: DatedRuns, run: RunRecord): boolean {
 
 /** Returns the oldest run of the job that has the most bytes of old runs, or null if no run is listed. */
 export function oldestOfLargestJob({ largestFirst }: DatedRuns): RunRecord | null {
-  const largest = firstOrdered(largestFirst)
-  return largest && firstOrdered(largest.runs)
+  const largest = firstItem(largestFirst)
+  return largest && firstItem(largest.runs)
 }
 
 function countDated(dated: DatedRuns, run: RunRecord, sign: 1 | -1): void {
@@ -71,7 +71,7 @@ function countOld(dated: DatedRuns, run: RunRecord, sign: 1 | -1): void {
   const bytes = sign * runBytes(run)
   old.bytes += bytes
   dated.oldBytes += bytes
-  const oldest = firstOrdered(old.runs)
+  const oldest = firstItem(old.runs)
   if (oldest === null) oldByJob.delete(run.lock)
   else {
     old.oldestSequence = oldest.sequence

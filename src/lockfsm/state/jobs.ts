@@ -14,7 +14,7 @@ import {
   createOrderedSet,
   deleteOrdered,
   insertSorted,
-  lastOrdered,
+  lastItem,
   removeSorted,
 } from '../collections/ordered-set.ts'
 import { addEvictable, deleteEvictable } from './evictable-runs.ts'
@@ -33,7 +33,7 @@ export function findRun({ jobs }: LockState, lock: LockName, name: string): RunR
 }
 
 export function newestRun({ runs }: Job): RunRecord | null {
-  return lastOrdered(runs, 1)[0] ?? null
+  return lastItem(runs)
 }
 
 /** A job belongs to the identity that made its last attempt or, before the first, to that of its scheduler. */
@@ -189,15 +189,15 @@ export function evictionClassOf(state: LockState, job: Job, run: RunRecord): Evi
  * wrong clock does not block the job (H52).
  */
 function newestDatedRuns({ version }: LockState, job: Job): readonly RunRecord[] {
-  const lastBegun = lastOrdered(job.datedRuns, 1)
-  if (version < since.fairEviction) return lastBegun
-  const [greatest] = lastOrdered(job.datedByName, 1)
-  return greatest === undefined || greatest === lastBegun[0] ? lastBegun : [...lastBegun, greatest]
+  const lastBegun = lastItem(job.datedRuns)
+  if (lastBegun === null) return []
+  const greatest = version < since.fairEviction ? null : lastItem(job.datedByName)
+  return greatest === null || greatest === lastBegun ? [lastBegun] : [lastBegun, greatest]
 }
 
 /** Call when the state has reached cluster version 10, because the job's records may have been indexed before that. */
 export function protectGreatestRun(state: LockState, job: Job): void {
-  reindexRun(state, job, lastOrdered(job.datedByName, 1)[0])
+  reindexRun(state, job, lastItem(job.datedByName) ?? undefined)
 }
 
 /** Updates the indexes that depend on the run's requests and on the job's other runs. The run may have been deleted. */
