@@ -11,7 +11,7 @@
 //   --from FILE          show saved results instead of measuring
 //   --saved              with publish, use the results of its last run instead of measuring
 //   --build DIR          also measure the built checkout in DIR (publish and its sections, redis, waiting,
-//                        allocations, everyday, throughput, restart); repeatable
+//                        allocations, eviction, everyday, throughput, restart); repeatable
 //
 import { statSync } from 'node:fs'
 import { resolve } from 'node:path'
@@ -19,6 +19,7 @@ import { measureAccess } from './access.ts'
 import { measureAllocations } from './allocations.ts'
 import { measureBounds } from './bounds.ts'
 import { buildIn, thisBuild } from './builds.ts'
+import { measureEviction } from './eviction.ts'
 import { measureFailover } from './failover.ts'
 import { measureListeners } from './listeners.ts'
 import { measureMillion } from './million.ts'
@@ -152,6 +153,11 @@ const benchmarks: Readonly<Record<string, Benchmark>> = {
     present: judgeSoak,
   },
   bounds: { measure: measureBounds, about: 'the longest entry and read of the lock table; --cluster-version N' },
+  eviction: {
+    measure: measureEviction,
+    about: 'the CPU time of an eviction from a history of 300,000 runs and 10,000 jobs, beside --build',
+    defaults: { rounds: 5 },
+  },
   redis: { measure: measureRedisPort, about: 'node-redlock on the Redis port, compared with `LockClient` and Redis' },
   allocations: {
     measure: measureAllocations,

@@ -31,7 +31,7 @@ export interface Timings {
 }
 
 /** Returns the CPU time of the main thread only, excluding the JIT compiler and garbage collector threads. */
-function threadCpuMs(): number {
+export function threadCpuMs(): number {
   // This call makes the kernel bring the counter up to date.
   process.cpuUsage()
   return Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6
