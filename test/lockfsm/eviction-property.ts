@@ -52,7 +52,7 @@ class JobHistory {
     else if (random.chance(0.6))
       table.state = fromRecords(shuffled([...toRecords(table.state)], random), table.state.limits)
     else if (random.chance(0.5)) this.#bytesMax = Math.floor(this.#bytesMax * random.between(0.5, 1.8))
-    else if (random.chance(0.5)) table.upgrade()
+    else if (random.chance(0.55)) table.upgrade()
     else this.#restore()
   }
 
