@@ -5,11 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import type { HolderLoad } from '../../bench/peers/holder-burst.ts'
 import { startProgram } from '../../bench/peers/programs.ts'
-import { build } from '../go/go.ts'
+import { run } from '../go/go.ts'
 import { root } from '../support/compiled.ts'
 import { RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Cluster, Route } from './cluster.ts'
 
 const load = { locks: 500, intervalMs: 6, ttlMs: 30_000 }
@@ -19,7 +20,10 @@ export type HoldBurst = (cluster: Cluster, route: Route) => Promise<void>
 
 /** Builds only the holder of the benchmark's Go programs, because its driver needs the modules of other lock services. */
 export async function prepareBurst(t: Test): Promise<HoldBurst> {
-  const goHolder = await build(t, join(root, 'bench/peers/go/holder'))
+  const goHolder = join(temporaryDirectory(t), 'holder')
+  // The race detector would take CPU time that the renewals need.
+  const withoutRaceDetector = { GOFLAGS: '-trimpath -buildvcs=false' }
+  await run(['go', 'build', '-o', goHolder, './holder'], join(root, 'bench/peers/go'), withoutRaceDetector)
   return (cluster, route) => holdBurst(cluster, route, goHolder)
 }
 
