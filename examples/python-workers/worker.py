@@ -16,7 +16,7 @@ def say(**line: object) -> None:
 def consume(lock: holdfast.Lock) -> None:
     say(started=lock.partition, token=lock.token)
     while not lock.lost.wait(0.1):
-        pass  # Process one batch here, and send lock.token with its writes.
+        pass  # Process one batch here, and send lock.token with its reads and writes.
     say(stopped=lock.partition)
 
 

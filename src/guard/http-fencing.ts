@@ -3,7 +3,8 @@
 // problems, like those of Holdfast itself.
 //
 // The check runs when the request arrives. A higher token may arrive while the request is still being handled, so
-// a handler that awaits anything must also pass the token to the guard of its data store.
+// a handler must also pass the token to the guard of its data store. The exception is data in this process, with
+// `memoryTokens`, if nothing is awaited between the check and the use of the data.
 import { checkMethods, checkOptions, invalidOption } from './arguments.ts'
 import { GuardError, statuses } from './errors.ts'
 import { assertAdmitted, parseToken, checkAgainstStore } from './fence.ts'

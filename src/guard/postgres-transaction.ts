@@ -31,7 +31,7 @@ export interface GuardedTransaction extends Fence {
    * The server aborts the transaction if the client sends no statement, reads no results or is unreachable for this many
    * milliseconds. Otherwise a former holder paused mid-transaction would block the next holder. 0 disables it. Default:
    * 10,000. Unread results and lost hosts are detected only over TCP, and with a Linux server. A holder that is paused
-   * inside a batch, a `COPY` or a cursor is not detected.
+   * inside a batch, a `COPY`, a cursor or a statement of several megabytes is not detected.
    */
   readonly idleMs?: number | undefined
 }

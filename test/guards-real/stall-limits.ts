@@ -61,16 +61,18 @@ export async function testStallLimits(t: Test, server: PostgresServer): Promise<
     await t.rejects(reading)
   })
 
-  await t.test("the manual's query finds the blocking holder, and not the holders that wait for it", async (t) => {
+  await t.test("the manual's query finds the blocking holder, also for a role without privileges", async (t) => {
     const page = 'docs/guides/fencing/postgresql.md'
     const query = printedCode({ page, heading: 'Find and end a blocking holder', language: 'sql' })
     await holder.query("BEGIN; SELECT holdfast_guard('blocked', 33)")
     t.same((await operator.query(query)).rows, [])
-    const waiting = [next, await server.connect()].map((client) => client.query(guard, ['blocked', 34, '30s']))
+    const waiting = next.query(guard, ['blocked', 34, '30s'])
     await untilOneWaits(operator)
+    await operator.query('CREATE ROLE observer; SET ROLE observer')
     const { rows } = await operator.query(query)
-    t.match(rows, [{ pid: Object(holder).processID }])
+    t.match(rows, [{ pid: Object(holder).processID, waits_for: [] }])
+    await operator.query('RESET ROLE')
     await operator.query('SELECT pg_terminate_backend($1)', [rows[0].pid])
-    await t.resolves(Promise.all(waiting))
+    await t.resolves(waiting)
   })
 }

@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { pathToFileURL } from 'node:url'
+import { compileFunction } from 'node:vm'
 import express from 'express'
 import t from 'tap'
 import type { Test } from 'tap'
@@ -17,6 +18,7 @@ import type { Adapter, Increment, Outcome } from './adapter.ts'
 import { findViolation, judgeGuards } from './suite.ts'
 
 const example = printedCode({ page: 'docs/guides/fencing.md', heading: 'HTTP services', language: 'js' })
+const middleware = printedCode({ page: 'docs/guides/fencing.md', heading: 'HTTP services', language: 'ts' })
 
 async function startFastify(t: Test, source: string): Promise<string> {
   const directory = mkdtempSync(join(compiled(''), 'http-example-'))
@@ -28,12 +30,12 @@ async function startFastify(t: Test, source: string): Promise<string> {
   return app.listen({ host: '127.0.0.1', port: 0 })
 }
 
-async function startExpress(t: Test, { parsesFirst }: { parsesFirst: boolean }): Promise<string> {
+async function startExpress(t: Test, mounting: string): Promise<string> {
   const orders = new Map<unknown, unknown>()
   const resource = ({ params }: express.Request): string => `orders/${String(params['order'])}`
-  const guard = expressFencing({ tokens: memoryTokens(), resource })
   const app = express()
-  app.use('/orders/:order', ...(parsesFirst ? [express.json(), guard] : [guard, express.json()]))
+  const scope = { app, express, expressFencing, tokens: memoryTokens(), resource }
+  compileFunction(mounting, Object.keys(scope))(...Object.values(scope))
   app.get('/orders/:order', ({ params }, response) => void response.json(orders.get(params.order) ?? { total: 0 }))
   app.put('/orders/:order', ({ params, body }, response) => {
     orders.set(params.order, body)
@@ -80,7 +82,7 @@ function caller(name: string, origin: string): Adapter {
 t.test('the services of the manual lose no update', async (t) => {
   await judgeGuards(t, [
     caller('the Fastify example', await startFastify(t, example)),
-    caller('Express', await startExpress(t, { parsesFirst: true })),
+    caller('Express', await startExpress(t, middleware)),
   ])
 })
 
@@ -93,6 +95,11 @@ t.test('a service that exempts every GET loses an update', async (t) => {
 })
 
 t.test('an Express service that checks the token before it has the body loses an update', async (t) => {
-  const origin = await startExpress(t, { parsesFirst: false })
+  const origin = await startExpress(t, middleware.replace(/(express\.json\(\)), (.*)\)/, '$2, $1)'))
+  t.match(await findViolation(t, caller('Express', origin)), /^acknowledged 110, stored 100/)
+})
+
+t.test('an Express service that guards only its writes loses an update', async (t) => {
+  const origin = await startExpress(t, middleware.replace('app.use', 'app.put'))
   t.match(await findViolation(t, caller('Express', origin)), /^acknowledged 110, stored 100/)
 })

@@ -47,7 +47,7 @@ const typeOrm = adapter('TypeORM', async (t, url) => {
 })
 
 const promised = adapter('pg-promise', async (t, url) => {
-  const database = pgPromise()(url)
+  const database = pgPromise({ noWarnings: true })(url)
   t.teardown(() => database.$pool.end())
   return ({ resource, token, amount }) =>
     guardedTransaction(database, { resource, token, idleMs }, async (transaction) => {

@@ -1,9 +1,11 @@
 // Stalls the transactions that the manual prints for each language. They bill an invoice, so the price is the counter plus
 // the amount, and a trigger stores each charge in the counter. Only their idle timeout is shortened.
+import { randomUUID } from 'node:crypto'
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import t from 'tap'
+import type { Test } from 'tap'
 import { guardOpenTransaction } from '../../../src/guard/index.ts'
 import { workDirectory } from '../../drill/ledger.ts'
 import { build } from '../../go/go.ts'
@@ -120,16 +122,30 @@ async function java(): Promise<Adapter[]> {
   )
 }
 
+/** Also checks the path on which a recipe finds its invoice, and so only reads. */
+async function judgeRecipes(t: Test, adapters: readonly Adapter[]): Promise<void> {
+  await judgeGuards(t, adapters)
+  for (const adapter of adapters) {
+    const holder = await adapter.openHolder(t, 'successor')
+    const resource = `counter-${randomUUID()}`
+    await store.createCounter?.(resource)
+    const bill = (token: number) => holder.increment({ resource, token, amount: 1, step: async () => {} })
+    const outcomes = [await bill(33), await bill(34), await bill(33)]
+    t.same(outcomes, ['acknowledged', 'acknowledged', 'stale'], `${adapter.name} commits its token after a mere read`)
+  }
+}
+
 await t.test('the recipes for Node.js and psql lose no update and block no successor', (t) =>
-  judgeGuards(t, [node, psql()]),
+  judgeRecipes(t, [node, psql()]),
 )
 
-await t.test('the recipes for Python lose no update and block no successor', (t) =>
-  judgeGuards(t, [...['SQLAlchemy', 'Django', 'asyncio'].map(python), orm('committed read'), orm('forced column')]),
-)
+await t.test('the recipes for Python lose no update and block no successor', async (t) => {
+  await judgeRecipes(t, ['SQLAlchemy', 'Django', 'asyncio'].map(python))
+  await judgeGuards(t, [orm('committed read'), orm('forced column')])
+})
 
 await t.test('the recipes for Go and Java lose no update and block no successor', async (t) =>
-  judgeGuards(t, [await go(), ...(await java())]),
+  judgeRecipes(t, [await go(), ...(await java())]),
 )
 
 for (const pattern of ['uncommitted read', 'assigned column']) {

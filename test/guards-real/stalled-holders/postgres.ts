@@ -8,7 +8,7 @@ import { startRelay } from './relay.ts'
 import type { Relay } from './relay.ts'
 
 export interface PostgresCounters {
-  readonly admin: pg.Client
+  readonly admin: pg.Pool
   /** The members of an adapter that are the same for every holder. */
   readonly store: Pick<Adapter, 'createCounter' | 'readCounter' | 'isHolderWaiting'>
   /** Starts a relay, and returns it with the URL of the database behind it. */
@@ -18,17 +18,16 @@ export interface PostgresCounters {
 /** Starts a server with the guard and the table `counters`. */
 export async function startPostgresCounters(t: Test): Promise<PostgresCounters> {
   const server = await startPostgres(t)
-  const admin = await server.connect()
+  const admin = server.pool()
   await installPostgresGuard(admin)
   await admin.query('CREATE TABLE counters (name text PRIMARY KEY, value integer NOT NULL, fencing_token bigint)')
-  const pool = server.pool()
   return {
     admin,
     store: {
-      createCounter: async (name) => void (await pool.query('INSERT INTO counters VALUES ($1, 0, 1)', [name])),
+      createCounter: async (name) => void (await admin.query('INSERT INTO counters VALUES ($1, 0, 1)', [name])),
       readCounter: async (name) =>
-        (await pool.query('SELECT value FROM counters WHERE name = $1', [name])).rows[0].value,
-      isHolderWaiting: async () => (await pool.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount !== 0,
+        (await admin.query('SELECT value FROM counters WHERE name = $1', [name])).rows[0].value,
+      isHolderWaiting: async () => (await admin.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount !== 0,
     },
     openRelay: async (t) => {
       const url = new URL(server.url)

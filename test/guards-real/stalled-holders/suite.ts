@@ -140,7 +140,7 @@ class Trial {
       if (turn.state !== 'running') return turn.state
       if (canBeBlocked && (await this.adapter.isHolderWaiting?.())) return 'blocked'
     }
-    this.#report(history, `a holder was still blocked after ${limitMs} ms`)
+    this.#report(history, `a holder was still blocked after ${limitMs} ms: the one with token ${turn.token}`)
     return 'blocked'
   }
 

@@ -2,6 +2,7 @@
 import type { Holder, Increment, Outcome } from './adapter.ts'
 
 export class Turn {
+  readonly token: number
   state: 'running' | 'stalled' | 'ended' = 'running'
   /** Null until the holder has ended. */
   result: Outcome | Error | null = null
@@ -11,6 +12,7 @@ export class Turn {
   readonly #resumed = new Promise<void>((resolve) => (this.#onResume = resolve))
 
   constructor(holder: Holder, increment: Omit<Increment, 'step'>, steps: number) {
+    this.token = increment.token
     this.#stepsLeft = steps
     void holder.increment({ ...increment, step: () => this.#step() }).then(
       (outcome) => this.#end(outcome),

@@ -46,8 +46,8 @@ def guard_transaction(
         connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
         lock: An exclusive lock, whose name and token are the defaults for `resource` and `token`.
         idle_timeout: The server ends a session that is idle or unreachable in this transaction for this long, because a
-            paused holder would block the next one. A pause inside `executemany` or `COPY` is not detected. None keeps
-            the server's settings.
+            paused holder would block the next one. A pause inside `executemany`, `COPY` or a statement of several
+            megabytes is not detected. None keeps the server's settings.
     """
     statement = _guard_statement(lock, resource, token, idle_timeout)
     if inspect.iscoroutinefunction(getattr(connection, "execute", None)):
