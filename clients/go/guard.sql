@@ -4,9 +4,9 @@
 -- its lock and then continue. These functions record the highest token for each resource, and reject any transaction
 -- that presents a lower one.
 --
--- Run this file in one transaction, for example as a migration or with psql --single-transaction. It creates one table
--- and its functions in the first schema of the search path, and changes none of your tables. It needs no superuser and
--- no extension. It is safe to run again, also concurrently, and does not wait for guarded transactions.
+-- Run this file in one transaction, as a migration or with psql --single-transaction -v ON_ERROR_STOP=1. It creates one
+-- table and its functions in the first schema of the search path, and changes none of your tables. It needs no superuser
+-- and no extension. The same role may run it again, also concurrently. It does not wait for guarded transactions.
 --
 -- The functions run with the privileges of their caller. An application needs USAGE on the schema, and SELECT, INSERT
 -- and UPDATE on holdfast_tokens.
@@ -61,7 +61,8 @@ $guard$;
 
 -- Calls holdfast_guard, and makes the server end the session if its client stalls or disappears for idle_timeout. That
 -- client would otherwise keep its row lock, and block the next holder. The settings last until the transaction ends. A
--- timeout of 0 disables the limit. No setting ends a client that is paused inside a batch, a COPY or a cursor.
+-- timeout of 0 disables the limit. No setting ends a client that is paused inside a batch, a COPY, a cursor or a
+-- statement of several megabytes.
 --
 -- This cannot be an overload of holdfast_guard, because the installers of earlier releases need that name to be unique.
 CREATE OR REPLACE FUNCTION holdfast_guard_transaction(resource text, token bigint, idle_timeout interval) RETURNS void
@@ -109,7 +110,8 @@ BEGIN
   RAISE EXCEPTION 'table % requires the guard: call holdfast_guard for % earlier in the same transaction',
       TG_RELID::regclass, quote_literal(TG_ARGV[0])
     USING ERRCODE = 'LK428', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
-      HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token.';
+      HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token. '
+        'If the transaction did call the guard, repeat holdfast_require_guard, as is needed after a partial restore.';
 END
 $guard$;
 
@@ -141,9 +143,10 @@ $guard$;
 -- Makes a table reject INSERT, UPDATE, DELETE and TRUNCATE unless the transaction has passed the guard for a resource in
 -- the scope. A scope is one name, a prefix that ends in a slash or an asterisk, or an asterisk alone for every resource.
 --
--- The first call for a scope blocks all guards until it commits, so give it its own migration, with a lock_timeout. A
--- repeated call locks no table, and a call with another scope replaces the requirement. Repeat the call after adding a
--- partition or an inheritance child. The caller must own the table, and needs TRIGGER on holdfast_tokens.
+-- The first call for a scope blocks all guards until it commits, so give each call its own transaction, with a
+-- lock_timeout. A repeated call locks no table, and a call with another scope replaces the requirement. Repeat the
+-- call after adding a partition or an inheritance child. The caller must own the table, and needs TRIGGER on
+-- holdfast_tokens.
 CREATE OR REPLACE FUNCTION holdfast_require_guard(guarded regclass, scope text) RETURNS void
 LANGUAGE plpgsql AS $guard$
 DECLARE
@@ -168,7 +171,10 @@ BEGIN
   PERFORM pg_advisory_xact_lock(hashtextextended('holdfast_guard', 0));
 
   -- Guarded transactions lock holdfast_tokens before your table. The same order here avoids a deadlock.
-  IF NOT EXISTS (SELECT FROM pg_trigger WHERE tgrelid = 'holdfast_tokens'::regclass AND tgname = marker_trigger) THEN
+  IF NOT EXISTS (
+    SELECT FROM pg_trigger WHERE tgrelid = 'holdfast_tokens'::regclass AND tgname = marker_trigger AND tgenabled <> 'D'
+  ) THEN
+    PERFORM holdfast_drop_trigger('holdfast_tokens', marker_trigger);
     EXECUTE format('CREATE TRIGGER %I AFTER INSERT OR UPDATE ON holdfast_tokens FOR EACH ROW WHEN (%s) '
       'EXECUTE FUNCTION holdfast_set_marker(%L)', marker_trigger, is_in_scope, marker);
   END IF;

@@ -2,6 +2,7 @@
 import type pg from 'pg'
 import type { Test } from 'tap'
 import { guardErrorOf, guardedTransaction, installPostgresGuard } from '../../src/guard/index.ts'
+import { untilOneWaits } from './postgres-server.ts'
 import type { PostgresServer } from './postgres-server.ts'
 
 const rejected = { code: 'LK428' }
@@ -91,10 +92,19 @@ async function testScopes(t: Test, client: pg.Client): Promise<void> {
   await t.test('the guard of another schema does not count', async (t) => {
     await client.query('SET search_path TO "Odd one"')
     await installPostgresGuard(client)
+    await client.query("CREATE TABLE other (id int); SELECT holdfast_require_guard('other', '*')")
     await t.rejects(guarded(client, 'anything', write), { code: 'guard_required' })
     await client.query('SELECT public.holdfast_require_guard($1, $2)', [table, 'mine'])
     await client.query('RESET search_path')
     await t.resolves(guarded(client, 'mine', write))
+  })
+
+  await t.test('the functions work from outside their schema', async (t) => {
+    await client.query('SET search_path TO pg_catalog')
+    await t.resolves(client.query(`SELECT public.holdfast_guard_transaction('mine', 34, '30s'); ${write}`))
+    await client.query('SELECT public.holdfast_unrequire_guard($1)', [table])
+    await t.resolves(client.query(write))
+    await client.query('RESET search_path')
   })
 
   await t.test('holdfast_unrequire_guard frees one table, and may be repeated', async (t) => {
@@ -150,6 +160,27 @@ async function testAdministration(t: Test, server: PostgresServer): Promise<void
   await t.test('a repeated call restores a disabled trigger', async (t) => {
     await admin.query("ALTER TABLE orders DISABLE TRIGGER USER; SELECT holdfast_require_guard('orders', 'orders')")
     await t.rejects(writer.query('UPDATE orders SET id = id'), rejected)
+  })
+
+  await t.test('a repeated call lets guarded writes pass again after the markers were disabled', async (t) => {
+    await admin.query('BEGIN; ALTER TABLE holdfast_tokens DISABLE TRIGGER USER')
+    await admin.query('ALTER TABLE holdfast_tokens ENABLE TRIGGER zz_holdfast_guard; COMMIT')
+    const write = (): Promise<unknown> => guarded(writer, 'orders', 'UPDATE orders SET id = id')
+    await t.rejects(write(), { cause: { hint: /repeat holdfast_require_guard/ } })
+    await admin.query("SELECT holdfast_require_guard('orders', 'orders')")
+    await t.resolves(write())
+  })
+
+  await t.test('two replicas may make the first call at once, and get a trigger that adds no WAL', async (t) => {
+    const call = "SELECT holdfast_require_guard('raced', 'raced')"
+    await admin.query('CREATE TABLE raced (id int)')
+    await admin.query(`BEGIN; ${call}`)
+    const second = t.resolves(writer.query(call))
+    await untilOneWaits(await server.connect())
+    await admin.query('COMMIT')
+    await second
+    const triggers = "SELECT pg_get_triggerdef(oid) AS text FROM pg_trigger WHERE tgrelid = 'raced'::regclass"
+    t.match((await admin.query(`${triggers} ORDER BY tgname`)).rows, [{ text: / AFTER .* ROW / }, { text: /TRUNCATE/ }])
   })
 
   await t.test('the owner of a table needs only TRIGGER on the table of tokens', async (t) => {
