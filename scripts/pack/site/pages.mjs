@@ -24,7 +24,7 @@ export function preparePages(source) {
 function pagesIn(source) {
   return readdirSync(source, { recursive: true })
     .filter((path) => path.endsWith('.md'))
-    .toSorted()
+    .toSorted((one, other) => one.localeCompare(other, 'en'))
 }
 
 /** Returns the README of a directory. If it has none, this writes one that lists its files. */
@@ -33,7 +33,7 @@ function pageOfDirectory(source, directory) {
   if (existsSync(join(source, page))) return page
   const files = readdirSync(join(source, directory), { recursive: true })
     .filter((file) => statSync(join(source, directory, file)).isFile())
-    .toSorted()
+    .toSorted((one, other) => one.localeCompare(other, 'en'))
     .map((file) => `- [\`${file}\`](${encodeURI(file)})\n`)
   writeFileSync(join(source, page), `# ${directory}\n\n${files.join('')}`)
   return page
