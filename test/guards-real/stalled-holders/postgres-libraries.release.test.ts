@@ -11,7 +11,7 @@ import { guardOpenTransaction, guardedTransaction } from '../../../src/guard/ind
 import { compileRecipes, libraries } from '../recipe-application.ts'
 import type { Adapter, Increment } from './adapter.ts'
 import { holderBehind, openPool, startPostgresCounters } from './postgres.ts'
-import { judgeGuards } from './suite.ts'
+import { findViolation, judgeGuards } from './suite.ts'
 
 t.setTimeout(1_800_000)
 
@@ -94,7 +94,7 @@ await t.test('TypeORM, pg-promise and Kysely lose no update and block no success
   judgeGuards(t, [typeOrm, promised, kysely]),
 )
 
-await t.test('the recipes for Prisma, Drizzle and postgres.js lose no update and block no successor', async (t) => {
+await t.test('the recipes for Prisma, Drizzle and postgres.js lose no update, and block only as stated', async (t) => {
   const application = compileRecipes(t)
   const recipes = readFileSync(join(application, 'ship.js'), 'utf8').replaceAll('idleMs: 30_000', `idleMs: ${idleMs}`)
   writeFileSync(join(application, 'ship.js'), recipes)
@@ -115,5 +115,12 @@ await t.test('the recipes for Prisma, Drizzle and postgres.js lose no update and
       }
     }),
   )
-  await judgeGuards(t, adapters)
+  const isLimited = ({ name }: Adapter): boolean => name === 'Drizzle on postgres.js'
+  await judgeGuards(
+    t,
+    adapters.filter((adapter) => !isLimited(adapter)),
+  )
+  // The manual states this limit. The suite reports the first violation, and checks the totals before the blocking.
+  const violation = await findViolation(t, adapters.find(isLimited) as Adapter)
+  t.match(violation, /^a holder was still blocked/, 'a pause between the two steps of a statement blocks the successor')
 })
