@@ -103,11 +103,6 @@ export class Operator {
     return this.#takenOut.has(machine)
   }
 
-  /** Whether members are being asked to accept the machine's current disk, which must stay in place until then. */
-  isReadmitting(machine: Machine): boolean {
-    return this.#readmitting.has(machine)
-  }
-
   /**
    * Replaces a healthy disk with an empty one, or with the machine's former disk, which members must then accept again.
    */
