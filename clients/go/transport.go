@@ -60,6 +60,7 @@ type call struct {
 	isForWorker bool
 
 	unresolved atomic.Int32 // attempts that were sent, and whose effect is unknown
+	hasRotated atomic.Bool  // an attempt was denied, and there were newer credentials
 }
 
 // isInDoubt reports whether an attempt may have taken effect, apart from the one
@@ -131,6 +132,8 @@ type attempt struct {
 	claim    claim
 	isProbe  bool // it follows a failure, so a node should respond soon
 	cancel   context.CancelFunc
+	// followsRotation says that it carries the credentials that have replaced denied ones.
+	followsRotation bool
 	// isSpare says that an earlier attempt has succeeded. This one only saves its connection.
 	isSpare atomic.Bool
 
@@ -160,6 +163,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	if t.router.hasReplaced(c.cluster) {
 		return report{attempt: a, err: errClusterReplaced}
 	}
+	a.followsRotation = c.hasRotated.Load()
 	req, err := t.newRequest(ctx, c.method, c.path, c.cluster, a.claim.patience)
 	if err != nil {
 		return report{attempt: a, err: err}
@@ -224,6 +228,9 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 		}
 	}
 	e.put(conn, r.isDefinite())
+	if errors.Is(r.err, errKeyRotated) {
+		c.hasRotated.Store(true)
+	}
 	if hadNoEffect(r.err) {
 		c.unresolved.Add(-1)
 	}
@@ -283,6 +290,10 @@ func (t *transport) exchange(ctx context.Context, a *attempt, conn *conn, req re
 	}
 	if a.call.isForWorker && problem.Code == "not_found" {
 		return report{err: explainNotFound(conn.prefix, req.path)}
+	}
+	// A KeyFunc that signs a token for each request always has a newer one, with the same permissions.
+	if a.followsRotation && problem.Code == "forbidden" {
+		return report{err: problem, retryAfter: retryAfter(raw, true)}
 	}
 	return report{err: t.explain(ctx, req, conn.prefix, problem), retryAfter: retryAfter(raw, true)}
 }

@@ -478,6 +478,19 @@ func TestSlowKeyFuncReplacesADeniedKey(t *testing.T) {
 	}
 }
 
+func TestKeyFuncThatSignsAKeyEachTimeDoesNotHideADenial(t *testing.T) {
+	simulate(t, func(t *testing.T, f *fakeCluster) {
+		var signed atomic.Int32
+		c := f.client(Config{KeyFunc: func(context.Context) (string, error) {
+			return fmt.Sprint("hf_", signed.Add(1)), nil
+		}}, "a")
+		f.fail(http.StatusForbidden, "forbidden", func(fakeRequest) bool { return true })
+		_, err := c.TryAcquire(t.Context(), "lock")
+		wantEqual(t, "code", asAPIError(err).Code, "forbidden")
+		wantEqual(t, "requests", len(f.received("acquire")), 2)
+	})
+}
+
 func TestDenialWaitsForANewKeyUntilTheDeadline(t *testing.T) {
 	simulate(t, func(t *testing.T, f *fakeCluster) {
 		c := f.client(Config{Timeout: time.Minute}, "a")
