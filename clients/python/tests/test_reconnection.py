@@ -9,6 +9,7 @@ import pytest
 
 import holdfast
 from holdfast import _dialer, _readiness
+from holdfast._handshakes import Handshake
 from holdfast._states import ProtocolState
 from holdfast._thread_cache import ThreadCache
 from support.stubs import Request, stay_silent
@@ -190,6 +191,18 @@ def test_a_call_returns_to_a_handshake_that_has_finished_since_it_left(serve, cl
         clock.advance(2)
         assert call.result(TIMEOUT) is None
     assert (slow.methods, other.methods) == (["GET"], [])
+
+
+def test_an_interrupted_dial_ends_for_the_thread_that_continues_it():
+    def interrupt():
+        raise KeyboardInterrupt
+        yield
+
+    dial = _dialer.Dial(Handshake(patience=1), interrupt())
+    with pytest.raises(KeyboardInterrupt):
+        dial.step(0)
+    assert not dial.step(0)
+    assert isinstance(dial.end(), OSError)
 
 
 def test_a_handshake_is_given_up_only_after_twenty_seconds(serve, monkeypatch):

@@ -48,7 +48,8 @@ class Dial:
                 return False
             self._wait = next(self._steps)
         except StopIteration as end:
-            self.result = end.value
+            # The steps end without a connection after one of them was interrupted, such as by KeyboardInterrupt.
+            self.result = end.value or ConnectionAbortedError("the handshake was interrupted")
         except Exception as error:
             self.result = error
         return self.result is None
