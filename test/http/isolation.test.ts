@@ -85,6 +85,17 @@ t.test('a node keeps connections open as soon as it knows a leader again', async
   t.match(await send(), kept)
 })
 
+t.test('an isolated node keeps the connection on which the Node.js client probes it', async (t) => {
+  const { connect, lose, run } = await start(t)
+  const send = connect({ 'holdfast-api': '7' })
+  await send('/readyz')
+  lose('quorum')
+  run(60_000)
+  t.match(await send('/readyz'), kept)
+  t.match(await send('/v1/cluster'), last, 'the console sends the same header')
+  t.match(await connect()('/readyz'), last, 'a script that waits for the cluster leaves')
+})
+
 t.test("an isolated node keeps the connections of Holdfast's clients, and multiplexed ones", async (t) => {
   const { app, connect, lose, run } = await start(t)
   const send = connect(python)

@@ -57,8 +57,9 @@ function reachesQuorum({ replica, setup, peers }: ServedNode): boolean {
   return 2 * reached.length > voters.length
 }
 
-/** The Python, Go and Java clients. The Node.js client multiplexes its calls. */
-function isFromClientLibrary({ headers }: IncomingMessage): boolean {
+/** The Python, Go and Java clients name themselves. The Node.js client multiplexes its changes, but not its probes. */
+function isFromClientLibrary({ headers, url }: IncomingMessage): boolean {
+  if (url === '/readyz' && 'holdfast-api' in headers) return true
   return headers['user-agent']?.startsWith('holdfast-') === true
 }
 
