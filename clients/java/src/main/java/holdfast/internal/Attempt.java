@@ -4,6 +4,7 @@ import holdfast.internal.AttemptResult.Failure;
 import holdfast.internal.AttemptResult.Kind;
 import java.io.IOException;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
@@ -37,6 +38,8 @@ final class Attempt implements Dialer.Waiter {
   private long pollMs;
   private boolean isProbe;
   private boolean acceptsSuspect;
+  private boolean followsRotation;
+  private volatile boolean hasFoundNewerKey;
   private boolean hasPooledConnection;
   private @Nullable Connection assigned;
 
@@ -62,9 +65,10 @@ final class Attempt implements Dialer.Waiter {
     dialer = endpoint.dialerFor(request.priority);
   }
 
-  void start(boolean isProbe, boolean acceptsSuspect) {
+  void start(boolean isProbe, boolean acceptsSuspect, boolean followsRotation) {
     this.isProbe = isProbe;
     this.acceptsSuspect = acceptsSuspect;
+    this.followsRotation = followsRotation;
     endpoint.request(request.priority, this);
     if (isWaiting()) {
       timer = loop.schedule(patienceMs, this::checkQueue);
@@ -108,6 +112,10 @@ final class Attempt implements Dialer.Waiter {
 
   boolean hasPooledConnection() {
     return hasPooledConnection;
+  }
+
+  boolean hasFoundNewerKey() {
+    return hasFoundNewerKey;
   }
 
   /** Returns how long the node may hold the request. */
@@ -163,8 +171,7 @@ final class Attempt implements Dialer.Waiter {
       if (reply.isIdleTimeout(hasPooledConnection)) {
         throw new IOException("the server closed an idle connection with status " + reply.status());
       }
-      boolean mayHaveNewerKey =
-          reply.isDenial() && !transport.areCurrent(headers, request.cluster, patienceMs / 2);
+      boolean mayHaveNewerKey = reply.isDenial() && checkForNewerKey(reply, headers);
       loop.execute(
           () ->
               end(
@@ -181,6 +188,18 @@ final class Attempt implements Dialer.Waiter {
       loop.execute(
           () -> end(new Failure(hasPooledConnection ? Kind.STALE : Kind.UNKNOWN, describe(e))));
     }
+  }
+
+  /** Returns whether the denied credentials have been replaced, or are still being reread. */
+  private boolean checkForNewerKey(HttpReply denial, Map<String, String> sent) {
+    // A supplier that signs a token for each request always has a newer one, with the same
+    // permissions.
+    if (followsRotation && denial.status() == 403) {
+      return false;
+    }
+    Optional<Map<String, String>> latest = transport.rereadHeaders(request.cluster, patienceMs / 2);
+    hasFoundNewerKey = latest.isPresent() && !latest.get().equals(sent);
+    return latest.isEmpty() || hasFoundNewerKey;
   }
 
   private String describe(Throwable cause) {

@@ -69,6 +69,7 @@ final class Call {
   private long patienceMs;
   private int rounds;
   private boolean isProbing;
+  private boolean hasRotatedKey;
 
   // Any thread may read these once the call is done.
   private @Nullable Response response;
@@ -189,7 +190,7 @@ final class Call {
     makeRoomAt(endpoint);
     current = new Attempt(transport, request, endpoint, patienceMs, this::handle);
     open.add(current);
-    current.start(isProbing, failedWhenNew.contains(endpoint));
+    current.start(isProbing, failedWhenNew.contains(endpoint), hasRotatedKey);
   }
 
   /** Limits the open attempts, of which only one may wait for a connection to each endpoint. */
@@ -251,6 +252,7 @@ final class Call {
 
   private void retry(Attempt attempt, Failure failure) {
     isInDoubt |= attempt.hasEnded() && failure.mayHaveTakenEffect();
+    hasRotatedKey |= attempt.hasFoundNewerKey();
     if (failure.kind() != Kind.STALE) {
       failures.record(attempt.endpoint, failure);
       transport.lastFailure = failure.error().getMessage();

@@ -96,16 +96,14 @@ final class Transport {
     return headers(cluster, extra, bearer);
   }
 
-  /**
-   * Returns whether a request that was denied has the current headers. That is false while a
-   * credential is still being read.
-   */
-  boolean areCurrent(Map<String, String> sent, String cluster, long patienceMs) {
+  /** Returns the current headers after a denial, or nothing while a credential is being read. */
+  Optional<Map<String, String>> rereadHeaders(String cluster, long patienceMs) {
     Optional<Map<String, String>> extra = extraHeaders.reread(patienceMs);
     Optional<String> bearer = key.reread(patienceMs);
-    return extra.isPresent()
-        && bearer.isPresent()
-        && sent.equals(headers(cluster, extra.get(), bearer.get()));
+    if (extra.isEmpty() || bearer.isEmpty()) {
+      return Optional.empty();
+    }
+    return Optional.of(headers(cluster, extra.get(), bearer.get()));
   }
 
   private Map<String, String> headers(String cluster, Map<String, String> extra, String bearer) {
