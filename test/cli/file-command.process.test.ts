@@ -1,4 +1,5 @@
 // Tests `holdfast file` on a local disk. test/guards-real has its tests with stalled holders and on NFS.
+import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
@@ -48,6 +49,45 @@ t.test('a command that fails, is killed or does not exist leaves the file alone'
   t.match(await holdfast(t, ['file', 'update', path], token7), { code: 112 })
   t.equal(readFileSync(path, 'utf8'), 'before')
   t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test('the command can open /dev/stdout, and also runs without a usable temporary directory', async (t) => {
+  const path = fileWith(t, 'before')
+  const TMPDIR = temporaryDirectory(t)
+  const reopening = updateWith(path, 'cat > /dev/stdout; printf ,after > /dev/stdout; true')
+  t.match(await holdfast(t, reopening, { ...token7, TMPDIR }), { code: 0, err: /^$/ })
+  t.equal(readFileSync(path, 'utf8'), 'before,after')
+  t.same(readdirSync(TMPDIR), [])
+  t.match(await holdfast(t, updateWith(path, 'printf last'), { ...token7, TMPDIR: path }), { code: 0 })
+  t.equal(readFileSync(path, 'utf8'), 'last')
+})
+
+t.test('a command that edits the file in place does not get it emptied', async (t) => {
+  const path = fileWith(t, 'before')
+  const { code, err } = await holdfast(t, updateWith(path, `printf ,after >> '${path}'`), token7)
+  t.equal(code, 118)
+  t.match(err, /changed while the command ran/)
+  t.equal(readFileSync(path, 'utf8'), 'before,after')
+  t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test('update waits for the output of a background process only if the command succeeds', async (t) => {
+  const path = fileWith(t, 'before')
+  const background = '(while echo more; do sleep 0.1; done) &'
+  t.match(await holdfast(t, updateWith(path, `${background} exit 3`), token7), { code: 3 })
+  t.equal(readFileSync(path, 'utf8'), 'before')
+  const afterExit = '(while kill -0 $$ 2>/dev/null; do sleep 0.1; done; printf ,late) & cat'
+  t.match(await holdfast(t, updateWith(path, afterExit), token7), { code: 0 })
+  t.equal(readFileSync(path, 'utf8'), 'before,late')
+})
+
+t.test('a path that is not a regular file is rejected before anything is created', async (t) => {
+  const directory = temporaryDirectory(t)
+  const pipe = join(directory, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  t.match(await holdfast(t, updateWith(pipe, 'true'), token7), { code: 118, err: /not a regular file/ })
+  t.match(await holdfast(t, ['file', 'read', pipe], token7), { code: 118, err: /not a regular file/ })
+  t.same(readdirSync(directory), ['pipe'])
 })
 
 t.test('a stale token neither reads nor starts the command, and --token overrides the environment', async (t) => {

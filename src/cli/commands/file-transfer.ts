@@ -2,10 +2,12 @@
 // bundled apart from the rest of the CLI, so that other commands do not load them. It must not import the CLI's
 // modules, whose classes and state would be duplicated.
 import { spawn } from 'node:child_process'
-import { read } from 'node:fs'
+import { closeSync, read } from 'node:fs'
 import { PassThrough, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
 import { locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
+import type { LocatedFile } from '../../guard/internal.ts'
+import { openPipe } from './file-pipe.ts'
 
 export interface TransferredFile {
   readonly path: string
@@ -26,7 +28,12 @@ type CommandEnd =
   | { readonly kind: 'killed'; readonly signal: NodeJS.Signals }
   | { readonly kind: 'not_started'; readonly reason: string }
 
-export type UpdateEnd = { readonly kind: 'written' } | { readonly kind: 'abandoned' } | CommandEnd
+export type UpdateEnd =
+  | { readonly kind: 'written' }
+  | { readonly kind: 'abandoned' }
+  /** The file changed while the command ran, and was left as it is. */
+  | { readonly kind: 'conflict' }
+  | CommandEnd
 
 const chunkBytes = 256 * 1024
 
@@ -44,11 +51,11 @@ export async function printFile(file: TransferredFile, print: (chunk: Buffer) =>
 }
 
 /** Thrown into the write, so that it stores nothing. */
-class CommandFailure extends Error {
-  readonly end: CommandEnd
+class UpdateFailure extends Error {
+  readonly end: UpdateEnd
 
-  constructor(end: CommandEnd) {
-    super('the command failed')
+  constructor(end: UpdateEnd) {
+    super('the update failed')
     this.end = end
   }
 }
@@ -60,25 +67,38 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
   const signal = AbortSignal.any([producer.signal, stopped.signal])
   // The read happens inside the write, whose pin keeps the old content readable on NFS for as long as the command runs.
   async function* produce(): AsyncGenerator<Uint8Array> {
-    const { output, ended } = await readFenced(located, async (opened) => start({ ...producer, signal }, opened?.fd))
+    const { before, output, ended } = await readFenced(located, async (opened) => ({
+      before: await localFingerprint(located),
+      ...start({ ...producer, signal }, opened?.fd),
+    }))
     yield* output
     const end = await ended
     signal.throwIfAborted()
-    if (end.kind === 'exited' && end.code === 0) return
-    // A successor removes the old content on NFS. That is then the cause to report, and not the command's read error.
+    // A command that edits the file in place, such as `sed -i`, succeeds without printing the content.
+    if (isSuccess(end) && (await localFingerprint(located)) === before) return
+    // A successor changes the file, and removes the old content on NFS. The stale token is then the cause to report.
     await readFenced(located, () => Promise.resolve())
-    throw new CommandFailure(end)
+    throw new UpdateFailure(isSuccess(end) ? { kind: 'conflict' } : end)
   }
   try {
     await writeFenced(located, produce())
     return { kind: 'written' }
   } catch (error) {
-    if (error instanceof CommandFailure) return error.end
+    if (error instanceof UpdateFailure) return error.end
     if (error === signal.reason) return { kind: 'abandoned' }
     throw error
   } finally {
     stopped.abort()
   }
+}
+
+/** Returns null for a missing file, and on NFS, where the status may be cached and the guard detects replacements. */
+async function localFingerprint({ fileSystem, path, usesNfs }: LocatedFile): Promise<string | null> {
+  return usesNfs ? null : ((await fileSystem.stat(path))?.fingerprint ?? null)
+}
+
+function isSuccess(end: CommandEnd): boolean {
+  return end.kind === 'exited' && end.code === 0
 }
 
 /**
@@ -90,7 +110,9 @@ function start(
   input: number | undefined,
 ): { readonly output: AsyncIterable<Uint8Array>; readonly ended: Promise<CommandEnd> } {
   signal.throwIfAborted()
-  const child = spawn(name, args, { stdio: [input ?? 'ignore', 'pipe', ...otherStdio], signal })
+  const pipe = openPipe()
+  const child = spawn(name, args, { stdio: [input ?? 'ignore', pipe?.writer ?? 'pipe', ...otherStdio], signal })
+  if (pipe !== null) closeSync(pipe.writer)
   const ended = new Promise<CommandEnd>((resolve) => {
     child.on('error', (error) => resolve({ kind: 'not_started', reason: error.message }))
     child.once('exit', (code, killer) =>
@@ -99,8 +121,20 @@ function start(
   })
   // Node.js discards the output of a child that exits before anything reads it.
   const output = new PassThrough()
-  if (child.stdout) pipeline(child.stdout, output, () => {})
+  const source = pipe?.reader ?? child.stdout
+  if (source) pipeline(source, output, () => {})
   else output.end()
   signal.addEventListener('abort', () => output.destroy(signal.reason))
-  return { output, ended }
+  return { output: untilFailure(output, ended), ended }
+}
+
+/** Ends as soon as the command has failed, because a background process may keep its output open forever. */
+async function* untilFailure(output: PassThrough, ended: Promise<CommandEnd>): AsyncGenerator<Uint8Array> {
+  const failure = new Error('the command failed')
+  void ended.then((end) => isSuccess(end) || output.destroy(failure))
+  try {
+    yield* output
+  } catch (error) {
+    if (error !== failure) throw error
+  }
 }

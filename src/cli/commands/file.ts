@@ -1,5 +1,6 @@
 // `file read` and `file update`: the file guard for shell scripts and programs in any language. This file has the help,
 // the choice of the token and the exit codes. file-transfer.ts does the work.
+import { stat } from 'node:fs/promises'
 import { InvalidArgumentError, Option } from 'commander'
 import type { Command } from 'commander'
 import { exitCodes } from '../common/exit-codes.ts'
@@ -62,6 +63,7 @@ export function addFile(program: Command): void {
 
 async function read(path: string, flags: FileFlags): Promise<void> {
   const token = flags.token ?? tokenIn('HOLDFAST_READING_TOKEN') ?? tokenOfRun()
+  await checkRegularFile(path)
   const exists = await printFile({ path, token, warn }, writeOut).catch((error: unknown) => {
     throw error instanceof StdoutError ? error : fileFailure(`cannot read ${path}`, error)
   })
@@ -76,17 +78,32 @@ async function update(path: string, command: readonly string[], flags: FileFlags
     const what = found.kind === 'cannot_run' ? 'cannot be executed' : 'was not found'
     throw new Failure(found.kind, printable(`the command ${name} ${what}. ${path} was not changed`))
   }
+  await checkRegularFile(path)
   using signals = new SignalHandler({ ignoresHangup: isUnderNohup })
   const producer = { command: withOriginalBytes(command), otherStdio: inheritedStdio.slice(2), signal: signals.ended }
   const end = await updateFile({ path, token, warn }, producer).catch((error: unknown) => {
     throw fileFailure(`cannot update ${path}`, error)
   })
   if (end.kind === 'written') return
+  if (end.kind === 'conflict') {
+    const advice = 'The command must print the new content instead of editing the file, and updates must not overlap'
+    throw new Failure(
+      'bad_file',
+      `${printable(path)} changed while the command ran, so its output was discarded. ${advice}`,
+    )
+  }
   if (end.kind === 'not_started')
     throw new Failure('cannot_run', printable(`cannot start ${name} (${end.reason}). ${path} was not changed`))
   if (end.kind === 'abandoned') process.exitCode = signals.code ?? signalCode('SIGTERM')
   else process.exitCode = end.kind === 'exited' ? end.code : signalCode(end.signal)
   warn(`${path} was not changed, because ${end.kind === 'abandoned' ? 'holdfast was stopped' : `${name} failed`}`)
+}
+
+/** Opening a named pipe would block, and an update would replace a device. The guard reports all other problems. */
+async function checkRegularFile(path: string): Promise<void> {
+  const found = await stat(path).catch(() => null)
+  if (found?.isFile() === false)
+    throw new Failure('bad_file', `${printable(path)} is not a regular file. Nothing was done`)
 }
 
 /** An explicit token may belong to an exclusive lock further out, but not to the shared lock itself. */
