@@ -1,22 +1,96 @@
-// Tests `holdfast file` under real locks, and with a file that needs 3 GB in the temporary directory.
-import { readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
+// Tests `holdfast file` with unusual commands and paths, with signals, under real locks, and with a file that needs
+// 3 GB in the temporary directory.
+import { execFileSync } from 'node:child_process'
+import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { environmentFor, holdfast, program, RunningProcess } from '../support/processes/command-line.ts'
+import { guardedRead } from '../../src/guard/index.ts'
+import { environmentFor, holdfast, program, RunningProcess, start } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { fileWith, token7, updateWith } from './file-fixtures.ts'
+
+t.setTimeout(600_000)
+
+/** Writes a part of its output, and waits until its parent has gone or stops it. */
+const unfinished = 'echo partial; echo started >&2; while echo more; do sleep 0.1; done'
+
+t.test('read tells a missing file from an empty one, and update creates it', async (t) => {
+  const path = join(temporaryDirectory(t), 'file')
+  t.match(await holdfast(t, ['file', 'read', path], token7), { code: 121, err: /file does not exist\n$/ })
+  t.match(await holdfast(t, updateWith(path, 'cat'), token7), { code: 0 })
+  t.match(await holdfast(t, ['file', 'read', path], token7), { code: 0, out: /^$/ })
+  t.match(await holdfast(t, ['file', 'read', join(`${path}-directory`, 'file')], token7), { code: 118, err: /ENOENT/ })
+})
+
+t.test('the command can open /dev/stdout, and also runs without a usable temporary directory', async (t) => {
+  const path = fileWith(t, 'before')
+  const TMPDIR = temporaryDirectory(t)
+  const reopening = updateWith(path, 'cat > /dev/stdout; printf ,after > /dev/stdout; true')
+  t.match(await holdfast(t, reopening, { ...token7, TMPDIR }), { code: 0, err: /^$/ })
+  t.equal(readFileSync(path, 'utf8'), 'before,after')
+  t.same(readdirSync(TMPDIR), [])
+  t.match(await holdfast(t, updateWith(path, 'printf last'), { ...token7, TMPDIR: path }), { code: 0 })
+  t.equal(readFileSync(path, 'utf8'), 'last')
+})
+
+t.test('update waits for the output of a background process only if the command succeeds', async (t) => {
+  const path = fileWith(t, 'before')
+  const background = '(while echo more; do sleep 0.1; done) &'
+  t.match(await holdfast(t, updateWith(path, `${background} exit 3`), token7), { code: 3 })
+  t.equal(readFileSync(path, 'utf8'), 'before')
+  const afterExit = '(while kill -0 $$ 2>/dev/null; do sleep 0.1; done; printf ,late) & cat'
+  t.match(await holdfast(t, updateWith(path, afterExit), token7), { code: 0 })
+  t.equal(readFileSync(path, 'utf8'), 'before,late')
+})
+
+t.test('a path that is not a regular file is rejected before anything is created', async (t) => {
+  const directory = temporaryDirectory(t)
+  const pipe = join(directory, 'pipe')
+  execFileSync('mkfifo', [pipe])
+  t.match(await holdfast(t, updateWith(pipe, 'true'), token7), { code: 118, err: /not a regular file/ })
+  t.match(await holdfast(t, ['file', 'read', pipe], token7), { code: 118, err: /not a regular file/ })
+  t.same(readdirSync(directory), ['pipe'])
+})
+
+t.test('a missing or invalid token is a usage error that names its source', async (t) => {
+  const read = ['file', 'read', fileWith(t, '')]
+  t.match(await holdfast(t, read, { HOLDFAST_TOKEN: '' }), { code: 112, err: /holdfast run.*--token/ })
+  t.match(await holdfast(t, read, { HOLDFAST_TOKEN: '7 8' }), { code: 112, err: /HOLDFAST_TOKEN is not/ })
+  t.match(await holdfast(t, [...read, '--token', '9007199254740992']), { code: 112, err: /--token/ })
+})
+
+t.test('SIGTERM abandons an update, even if the command then exits with 0', async (t) => {
+  const path = fileWith(t, 'before')
+  const update = start(t, updateWith(path, `trap 'exit 0' TERM; ${unfinished}`), token7)
+  await update.waitForError('started')
+  update.signal('SIGTERM')
+  t.match(await update.ended, { signal: 'SIGTERM' })
+  t.equal(readFileSync(path, 'utf8'), 'before')
+  t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test('the next call removes the output of a killed update, but not that of a running one', async (t) => {
+  const path = fileWith(t, 'before')
+  const update = start(t, updateWith(path, unfinished), token7)
+  await update.waitForError('started')
+  await guardedRead({ path, token: 7 })
+  t.equal(readdirSync(`${path}.fence`).length, 2)
+  update.signal('SIGKILL')
+  await update.ended
+  t.equal(String(await guardedRead({ path, token: 7 })), 'before')
+  t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
 
 t.test('under holdfast run, an exclusive lock can write, and a shared lock can only read', async (t) => {
   const env = environmentFor((await ProcessCluster.start(t, 1)).node('n1').url)
-  const path = join(temporaryDirectory(t), 'file')
-  writeFileSync(path, 'before')
-  const update = (script: string): string[] => ['file', 'update', path, '--', 'sh', '-c', script]
+  const path = fileWith(t, 'before')
   const run = (flags: readonly string[], args: readonly string[]) =>
     holdfast(t, ['run', ...flags, 'file', '--', process.execPath, program, ...args], env)
   t.match(await run(['--shared'], ['file', 'read', path]), { code: 0, out: 'before' })
-  t.match(await run(['--shared'], update('printf shared')), { code: 112, err: /a shared lock cannot write/ })
-  t.match(await run([], update('cat; printf ,after')), { code: 0 })
+  t.match(await run(['--shared'], updateWith(path, 'printf shared')), { code: 112, err: /a shared lock cannot write/ })
+  t.match(await run([], updateWith(path, 'cat; printf ,after')), { code: 0 })
   t.equal(readFileSync(path, 'utf8'), 'before,after')
 })
 
