@@ -27,7 +27,7 @@ Exit codes:
   ${exitCodes.usage.code}  there is no valid token, or \`update\` runs under a shared lock
   ${exitCodes.lost.code}  the token is stale; nothing was written
   ${exitCodes.outcome_unknown.code}  on NFS, the write may or may not have been stored
-  ${exitCodes.bad_file.code}  an I/O error, or the file on NFS was replaced without the guard
+  ${exitCodes.bad_file.code}  an I/O error, or a conflict with another change of the file
   ${exitCodes.no_such_file.code}  \`read\` found that the file does not exist`
 
 export function addFile(program: Command): void {
