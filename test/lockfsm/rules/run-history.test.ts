@@ -6,7 +6,8 @@ import { fromRecords } from '../../../src/lockfsm/checkpoint/load.ts'
 import { checkState } from '../../support/lockfsm/invariants.ts'
 import { nextDeadline } from '../../../src/lockfsm/rules/expiry.ts'
 import { historyBytesMax } from '../../../src/lockfsm/rules/run-history.ts'
-import { findRun } from '../../../src/lockfsm/state/jobs.ts'
+import { findRun, forgetRun } from '../../../src/lockfsm/state/jobs.ts'
+import type { RunRecord } from '../../../src/lockfsm/state/run-record.ts'
 import { toRecords } from '../../support/lockfsm/records.ts'
 import type { Limits } from '../../../src/lockfsm/state/state.ts'
 import { jobHealth, listJobs, viewJob } from '../../../src/lockfsm/views/jobs.ts'
@@ -176,6 +177,13 @@ t.test('when the run with the greatest name is forgotten, the next one is protec
   table.send({ kind: 'forgetRuns', lock, run: '2027-12-24' })
   for (let index = 0; index < 40; index++) finish(table, `order-${index}`, { lock: 'orders' })
   t.same([has(table, '2027-12-24'), has(table, '2026-12-24')], [false, true])
+})
+
+t.test('deleting the record of the newest run protects the next one, as a reload would', async (t) => {
+  const table = newTable()
+  for (const run of ['2026-12-01', '2026-12-24']) finish(table, run)
+  forgetRun(table.state, findRun(table.state, lock, '2026-12-24') as RunRecord)
+  t.doesNotThrow(() => checkState(table.state))
 })
 
 t.test('the upgrade of a full history evicts nothing', async (t) => {
