@@ -41,10 +41,10 @@ BEGIN
 
   BEGIN
     -- An error ends only its statement, so a caller that ignored it could still write and commit. The handler therefore
-    -- replaces the transaction with one that cannot write.
+    -- replaces the transaction with one that cannot write. NO RELEASE keeps the connection under every completion_type.
     DECLARE EXIT HANDLER FOR SQLEXCEPTION
     BEGIN
-      ROLLBACK;
+      ROLLBACK NO RELEASE;
       START TRANSACTION READ ONLY;
       RESIGNAL;
     END;

@@ -72,6 +72,14 @@ function checkProcedure(t: Test, server: MysqlServer): void {
     await t.resolves(guard(connection, 'autocommit', 33))
   })
 
+  t.test('a rejection arrives even if the session disconnects after each transaction', async (t) => {
+    const connection = await connect(t, server)
+    await commitToken(connection, 'completion', 34)
+    await connection.query("SET completion_type = 'RELEASE'")
+    await connection.query('BEGIN')
+    await t.rejects(guard(connection, 'completion', 33), stale)
+  })
+
   t.test('a rollback forgets the token', async (t) => {
     const connection = await connect(t, server)
     await connection.query('BEGIN')
