@@ -1,13 +1,14 @@
 // Tests the recipe of the MongoDB page.
 import t from 'tap'
 import { startMongodb } from './mongodb-server.ts'
+import type { MongoSession } from './mongodb-server.ts'
 import { importMongoRecipe, recipeStore, wrongGuards } from './scenarios/mongodb.ts'
 import { failsScenarios, passesScenarios } from './scenarios/scenarios.ts'
 
 t.setTimeout(300_000)
 
 const server = await startMongodb(t)
-const { ship, withGuard } = await importMongoRecipe()
+const { guard, ship, withGuard } = await importMongoRecipe()
 
 t.test('the recipe needs no installation, even if its first calls are concurrent', async (t) => {
   const db = server.connect(t)
@@ -32,6 +33,16 @@ t.test('a resource must be a name', async (t) => {
       /LK400: the resource/,
     )
   }
+})
+
+t.test('a call needs a transaction', async (t) => {
+  const db = server.connect(t)
+  const idle = db.client.startSession()
+  for (const session of [idle, undefined as unknown as MongoSession]) {
+    await t.rejects(guard(db, session, { resource: 'outside', token: 34 }), /LK400: .* in a transaction/)
+  }
+  await idle.endSession()
+  t.equal(await db.collection('holdfast_tokens').findOne({ _id: 'outside' }), null)
 })
 
 t.test("an error of the work rolls back, and is not mistaken for the guard's", async (t) => {
