@@ -1,5 +1,5 @@
 // Bundles the code, dependencies and types of `holdfast-client`.
-import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
@@ -17,7 +17,14 @@ export async function bundleClient(directory) {
   for (const name of libraries) await writeEntryPoints(directory, name)
   await bundleOtel(directory)
   copyCli(directory)
-  for (const file of ['bundled/cli/start.js', 'cjs/libraries.js']) await shortenLocalNames(join(directory, file))
+  const cliFiles = readdirSync(join(directory, 'bundled/cli')).filter((file) => /(?<!^main)\.js$/.test(file))
+  for (const file of [
+    ...cliFiles.map((name) => `bundled/cli/${name}`),
+    'cjs/libraries.js',
+    'cjs/otel/index.js',
+    'src/otel/index.js',
+  ])
+    await shortenLocalNames(join(directory, file))
   copyTypes(directory)
   write(join(directory, 'LICENSES.txt'), licensesOf(inputs))
 }
@@ -86,7 +93,9 @@ function copyCli(directory) {
 
 /** Keeps the package below a megabyte. Classes, public methods and top-level functions keep their names for stack traces. */
 async function shortenLocalNames(file) {
-  const { target, lineLimit } = bundling
+  const { target } = bundling
+  // Node.js prints the line of an uncaught error, so lines must stay short enough to read.
+  const lineLimit = 400
   // The name of a class expression is local too. Without one, the class takes the name of its variable.
   const text = restoreClassNames(readFileSync(file, 'utf8')).replaceAll(/\b([A-Z]\w{2,})=\s*class\s+\1\b/g, '$1=class')
   const { code } = await transform(text, { minify: true, target, lineLimit })
