@@ -124,13 +124,13 @@ def test_an_idle_holder_does_not_block_the_next(postgres, connection, name):
 
 @pytest.fixture
 def insert(connection):
-    """A statement that writes to a table which requires the guard for the lock `orders`."""
+    """A statement that writes to a table which requires the guard for the lock `ledger`."""
     connection.execute("CREATE TABLE IF NOT EXISTS required (id int)")
-    connection.execute("SELECT holdfast_require_guard('required', 'orders')")
+    connection.execute("SELECT holdfast_require_guard('required', 'ledger')")
     return "INSERT INTO required VALUES (1)"
 
 
-UNGUARDED = r"^guard_required: table required requires the guard: call holdfast_guard for 'orders' .* transaction$"
+UNGUARDED = r"^guard_required: table required requires the guard: call holdfast_guard for 'ledger' .* transaction$"
 
 
 def test_an_unguarded_write_is_named_with_each_blocking_driver(connection, engine, django_db, insert):
@@ -151,7 +151,7 @@ async def test_an_unguarded_write_is_named_with_asyncpg(postgres, insert):
 
 def test_a_guarded_write_and_other_errors_pass_through_guard_errors(connection, insert):
     with guard_errors(), connection.transaction():
-        guard_transaction(connection, resource="orders", token=1)
+        guard_transaction(connection, resource="ledger", token=1)
         assert connection.execute(insert).rowcount == 1
     with pytest.raises(psycopg.errors.DivisionByZero), guard_errors():
         connection.execute("SELECT 1 / 0")
