@@ -170,7 +170,7 @@ export const suites = [
     releaseNeeds: [
       ...[debian('pgbouncer'), npmPackages('holdfast-guards', 'test/guards-real/packages.json')],
       ...[13, 18].map((version) => conda(`holdfast-postgres/${version}`, 'initdb', [`postgresql=${version}`])),
-      ...[releases, ...namespaces, oldestPython],
+      ...[latestRelease, ...namespaces, oldestPython],
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
       conda('holdfast-mysql', 'mysqld', ['mysql-server=8', 'mysql-client=8']),
