@@ -110,9 +110,10 @@ export function testEvictionWorkloads(t: Test, scale: number): void {
     const repeated = compare((cluster) => {
       const daily = { prefix: 'mail', count: scaled(1000) }
       const days = Array.from({ length: 365 }, (_, day) => dayName(day - 365))
-      for (let day = 0; day < 80; day++) cluster.onceEach(daily, dayName(day))
+      let today = 0
+      while (today < 80 || cluster.state.jobs.evicted.routine === 0) cluster.onceEach(daily, dayName(today++))
       for (const day of days) cluster.once('backfill', day)
-      cluster.onceEach(daily, dayName(80))
+      cluster.onceEach(daily, dayName(today))
       return days.filter((day) => cluster.once('backfill', day)).length
     })
     t.same(repeated, { before: 0, after: 0 })
