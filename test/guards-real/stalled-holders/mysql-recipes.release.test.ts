@@ -52,7 +52,10 @@ function programAdapters(server: MysqlServer, counters: MysqlCounters): Adapter[
 
 /** Ends the sessions of all holders, as their timeouts would. */
 async function endSessions(admin: Queryable): Promise<void> {
-  const anySession = "SELECT id FROM information_schema.processlist WHERE user = 'holder'"
+  const holders = "FROM information_schema.processlist WHERE user = 'holder'"
+  // A pool reconnects at once, and its new session must survive.
+  const newest = Number(await selectValue(admin, `SELECT MAX(id) ${holders}`))
+  const anySession = `SELECT id ${holders} AND id <= ${newest}`
   await until('the sessions have ended', async () => {
     const id = await selectValue(admin, anySession)
     if (id !== null) await admin.query('KILL ?', [id])
