@@ -44,12 +44,12 @@ process.exitCode = await main(process.argv.slice(2))
 async function main(args) {
   const [first, ...rest] = args
   // A single program prints its progress directly, and has no time limit.
-  const { search, needs = [], ...suite } = suites.find(({ name }) => name === first) ?? {}
+  const { search, needs = [], releaseNeeds = [], ...suite } = suites.find(({ name }) => name === first) ?? {}
   const program = suite.program ?? (/^--(minutes|seed)\b/.test(rest[0]) ? search : undefined)
   if (program !== undefined && (rest[0] ?? '-').startsWith('-')) {
     const status = build()
     if (status !== 0) return status
-    for (const need of needs) await need.install()
+    for (const need of [...needs, ...releaseNeeds]) await need.install()
     return run([`build/${program}`, ...rest]).status
   }
 

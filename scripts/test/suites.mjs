@@ -248,6 +248,8 @@ export const suites = [
     needs: [
       ...[linux, latestRelease, postgresql, debian('nginx'), debian('haproxy')],
       ...[debian('python3'), oldestPython, newestPython],
+    ],
+    releaseNeeds: [
       ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
       ...[javaClient, mavenPackages('holdfast-drill', 'test/drill/pom.xml')],
     ],

@@ -30,7 +30,12 @@ export interface Client {
 
 export async function prepareClients(t: Test): Promise<readonly Client[]> {
   const [go, java] = await Promise.all([goClient(t), javaClients(t)])
-  return [nodeClient(), pythonClient(), djangoClient(), asyncioClient(), go, ...java, cliClient()]
+  return [...interpretedClients(), go, ...java]
+}
+
+/** The applications that need no compiler. */
+export function interpretedClients(): readonly Client[] {
+  return [nodeClient(), pythonClient(), djangoClient(), asyncioClient(), cliClient()]
 }
 
 function readWork(file: string): string {

@@ -1,11 +1,8 @@
-// The seed of the deployment drill that CI plays.
+// The seed of the deployment drill that CI plays. It omits Go and Java, whose builds and JVMs would take most of its time.
 import t from 'tap'
-import { prepareClients } from './clients.ts'
+import { interpretedClients } from './clients.ts'
 import { playSeed } from './seed.ts'
 
-// With empty caches, Go first compiles the standard library.
-t.setTimeout(900_000)
-
-t.test('every application keeps correct data through an upgrade and a deployment', { timeout: 900_000 }, async (t) =>
-  playSeed(t, await prepareClients(t), { seed: 1, isShort: true }),
+t.test('the applications keep correct data through an upgrade and a deployment', { timeout: 900_000 }, (t) =>
+  playSeed(t, interpretedClients(), { seed: 1, isShort: true }),
 )
