@@ -40,7 +40,7 @@ t.test('every blank value gets its default, or is rejected with its name', async
   const expected = await run(`${template} ${flagOf(given)}`)
   const paths = await pathsIn('deploy/helm')
   t.ok(paths.includes('backup.keep'))
-  for (const path of paths.filter((each) => !(each in given) && !each.startsWith('resources.'))) {
+  for (const path of paths.filter((each) => !(each in given) && !each.startsWith('resources'))) {
     const output = await run(`${template} ${flagOf({ ...given, [path]: null })} 2>&1 || true`)
     const rejection = new RegExp(`(?:schema|checks.yaml).*${path.split('.').at(-1)}`, 's')
     if (output.startsWith('Error')) t.match(output, rejection, `${path} is rejected`)
@@ -59,6 +59,11 @@ t.test('a blank request or limit removes it, with a warning', async (t) => {
   t.notMatch(await install(''), 'is blank')
   for (const path of ['resources.limits', 'resources.limits.memory'])
     t.same((await install(`--set ${path}=null`)).match(/\S+(?= is blank)/g), ['resources.limits.memory'])
+  t.same((await install('--set resources=null')).match(/\S+(?= is blank)/g), [
+    'resources.requests.cpu',
+    'resources.requests.memory',
+    'resources.limits.memory',
+  ])
 })
 
 t.test("the first chart's values, as `--reuse-values` passes them on, render the same objects", async (t) => {
