@@ -231,10 +231,12 @@ class CountingMutex:
     def __init__(self, mutex):
         self._mutex = mutex
         self.entries = []
+        self.last_holder = None
 
     def __enter__(self):
         self.entries.append(threading.current_thread())
         self._mutex.acquire()
+        self.last_holder = threading.current_thread()
 
     def __exit__(self, *_):
         self._mutex.release()
@@ -262,6 +264,23 @@ def test_a_renewal_overtakes_the_calls_that_wait_for_the_mutex_of_its_pool(clien
     with pool._outer_mutex:
         clock.advance(300)
         until(lambda: lock.remaining() > 300)
+
+
+def test_a_signal_handler_can_use_the_client_while_its_thread_holds_the_mutex_of_a_pool(client, name):
+    client.leader(name)
+    pool = pool_of(client)
+    pool._outer_mutex = CountingMutex(pool._outer_mutex)
+    connection = pool.take_idle(reserved=False, idle_after=-math.inf)
+
+    def interrupted_thread():
+        with pool._mutex:
+            other = in_thread(client.leader, name)
+            until(lambda: pool._outer_mutex.last_holder)
+            pool.put_back(connection, reserved=False, is_renewal=False)
+            assert client.leader(name) is None
+        return other.result(TIMEOUT)
+
+    assert in_thread(interrupted_thread).result(TIMEOUT) is None
 
 
 def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(client, name, monkeypatch):
