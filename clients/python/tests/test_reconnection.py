@@ -217,3 +217,26 @@ def test_a_handshake_is_given_up_only_after_twenty_seconds(serve, monkeypatch):
     with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
         assert client.leader("a") is None
     assert 10 < timeouts[0] <= 20
+
+
+def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, gate, monkeypatch):
+    timeouts = []
+
+    def hang(timeout):
+        timeouts.append(timeout)
+        return gate.wait()
+
+    def open_after_gate(dialer, *arguments):
+        yield hang
+        return (yield from open_socket(dialer, *arguments))
+
+    open_socket = _dialer.Dialer._open
+    monkeypatch.setattr(_dialer.Dialer, "_open", open_after_gate)
+    with holdfast.Client(serve(Request.succeed).url, timeout=600) as client:
+        calls = [in_thread(client.leader, "a") for _ in range(4)]
+        until(lambda: len(timeouts) == 4)
+        clock.advance(1.5)
+        until(lambda: len(timeouts) == 8)
+        gate.set()
+        assert [call.result(TIMEOUT) for call in calls] == [None] * 4
+    assert sum(timeout > 5 for timeout in timeouts[:8]) == 4
