@@ -121,3 +121,22 @@ def test_a_rejection_of_the_request_itself_is_final(serve, connection, attempts)
         with pytest.raises(holdfast.HoldfastError, match=r"^invalid_request"):
             client.leader("a")
     assert len(node.methods) == 1 + attempts
+
+
+def test_the_client_leaves_an_address_that_closes_new_connections(serve, on_connect, monkeypatch):
+    closing, healthy = serve(Request.succeed), serve(Request.succeed)
+    found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", node.server_address) for node in (closing, healthy)]
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
+    create = Connection.__init__
+
+    def create_and_close(connection, connected: socket.socket, endpoint, address):
+        create(connection, connected, endpoint, address)
+        if len(ports) == 1:
+            until(lambda: closing.connections)[0].shutdown(socket.SHUT_WR)
+            assert wait_until_readable(connected, TIMEOUT)
+
+    monkeypatch.setattr(Connection, "__init__", create_and_close)
+    ports = on_connect(lambda _port: None)
+    with holdfast.Client(closing.url, timeout=600) as client:
+        assert client.leader("a") is None
+    assert ports == [closing.port, healthy.port]
