@@ -2,6 +2,7 @@
 
 import math
 import socket
+import ssl
 import threading
 from types import SimpleNamespace
 
@@ -240,3 +241,23 @@ def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, g
         gate.set()
         assert [call.result(TIMEOUT) for call in calls] == [None] * 4
     assert sum(timeout > 5 for timeout in timeouts[:8]) == 4
+
+
+def test_truststore_finds_the_certificate_that_it_verifies(secure_options, name, monkeypatch):
+    certificates = []
+
+    class Context(ssl.SSLContext):
+        __module__ = "truststore._api"
+
+        def wrap_socket(self, *arguments, **options):
+            secured = super().wrap_socket(*arguments, **options)
+            certificates.append(secured.version() and secured.getpeercert())
+            return secured
+
+    context = Context(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(secure_options["ca_file"])
+    monkeypatch.setattr("holdfast._tls.TlsFiles.context", lambda _self: context)
+    with holdfast.Client(**secure_options) as client:
+        client.acquire(f"billing/{name}").release()
+    assert certificates
+    assert all(certificates)

@@ -26,6 +26,8 @@ from ._settings import Endpoint
 
 T = TypeVar("T")
 
+_BLOCKING_HANDSHAKE_TIMEOUT = 5.0
+
 # Waits until the next step is possible. Returns False after the given timeout.
 Wait = Callable[[float], bool]
 Steps = Generator[Wait, None, T]
@@ -115,8 +117,7 @@ class Dialer:
             try:
                 connected = yield from self._open(families[address], address, handshake)
                 if self.endpoint.scheme == "https":
-                    file_timeout = handshake.patience / 4 if is_renewal else None
-                    connected = yield from self._secure(connected, file_timeout)
+                    connected = yield from self._secure(connected, handshake.patience if is_renewal else None)
                 return Connection(connected, self.endpoint, address)
             except OSError as error:
                 self.avoid(address)
@@ -174,10 +175,17 @@ class Dialer:
             cleanup.pop_all()
             return opened
 
-    def _secure(self, opened: socket.socket, file_timeout: float | None) -> Steps[socket.socket]:
+    def _secure(self, opened: socket.socket, patience: float | None) -> Steps[socket.socket]:
+        """Only a renewal has a `patience`."""
         with contextlib.ExitStack() as cleanup:
             cleanup.enter_context(opened)
-            context = self._credentials.tls_context(timeout=file_timeout)
+            context = self._credentials.tls_context(timeout=None if patience is None else patience / 4)
+            if "truststore" in type(context).__module__:
+                # On macOS and Windows, its `wrap_socket` verifies the certificate, so it must perform the handshake.
+                opened.settimeout(patience or _BLOCKING_HANDSHAKE_TIMEOUT)
+                secured = context.wrap_socket(opened, server_hostname=self.endpoint.host)
+                cleanup.pop_all()
+                return secured
             secured = context.wrap_socket(opened, server_hostname=self.endpoint.host, do_handshake_on_connect=False)
             cleanup.enter_context(secured)
             while wait := _continue_handshake(secured):
