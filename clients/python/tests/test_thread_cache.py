@@ -58,3 +58,8 @@ def test_a_thread_that_is_claimed_as_its_wait_ends_still_makes_the_call(cache):
 def test_a_call_under_gevent_does_not_wait_for_the_greenlet_of_another_native_thread():
     result = run_python(PROGRAMS / "gevent_thread_pool.py")
     assert result.stdout.split() == ["True", "True"], result.stderr
+
+
+def test_a_wait_under_gevent_lets_other_greenlets_run_even_if_select_is_not_patched():
+    result = run_python(PROGRAMS / "gevent_without_select.py")
+    assert result.stdout.split() == ["True"], result.stderr

@@ -4,9 +4,12 @@ A socket's own timeout also counts the time that its thread waits for the GIL, a
 socket. In a busy process, it would report a node as silent that has long responded.
 """
 
+import importlib
 import select
 import socket
 import ssl
+
+from ._thread_cache import are_threads_greenlets
 
 WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
@@ -27,6 +30,8 @@ def _wait(connected: socket.socket, timeout: float, *, for_writing: bool) -> boo
     if not hasattr(select, "poll"):
         readers, writers = ([], [connected]) if for_writing else ([connected], [])
         return any(select.select(readers, writers, [connected], timeout))
-    poller = select.poll()
+    # An application can tell gevent not to patch `select`, whose `poll` would then block all greenlets.
+    is_cooperative = type(connected).__module__.startswith("gevent.") and are_threads_greenlets()
+    poller = importlib.import_module("gevent.select").poll() if is_cooperative else select.poll()
     poller.register(connected, select.POLLOUT if for_writing else select.POLLIN)
     return bool(poller.poll(timeout * 1000))
