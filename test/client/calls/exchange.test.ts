@@ -202,7 +202,9 @@ t.test("a server's timeout of an idle connection is not taken for a response", a
   }
   const stale = { kind: 'lost', wasStale: true }
   t.match(await outcomeOf(http({ status: '408 Timeout' }), 1), { ...stale, mayBeDone: true })
-  t.match(await outcomeOf(problem('any', 'Connection: Close'), 1), { ...stale, mayBeDone: false })
+  const proxyRejection = http({ status: '400 No', headers: ['Connection: Close'] })
+  t.match(await outcomeOf(proxyRejection, 1), { ...stale, mayBeDone: false })
+  t.match(await outcomeOf(problem('any', 'Connection: Close'), 1), { status: 400 })
   for (const detail of ['the request took too long to arrive', 'the request did not arrive in time'])
     t.match(await outcomeOf(problem(detail), 0), { ...stale, mayBeDone: false })
   t.match(await outcomeOf(problem('any'), 1), { status: 400 })
