@@ -74,7 +74,8 @@ export function isTrialRestore(args: readonly string[]): boolean {
 /** The child process of `runsOutOfMemory`. */
 export async function runTrialRestore([, path = '', keepsRuns]: readonly string[]): Promise<void> {
   limitHeapGrowth()
-  await readRestorable(path, { keepsRuns: keepsRuns === 'true', quarantine: 0 })
+  // A module that NODE_OPTIONS preloads could keep this process running, or handle its error.
+  await readRestorable(path, { keepsRuns: keepsRuns === 'true', quarantine: 0 }).finally(() => process.exit())
 }
 
 function tooLarge(path: string, neededBytes: number): BackupError {

@@ -17,9 +17,14 @@ const [runs, locks] = [join(directory, 'runs.backup'), join(directory, 'locks.ba
 writeFileSync(runs, backupOfRuns({ count: 60_000, nameLength: 500 }))
 writeFileSync(locks, backupOfLocks({ count: 50_000, nameLength: 500 }))
 
-async function restore(t: Test, heapMiB: number, flags: Readonly<Record<string, string>>): Promise<ClusterNode> {
+async function restore(
+  t: Test,
+  heapMiB: number,
+  flags: Readonly<Record<string, string>>,
+  nodeOptions = '',
+): Promise<ClusterNode> {
   const place = { id: 'n1', httpPort: await freePort(), peerPort: await freePort() }
-  const through = ['env', `NODE_OPTIONS=--max-old-space-size=${heapMiB}`]
+  const through = ['env', `NODE_OPTIONS=--max-old-space-size=${heapMiB} ${nodeOptions}`]
   const node = new ClusterNode(place, `n1=127.0.0.1:${place.peerPort}`, temporaryDirectory(t), {
     through,
     isOptimized: true,
@@ -54,3 +59,9 @@ for (const [title, flags, heapMiB] of [
   t.test(`a backup restores with a heap that has room for ${title}`, async (t) => {
     await t.resolves((await restore(t, heapMiB, flags)).ready())
   })
+
+t.test('the trial restore ends even if a preloaded module has a timer', async (t) => {
+  const agent = join(directory, 'agent.cjs')
+  writeFileSync(agent, 'setInterval(() => {}, 60_000)')
+  await t.resolves((await restore(t, 96, { restore: locks }, `--require ${agent}`)).ready())
+})
