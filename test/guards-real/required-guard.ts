@@ -183,6 +183,20 @@ async function testAdministration(t: Test, server: PostgresServer): Promise<void
     t.match((await admin.query(`${triggers} ORDER BY tgname`)).rows, [{ text: / AFTER .* ROW / }, { text: /TRUNCATE/ }])
   })
 
+  await t.test('an application can still install the guard after an administrator has upgraded it', async (t) => {
+    const client = await server.connect()
+    await client.query('CREATE ROLE starter; CREATE SCHEMA own AUTHORIZATION starter; SET search_path TO own')
+    await client.query('SET ROLE starter')
+    await installPostgresGuard(client)
+    // This leaves the functions of release 1.0.0.
+    const added = `SELECT string_agg(oid::regprocedure::text, ', ') AS list FROM pg_proc
+      WHERE pronamespace = 'own'::regnamespace AND proname !~ '^holdfast_(guard|guard_table|refuse_stale_row)$'`
+    await client.query(`DROP FUNCTION ${(await client.query(added)).rows[0].list}; RESET ROLE`)
+    await installPostgresGuard(client)
+    await client.query('SET ROLE starter')
+    await t.resolves(installPostgresGuard(client))
+  })
+
   await t.test('the owner of a table needs only TRIGGER on the table of tokens', async (t) => {
     await admin.query(`CREATE ROLE migrator; CREATE TABLE owned (id int); ALTER TABLE owned OWNER TO migrator;
       GRANT TRIGGER ON holdfast_tokens TO migrator`)

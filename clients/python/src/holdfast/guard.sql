@@ -267,5 +267,28 @@ BEGIN
 END
 $guard$;
 
+-- Only its owner can replace a function. An administrator's upgrade therefore gives the functions that it has added to the
+-- owner of the earlier ones, which may be an application that runs this file at each start.
+DO $guard$
+DECLARE
+  guard_owner regrole := (SELECT proowner FROM pg_proc WHERE oid = 'holdfast_guard(text, bigint)'::regprocedure);
+  added regprocedure;
+BEGIN
+  FOREACH added IN ARRAY ARRAY[
+    'holdfast_guard_transaction(text, bigint, interval)',
+    'holdfast_set_marker()',
+    'holdfast_reject_unguarded()',
+    'holdfast_table_tree(regclass)',
+    'holdfast_drop_trigger(regclass, text)',
+    'holdfast_require_guard(regclass, text)',
+    'holdfast_unrequire_guard(regclass)'
+  ] LOOP
+    EXECUTE format('ALTER FUNCTION %s OWNER TO %s', added, guard_owner);
+  END LOOP;
+EXCEPTION WHEN insufficient_privilege THEN
+  RAISE WARNING 'the role % can no longer install the guard, because it does not own the new functions: %', guard_owner, SQLERRM;
+END
+$guard$;
+
 -- Even a direct UPDATE cannot lower a recorded token.
 SELECT holdfast_guard_table('holdfast_tokens');
