@@ -39,6 +39,13 @@ t.test('a command that edits the file in place does not get it emptied', async (
   t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
 })
 
+t.test('update warns if it empties a file, but not if the file was empty', async (t) => {
+  const path = fileWith(t, 'before')
+  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 0, err: /is now empty/ })
+  t.equal(readFileSync(path, 'utf8'), '')
+  t.match(await holdfast(t, updateWith(path, 'true'), token7), { code: 0, err: /^$/ })
+})
+
 t.test('a stale token neither reads nor starts the command, and --token overrides the environment', async (t) => {
   const path = fileWith(t, 'before')
   const trace = join(dirname(path), 'ran')

@@ -2,7 +2,7 @@
 // bundled apart from the rest of the CLI, so that other commands do not load them. It must not import the CLI's
 // modules, whose classes and state would be duplicated.
 import { spawn } from 'node:child_process'
-import { closeSync, read } from 'node:fs'
+import { closeSync, fstatSync, read } from 'node:fs'
 import { PassThrough, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
 import { locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
@@ -29,7 +29,7 @@ type CommandEnd =
   | { readonly kind: 'not_started'; readonly reason: string }
 
 export type UpdateEnd =
-  | { readonly kind: 'written' }
+  | { readonly kind: 'written'; readonly hasEmptied: boolean }
   | { readonly kind: 'abandoned' }
   /** The file changed while the command ran, and was left as it is. */
   | { readonly kind: 'conflict' }
@@ -65,13 +65,19 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
   const located = await locateFile(file, file.warn)
   const stopped = new AbortController()
   const signal = AbortSignal.any([producer.signal, stopped.signal])
+  let hasEmptied = false
   // The read happens inside the write, whose pin keeps the old content readable on NFS for as long as the command runs.
   async function* produce(): AsyncGenerator<Uint8Array> {
-    const { before, output, ended } = await readFenced(located, async (opened) => ({
+    const { hadContent, before, output, ended } = await readFenced(located, async (opened) => ({
+      hadContent: opened !== null && fstatSync(opened.fd).size > 0,
       before: await localFingerprint(located),
       ...start({ ...producer, signal }, opened?.fd),
     }))
-    yield* output
+    hasEmptied = hadContent
+    for await (const chunk of output) {
+      hasEmptied = false
+      yield chunk
+    }
     const end = await ended
     signal.throwIfAborted()
     // A command that edits the file in place, such as `sed -i`, succeeds without printing the content.
@@ -82,7 +88,7 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
   }
   try {
     await writeFenced(located, produce())
-    return { kind: 'written' }
+    return { kind: 'written', hasEmptied }
   } catch (error) {
     if (error instanceof UpdateFailure) return error.end
     if (error === signal.reason) return { kind: 'abandoned' }

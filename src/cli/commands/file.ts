@@ -84,7 +84,11 @@ async function update(path: string, command: readonly string[], flags: FileFlags
   const end = await updateFile({ path, token, warn }, producer).catch((error: unknown) => {
     throw fileFailure(`cannot update ${path}`, error)
   })
-  if (end.kind === 'written') return
+  if (end.kind === 'written') {
+    // A command that edits the file in place looks like this if it finds nothing to change.
+    if (end.hasEmptied) warn(`${path} is now empty, because ${name} printed nothing. It must print the new content`)
+    return
+  }
   if (end.kind === 'conflict') {
     const advice = 'The command must print the new content instead of editing the file, and updates must not overlap'
     throw new Failure(
