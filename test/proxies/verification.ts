@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import type { Test } from 'tap'
 import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
 import { commandsBelow, pathWithCli, productionGuide } from '../support/docs/pages.ts'
+import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { authority, certificate, days } from '../support/tls/test-certificates.ts'
 import { startMockNode } from './mock-node.ts'
@@ -23,7 +24,8 @@ export async function checkVerification(t: Test, name: ProxyName): Promise<void>
     key: readFileSync(join(directory, `tls/${id}.key`), 'utf8'),
   })
 
-  const countNodesReached = async (certificates: readonly CertificateWithKey[]): Promise<number> => {
+  /** Starts the nodes and the proxy. The result sends a request for each node, and counts the nodes reached so far. */
+  const startNodes = async (certificates: readonly CertificateWithKey[]): Promise<() => Promise<number>> => {
     const reached = new Set<CertificateWithKey>()
     const ports: number[] = []
     for (const each of certificates) {
@@ -35,14 +37,28 @@ export async function checkVerification(t: Test, name: ProxyName): Promise<void>
     }
     const proxy = await startProxy(t, name, { ports, caFile: join(directory, 'tls/ca.pem') })
     const request = { path: '/v1/cluster', headers: { authorization: 'Bearer key' } }
-    await Promise.allSettled(ids.map(() => sendRequest(proxy, request)))
-    return reached.size
+    return async () => {
+      await Promise.allSettled(ids.map(() => sendRequest(proxy, request)))
+      return reached.size
+    }
+  }
+  const expectRejected = async (certificates: readonly CertificateWithKey[], title: string): Promise<void> => {
+    const countReached = await startNodes(certificates)
+    t.equal(await countReached(), 0, title)
+  }
+  // HAProxy skips a node whose first health check was late, until it passes one.
+  const expectAccepted = async (certificates: readonly CertificateWithKey[], title: string): Promise<void> => {
+    const countReached = await startNodes(certificates)
+    await t.resolves(
+      until('the key has reached every node', async () => (await countReached()) === certificates.length),
+      title,
+    )
   }
 
-  t.equal(await countNodesReached(ids.map(read)), 3, 'the certificates of the production guide')
-  t.equal(await countNodesReached([await certificate(await authority(), hosts)]), 0, 'another CA')
-  t.equal(await countNodesReached([await certificate(read('ca'), ['other.example', '127.0.0.1'])]), 0, 'another name')
-  t.equal(await countNodesReached([await certificate(read('ca'), hosts, days(-2, -1))]), 0, 'an expired certificate')
+  await expectAccepted(ids.map(read), 'the certificates of the production guide')
+  await expectRejected([await certificate(await authority(), hosts)], 'another CA')
+  await expectRejected([await certificate(read('ca'), ['other.example', '127.0.0.1'])], 'another name')
+  await expectRejected([await certificate(read('ca'), hosts, days(-2, -1))], 'an expired certificate')
   const ownNames = await Promise.all([1, 2, 3].map((n) => certificate(read('ca'), [`locks${n}.example`])))
-  t.equal(await countNodesReached(ownNames), name === 'nginx' ? 0 : 3, 'only nginx needs the shared name')
+  await (name === 'nginx' ? expectRejected : expectAccepted)(ownNames, 'only nginx needs the shared name')
 }
