@@ -68,7 +68,7 @@ func newClient(config Config, now clock, network network) (*Client, error) {
 		now:     now,
 	}
 	router := newRouter(origins, config, config.hasKey() || headers.hasSecret, now, func(origin string) *endpoint {
-		return newEndpoint(origin, network, tlsConfig, func() bool { return c.held.Load() > 0 })
+		return newEndpoint(origin, network, tlsConfig, c.lag, func() bool { return c.held.Load() > 0 })
 	})
 	c.transport = &transport{router: router, throttle: newThrottle(), withdrawals: newThrottle(), lag: c.lag, key: key, headers: headers.lines, now: now, log: c.log}
 	c.scheduling, c.beginDrain = context.WithCancel(context.Background())

@@ -24,6 +24,7 @@ type dialer struct {
 	origin    string // with the path prefix of a gateway, if any
 	network   network
 	tlsConfig func() *tls.Config // returns a copy
+	lag       *lagMeter
 
 	ips   atomic.Pointer[[]string] // from the last successful lookup
 	first atomic.Uint32            // selects the IP address to try first
@@ -67,15 +68,28 @@ func (d *dialer) connect(ctx context.Context) (*conn, error) {
 		if config.ServerName == "" {
 			config.ServerName = host
 		}
-		secure := tls.Client(c.socket, config)
+		socket := &handshakeSocket{Conn: c.socket, readDelay: d.lag.readDelay()}
+		secure := tls.Client(socket, config)
 		if err := secure.HandshakeContext(ctx); err != nil {
 			c.close()
 			return nil, explainTLS(err)
 		}
-		c.stream = secure
+		c.stream, socket.readDelay = secure, 0
 	}
 	c.reader = bufio.NewReader(c.stream)
 	return c, nil
+}
+
+// A handshakeSocket sleeps after each write of a TLS handshake, so that a starved process
+// finds the reply waiting.
+type handshakeSocket struct {
+	net.Conn
+	readDelay time.Duration // see lagMeter.readDelay
+}
+
+func (s *handshakeSocket) Write(message []byte) (int, error) {
+	defer time.Sleep(s.readDelay)
+	return s.Conn.Write(message)
 }
 
 // resolve returns the host's IP addresses. If the lookup fails or is slow, it

@@ -170,7 +170,7 @@ func (t *transport) send(ctx context.Context, a *attempt, onLate func(report)) r
 	}
 	claim := a.claim
 	if claim.isUrgent && t.lag.current() >= starvedLag {
-		// A dial costs twice the lag. The lease cannot also wait for this endpoint's next turn.
+		// A dial costs at least the lag. The lease cannot also wait for this endpoint's next turn.
 		claim.onLate = func() {
 			onLate(report{attempt: a, err: fmt.Errorf("%w: %w", errConnect, errSilent), isOpen: true, wasNew: true})
 		}

@@ -522,6 +522,19 @@ func TestTLSConfig(t *testing.T) {
 	})
 }
 
+func TestStarvedProcessSleepsDuringATLSHandshakeButNotAfterIt(t *testing.T) {
+	for lag, want := range map[time.Duration]time.Duration{starvedLag / 2: 0, 800 * time.Millisecond: 200 * time.Millisecond} {
+		simulate(t, func(t *testing.T, f *fakeCluster) {
+			roots := x509.NewCertPool()
+			roots.AppendCertsFromPEM([]byte(f.newCertificate("a")))
+			c, began := f.client(Config{Endpoints: []string{"a:443"}, TLS: &tls.Config{RootCAs: roots}}), time.Now()
+			starve(c, lag)
+			acquire(t, c)
+			wantEqual(t, "time for a handshake and an ordinary call", time.Since(began), want)
+		})
+	}
+}
+
 func TestOneNameWithSeveralAddresses(t *testing.T) {
 	for code, status := range map[string]int{"silence": 0, "no_leader": 503} {
 		simulate(t, func(t *testing.T, f *fakeCluster) {

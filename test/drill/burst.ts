@@ -5,7 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import type { HolderLoad } from '../../bench/peers/holder-burst.ts'
 import { startProgram } from '../../bench/peers/programs.ts'
-import { run } from '../go/go.ts'
+import { run, withoutRaceDetector } from '../go/go.ts'
 import { root } from '../support/compiled.ts'
 import { RunningProcess } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
@@ -21,8 +21,6 @@ export type HoldBurst = (cluster: Cluster, route: Route) => Promise<void>
 /** Builds only the holder of the benchmark's Go programs, because its driver needs the modules of other lock services. */
 export async function prepareBurst(t: Test): Promise<HoldBurst> {
   const goHolder = join(temporaryDirectory(t), 'holder')
-  // The race detector would take CPU time that the renewals need.
-  const withoutRaceDetector = { GOFLAGS: '-trimpath -buildvcs=false' }
   await run(['go', 'build', '-o', goHolder, './holder'], join(root, 'bench/peers/go'), withoutRaceDetector)
   return (cluster, route) => holdBurst(cluster, route, goHolder)
 }

@@ -23,6 +23,9 @@ const environment = {
   GORACE: 'halt_on_error=1',
 }
 
+/** For programs whose renewals need the CPU time that the race detector would take. */
+export const withoutRaceDetector = { GOFLAGS: '-trimpath -buildvcs=false' }
+
 /** Returns the program's stdout. Rejects with all its output if it fails. */
 export async function run(
   [program = '', ...args]: readonly string[],
