@@ -32,7 +32,9 @@ spec:
                 - |
                   holdfast backup /backups
                   latest=$(date -u +/backups/holdfast-%Y%m%dT%H%M%SZ.backup)
-                  ls /backups/holdfast-*.backup | awk -v latest="$latest" '$0 <= latest' | head -n -{{ int .Values.backup.keep }} | xargs -r rm -v
+                  for file in /backups/holdfast-*.backup; do
+                    [ "$file" \> "$latest" ] || echo "$file"
+                  done | head -n -{{ int .Values.backup.keep }} | xargs -r rm -v
               env:
                 - { name: HOLDFAST_ENDPOINTS, value: {{ include "holdfast.endpoints" . | quote }} }
                 - { name: HOLDFAST_CA_FILE, value: /etc/holdfast/web/ca.crt }
