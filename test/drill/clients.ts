@@ -1,6 +1,7 @@
 // Turns the recipe and the transaction of each client into the commands of a replica. A recipe changes in only two ways.
-// Its settings come from the variables JOB, CRON, DRAIN (in seconds), GROUP and PARTITIONS, so that Go and Java need only
-// one build. One added call starts a leader, critical sections and a yearly job under the prefix APP, if YEARLY is set.
+// Its settings come from the variables JOB, CRON, DRAIN and GRACE (in seconds), GROUP and PARTITIONS, so that Go and Java
+// need only one build. One added call starts a leader, critical sections and a yearly job under the prefix APP, if
+// YEARLY is set.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -164,6 +165,7 @@ function cliClient(): Client {
       "report '30 2 * * *'": '"$JOB" "$CRON"',
       '--drain 10m': '--drain "$DRAIN"s',
       'orders -n 12': '"$GROUP" -n "$PARTITIONS"',
+      '--grace 10s': '--grace "$GRACE"s',
     },
   )
   const inShell = (line: string): Command => ['sh', '-c', `exec ${line}`]

@@ -75,7 +75,8 @@ t.test('all at once during a run that outlasts the TTL', { timeout }, (t) => {
 
 t.test('a late key stops no run, and the deployment that follows lets it finish', { timeout }, (t) => {
   const run = minutesAgo(1)
-  const release = { cron: dailyAt(run) }
+  // The key may expire just before a renewal. The recipe's grace period would then begin before the new key arrives.
+  const release = { cron: dailyAt(run), graceSeconds: 2 }
   return drill(t, {
     async play(service) {
       service.ledger.holdRuns()

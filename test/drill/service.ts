@@ -35,6 +35,8 @@ export interface Release {
   readonly partitions?: number
   /** Default: 600, as in the recipes. */
   readonly drainSeconds?: number
+  /** The `--grace` of the CLI's partitions. Default: 10, as in its recipe. */
+  readonly graceSeconds?: number
   /** The schedule of a job that is not due. With it, a replica also campaigns and enters critical sections. */
   readonly yearly?: string
 }
@@ -217,7 +219,7 @@ export class Service {
 
   /** Starts a replica without waiting for it. */
   launch(release: Release): void {
-    const { cron, partitions = 2, drainSeconds = 600, yearly = '' } = release
+    const { cron, partitions = 2, drainSeconds = 600, graceSeconds = 10, yearly = '' } = release
     const name = `replica-${this.#replicas.length + 1}`
     const cwd = this.ledger.directory
     const { PATH, ...connection } = this.#cluster.variablesFor(this.#route)
@@ -235,6 +237,7 @@ export class Service {
       CRON: cron,
       YEARLY: yearly,
       DRAIN: String(drainSeconds),
+      GRACE: String(graceSeconds),
       GROUP: `${this.#name}/orders`,
       PARTITIONS: String(partitions),
     }
