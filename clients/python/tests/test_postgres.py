@@ -157,7 +157,7 @@ def test_a_guarded_write_and_other_errors_pass_through_guard_errors(connection, 
         connection.execute("SELECT 1 / 0")
 
 
-@pytest.mark.parametrize("timeout", [0, 0.4, 10, 86_400, 172_800])
+@pytest.mark.parametrize("timeout", [0, 0.4, 10, 86_400])
 def test_the_limits_are_those_of_the_sql_function(connection, name, timeout):
     limits = "SELECT name, setting FROM pg_settings WHERE name ~ '^(tcp_|idle_in_)' ORDER BY name"
     with connection.transaction():

@@ -20,8 +20,6 @@ __all__ = ["guard_errors", "guard_sql", "guard_transaction", "guard_transaction_
 
 # This setting lasts until the transaction ends. If the next statement still sees it, a transaction is open.
 _MARK_TRANSACTION = "SELECT set_config('holdfast.in_transaction', 'yes', true)"
-# Linux rejects a longer time.
-_KEEPALIVE_SECONDS_MAX = 32767
 
 
 def guard_sql() -> str:
@@ -121,7 +119,7 @@ def _stall_limits(timeout_ms: int) -> list[str]:
     # These are the settings of holdfast_guard_transaction, which a database with an earlier guard does not have.
     settings = {"idle_in_transaction_session_timeout": timeout_ms, "tcp_user_timeout": timeout_ms}
     if timeout_ms > 0:
-        keepalive_seconds = min(math.ceil(timeout_ms / 3000), _KEEPALIVE_SECONDS_MAX)
+        keepalive_seconds = math.ceil(timeout_ms / 3000)
         settings |= {"tcp_keepalives_idle": keepalive_seconds, "tcp_keepalives_interval": keepalive_seconds}
     return [f"set_config('{name}', '{value}', true)" for name, value in settings.items()]
 
