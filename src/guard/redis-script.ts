@@ -11,7 +11,8 @@
 import { createHash } from 'node:crypto'
 import { hasMethod, invalidOption } from './arguments.ts'
 import { GuardError } from './errors.ts'
-export const guardScript = `
+
+const guardScript = `
 local function parse(text)
   if type(text) ~= 'string' or not string.match(text, '^[1-9]%d*$') or #text > 16 then return nil end
   local number = tonumber(text)
@@ -60,6 +61,8 @@ const wordsMax = 1000
 /**
  * Encodes the commands as keys and arguments for the script, excluding the guard's own key and token. The guard's key
  * is KEYS[1], so the indexes here start at 2. Throws `invalid_option`.
+ *
+ * @internal
  */
 export function encodeCommands(commands: unknown): RedisScriptOptions {
   if (!Array.isArray(commands)) throw invalidOption('commands', 'must be a list of commands', commands)
@@ -81,7 +84,7 @@ export function encodeCommands(commands: unknown): RedisScriptOptions {
   return { keys, arguments: words }
 }
 
-/** Throws `invalid_option`. */
+/** @internal Throws `invalid_option`. */
 export function keyOf(name: string, key: unknown): string | Buffer {
   if (typeof key === 'string' || Buffer.isBuffer(key)) return key
   throw invalidOption(name, 'must be a string', key)
@@ -90,6 +93,8 @@ export function keyOf(name: string, key: unknown): string | Buffer {
 /**
  * Converts a primitive to a Redis argument. Throws `invalid_option` for objects, which would be stored as unreadable
  * text.
+ *
+ * @internal
  */
 export function wordOf(name: string, word: unknown): string | Buffer {
   if (typeof word === 'string' || Buffer.isBuffer(word)) return word
@@ -123,7 +128,7 @@ export interface RedisOptionScripts {
 
 export type RedisConnection = RedisScripts | RedisOptionScripts
 
-/** Throws `invalid_option`. */
+/** @internal Throws `invalid_option`. */
 export function checkConnection(redis: unknown): void {
   const isConnection = hasMethod(redis, 'eval') && (hasMethod(redis, 'evalsha') || hasMethod(redis, 'evalSha'))
   if (!isConnection)
@@ -136,6 +141,8 @@ const scriptSha1 = createHash('sha1').update(guardScript).digest('hex')
  * Runs the script by its hash, and sends it in full if Redis does not know it, as after a restart or failover. ioredis
  * takes keys and arguments in one list, and node-redis as options. Either way the client knows which are keys, so it
  * can route the call in a cluster and add its key prefix.
+ *
+ * @internal
  */
 export async function runScript(redis: RedisConnection, given: RedisScriptOptions): Promise<readonly unknown[]> {
   let reply: unknown
