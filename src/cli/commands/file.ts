@@ -85,7 +85,7 @@ async function update(path: string, command: readonly string[], flags: FileFlags
     throw fileFailure(`cannot update ${path}`, error)
   })
   if (end.kind === 'written') {
-    // A command that edits the file in place looks like this if it finds nothing to change.
+    // This also happens if a command tries to edit the file in place, and finds nothing to change.
     if (end.hasEmptied) warn(`${path} is now empty, because ${name} printed nothing. It must print the new content`)
     return
   }
