@@ -6,20 +6,17 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
 import { setImmediate } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import type { Worker } from 'node:worker_threads'
 import { ExchangeError } from '../../src/client/calls/exchange.ts'
 import { Transports } from '../../src/client/calls/transport.ts'
 import { processEnvironment } from '../../src/client/environment.ts'
 import { LockClient } from '../../src/client/index.ts'
 import { ManualLeaseManager } from '../support/client/client-world.ts'
+import { collectGarbage } from '../support/collect-garbage.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 
 const node = (await ProcessCluster.start(t, 1)).node('n1')
 const options = { endpoints: [`http://127.0.0.1:${node.place.httpPort}`], onTrouble: () => {} }
-setFlagsFromString('--expose-gc')
-const collectGarbage: () => void = runInNewContext('gc')
 const warnings: string[] = []
 process.on('warning', ({ message }) => warnings.push(message))
 

@@ -1,11 +1,10 @@
 // What one client of the Redis port can do to the node and to the clients of other identities.
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import type { Test } from 'tap'
 import { checkAccessFile } from '../../src/access/access-file.ts'
 import type { HoldfastNode } from '../../src/node/node.ts'
 import { Keyring } from '../../src/testing/keyring.ts'
+import { collectGarbage } from '../support/collect-garbage.ts'
 import { startRedis } from './in-process.ts'
 import { frame } from './resp.ts'
 import type { RawClient } from './in-process.ts'
@@ -31,8 +30,6 @@ const requireAccess = ({ replica }: HoldfastNode) =>
 
 // This test comes first, because the garbage of other tests would hide the growth of the heap.
 t.test('the names that a client leaves behind do not retain the input that they arrived in', async (t) => {
-  setFlagsFromString('--expose-gc')
-  const collectGarbage = runInNewContext('gc')
   const heapBytes = () => (collectGarbage(), process.memoryUsage().heapUsed)
   const { open } = await startRedis(t)
   const padding = frame('UNKNOWN', 'x'.repeat(60_000))

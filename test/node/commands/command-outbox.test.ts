@@ -2,13 +2,12 @@ import { asClusterTime, asIndex, asLockName, asRequestId, asSequence, asToken } 
 import type { GrantResult } from '../../../src/lockfsm/state/outcome.ts'
 import { acquire, close, epoch, node, OutboxHarness, release, renewal, session } from './outbox-harness.ts'
 import { setImmediate } from 'node:timers/promises'
-import { setFlagsFromString } from 'node:v8'
-import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import { decodeCommand } from '../../../src/codec/command.ts'
 import type { Command } from '../../../src/lockfsm/state/command.ts'
 import { CommandOutbox } from '../../../src/node/commands/command-outbox.ts'
 import { splitBatch } from '../../../src/node/commands/intake.ts'
+import { collectGarbage } from '../../support/collect-garbage.ts'
 
 t.test('commands are numbered when they are first sent, in the order of their submission', async (t) => {
   const harness = new OutboxHarness()
@@ -71,9 +70,6 @@ t.test('a queued command that will get no outcome can be forgotten, and then tak
 })
 
 t.test('canceled commands are freed even if nothing can be sent', async (t) => {
-  setFlagsFromString('--expose-gc')
-  const collectGarbage: unknown = runInNewContext('gc')
-  if (typeof collectGarbage !== 'function') throw new Error('V8 has no gc()')
   const { commands } = new OutboxHarness()
   const submissions = Array.from({ length: 100 }, () => {
     const submission = { command: release, settled: () => {} }
