@@ -4,8 +4,10 @@ import { Agent, get } from 'node:http'
 import type { IncomingMessage } from 'node:http'
 import type { Socket } from 'node:net'
 import { text } from 'node:stream/consumers'
+import { setImmediate } from 'node:timers/promises'
 import t from 'tap'
 import type { Test } from 'tap'
+import { collectGarbage } from '../support/collect-garbage.ts'
 import { serveIsolatable } from '../support/http/isolatable-node.ts'
 import { listen, open } from '../support/http/raw-connection.ts'
 import { offer } from './mux/line-client.ts'
@@ -115,4 +117,18 @@ t.test("an isolated node keeps the connections of Holdfast's clients, and multip
   run(60_000)
   t.match(await send('/v1/locks/a'), { ...kept, status: 503 })
   t.equal(multiplexed.destroyed, false)
+})
+
+t.test('a node forgets a connection that has closed', async (t) => {
+  const { app, connect } = await start(t)
+  const closed = new Promise<WeakRef<Socket>>((resolve) =>
+    app.server.once('connection', (socket: Socket) => socket.once('close', () => resolve(new WeakRef(socket)))),
+  )
+  const { socket } = await connect()()
+  socket.destroy()
+  const reference = await closed
+  // A weak reference keeps its target alive for the rest of the task in which it was created.
+  await setImmediate()
+  collectGarbage()
+  t.ok(reference.deref() === undefined)
 })

@@ -6,9 +6,11 @@ import type { ServedNode, ServedReplica } from '../../../src/node/node-interface
 import { serve, startOneMember } from './one-member.ts'
 
 type Read = Parameters<ServedReplica['read']>[0]
-type Loss = 'leader' | 'quorum'
+type Loss = keyof typeof reachablePeers
 
-const voters = ['n1', 'n2', 'n3'].map((id) => asNodeId(id))
+/** With an even number of voters, a node that reaches half of them is just short of a quorum. */
+const voters = ['n1', 'n2', 'n3', 'n4'].map((id) => asNodeId(id))
+const reachablePeers = { leader: ['n2', 'n3'], quorum: ['n2'] }
 
 /** Returns an object that has the given properties, and reads all others from `target`. */
 function override<Target extends object>(target: Target, properties: () => Partial<Target>): Target {
@@ -35,7 +37,8 @@ export async function serveIsolatable(t: Test, options: Partial<ServerOptions> =
     read: (read: Read) => onRead(read),
   }
   const replica = override(real.replica, () => (loss === null ? {} : withoutLeader))
-  const peers = { isConnected: () => loss !== 'quorum', httpUrlOf: () => null }
+  const isConnected = (peer: string): boolean => loss === null || reachablePeers[loss].includes(peer)
+  const peers = { isConnected, httpUrlOf: () => null }
 
   let now = 0
   const timers = new Set<{ readonly at: number; readonly fire: () => void }>()
