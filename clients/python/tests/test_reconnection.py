@@ -243,21 +243,54 @@ def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, g
     assert sum(timeout > 5 for timeout in timeouts[:8]) == 4
 
 
-def test_truststore_finds_the_certificate_that_it_verifies(secure_options, name, monkeypatch):
-    certificates = []
+@pytest.fixture
+def truststore(secure_options, monkeypatch):
+    """Replaces the TLS context. It records each socket's timeout and certificate, and waits for `may_finish`."""
+    seen = SimpleNamespace(timeouts=[], certificates=[], may_finish=threading.Event())
+    seen.may_finish.set()
 
     class Context(ssl.SSLContext):
         __module__ = "truststore._api"
 
-        def wrap_socket(self, *arguments, **options):
-            secured = super().wrap_socket(*arguments, **options)
-            certificates.append(secured.version() and secured.getpeercert())
+        def wrap_socket(self, opened, **options):
+            seen.timeouts.append(opened.gettimeout())
+            seen.may_finish.wait()
+            secured = super().wrap_socket(opened, **options)
+            seen.certificates.append(secured.version() and secured.getpeercert())
             return secured
 
     context = Context(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(secure_options["ca_file"])
     monkeypatch.setattr("holdfast._tls.TlsFiles.context", lambda _self: context)
+    yield seen
+    seen.may_finish.set()
+
+
+@pytest.mark.parametrize("has_native_verifier", [True, False])
+def test_truststore_performs_the_handshake_only_where_it_verifies_the_certificate(
+    secure_options, name, truststore, monkeypatch, has_native_verifier
+):
+    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", has_native_verifier)
     with holdfast.Client(**secure_options) as client:
         client.acquire(f"billing/{name}").release()
-    assert certificates
-    assert all(certificates)
+    assert {bool(certificate) for certificate in truststore.certificates} == {has_native_verifier}
+
+
+def test_a_renewal_neither_waits_for_a_handshake_of_truststore_nor_shortens_it(
+    secure_options, name, clock, truststore, monkeypatch
+):
+    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", True)
+    with holdfast.Client(**secure_options, ttl=TTL) as client, client.lock(f"billing/{name}") as lock:
+        [pool] = pools_of(client)
+        busy = pool.take_idle(reserved=True, idle_after=-math.inf)
+        close_connections(client)
+        truststore.timeouts.clear()
+        truststore.may_finish.clear()
+        clock.advance(TTL / 2)
+        until(lambda: truststore.timeouts)
+        pool.put_back(busy, reserved=True, is_renewal=False)
+        try:
+            until(lambda: lock.remaining() > TTL / 2)
+        finally:
+            truststore.may_finish.set()
+    assert set(truststore.timeouts) == {5}

@@ -44,9 +44,13 @@ class CredentialReader:
             return self._credentials.initial_headers
         return self._headers.read_since(moment, timeout=timeout)
 
+    @property
+    def latest_tls_context(self) -> ssl.SSLContext | None:
+        return self._context.value
+
     def tls_context(self, *, timeout: float | None = None) -> ssl.SSLContext:
         # The system's CAs are loaded only once, so a renewal needs no read, unless gevent has replaced the class.
-        previous = self._context.value
+        previous = self.latest_tls_context
         if timeout is not None and not self._credentials.has_tls_files and type(previous) is ssl.SSLContext:
             return previous
         return self._context.read(timeout)

@@ -11,6 +11,7 @@ import math
 import os
 import socket
 import ssl
+import sys
 import threading
 import time
 from collections.abc import Callable, Generator
@@ -27,6 +28,8 @@ from ._settings import Endpoint
 T = TypeVar("T")
 
 _BLOCKING_HANDSHAKE_TIMEOUT = 5.0
+# Elsewhere, truststore leaves the verification of certificates to OpenSSL.
+_HAS_NATIVE_VERIFIER = sys.platform in ("darwin", "win32")
 
 # Waits until the next step is possible. Returns False after the given timeout.
 Wait = Callable[[float], bool]
@@ -91,6 +94,11 @@ class Dialer:
         self._lookup: _Lookup | None = None
         # When each address of the host last failed.
         self._address_failures: dict[object, float] = {}
+
+    @property
+    def has_blocking_handshake(self) -> bool:
+        """Whether the TLS handshake is a single step, which a caller could not leave to another thread."""
+        return self.endpoint.scheme == "https" and _verifies_in_wrap_socket(self._credentials.latest_tls_context)
 
     def dial(self, handshake: Handshake, *, is_renewal: bool = False) -> Dial:
         """The dial of a renewal waits for other threads as little as possible."""
@@ -180,9 +188,8 @@ class Dialer:
         with contextlib.ExitStack() as cleanup:
             cleanup.enter_context(opened)
             context = self._credentials.tls_context(timeout=None if patience is None else patience / 4)
-            if "truststore" in type(context).__module__:
-                # On macOS and Windows, its `wrap_socket` verifies the certificate, so it must perform the handshake.
-                opened.settimeout(patience or _BLOCKING_HANDSHAKE_TIMEOUT)
+            if _verifies_in_wrap_socket(context):
+                opened.settimeout(_BLOCKING_HANDSHAKE_TIMEOUT)
                 secured = context.wrap_socket(opened, server_hostname=self.endpoint.host)
                 cleanup.pop_all()
                 return secured
@@ -192,6 +199,11 @@ class Dialer:
                 yield wait
             cleanup.pop_all()
             return secured
+
+
+def _verifies_in_wrap_socket(context: ssl.SSLContext | None) -> bool:
+    """If so, `wrap_socket` must perform the whole handshake, or it would find no certificate."""
+    return _HAS_NATIVE_VERIFIER and "truststore" in type(context).__module__
 
 
 def _continue_handshake(secured: ssl.SSLSocket) -> Wait | None:
