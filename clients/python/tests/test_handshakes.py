@@ -266,7 +266,7 @@ def test_a_renewal_overtakes_the_calls_that_wait_for_the_mutex_of_its_pool(clien
         until(lambda: lock.remaining() > 300)
 
 
-def test_a_signal_handler_can_use_the_client_while_its_thread_holds_the_mutex_of_a_pool(client, name):
+def test_a_finalizer_can_use_the_client_while_its_thread_holds_the_mutex_of_a_pool(client, name):
     client.leader(name)
     pool = pool_of(client)
     pool._outer_mutex = CountingMutex(pool._outer_mutex)
@@ -281,6 +281,25 @@ def test_a_signal_handler_can_use_the_client_while_its_thread_holds_the_mutex_of
         return other.result(TIMEOUT)
 
     assert in_thread(interrupted_thread).result(TIMEOUT) is None
+
+
+def test_a_signal_handler_that_interrupts_the_wait_for_the_mutex_of_a_pool_can_wait_for_other_threads(client, name):
+    client.leader(name)
+    pool = pool_of(client)
+    handled = []
+
+    class InterruptedMutex(CountingMutex):
+        def __enter__(self):
+            if not self.entries and threading.current_thread() is threading.main_thread():
+                self.entries.append(threading.current_thread())
+                # Like `close()`, which releases the locks in other threads.
+                handled.append(in_thread(client.leader, name).result(TIMEOUT))
+            super().__enter__()
+
+    connection = pool.take_idle(reserved=False, idle_after=-math.inf)
+    pool._mutex = InterruptedMutex(pool._mutex)
+    pool.put_back(connection, reserved=False, is_renewal=False)
+    assert handled == [None]
 
 
 def test_only_callers_without_a_lease_or_signals_sleep_longer_in_a_busy_process(client, name, monkeypatch):
