@@ -23,7 +23,8 @@ interface Report {
   readonly output: string
 }
 
-const timeout = 900_000
+/** The runner's limits for a file. The first module waits for the whole run of pytest. */
+const timeouts = { long: 900_000, release: 1_800_000 }
 const directory = join(packageDirectory, 'tests')
 
 /**
@@ -32,6 +33,7 @@ const directory = join(packageDirectory, 'tests')
  */
 export function testWithPytest(t: Test, tier: Tier): void {
   build()
+  const timeout = timeouts[tier]
   t.setTimeout(timeout)
   const modules = readdirSync(directory).filter((name) => /^test_.*\.py$/.test(name) && hasTestsIn(tier, name))
   for (const version of ['newest', 'oldest'] as const) {
