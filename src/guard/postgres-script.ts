@@ -288,7 +288,8 @@ BEGIN
     EXECUTE format('ALTER FUNCTION %s OWNER TO %s', added, guard_owner);
   END LOOP;
 EXCEPTION WHEN insufficient_privilege THEN
-  RAISE WARNING 'the role % can no longer install the guard, because it does not own the new functions: %', guard_owner, SQLERRM;
+  RAISE WARNING 'the role % can no longer install the guard, because it does not own the new functions: %', guard_owner, SQLERRM
+    USING HINT = 'Grant that role CREATE on the schema, and then repeat this installation.';
 END
 $guard$;
 

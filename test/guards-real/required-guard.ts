@@ -144,6 +144,13 @@ async function testDescendants(t: Test, client: pg.Client): Promise<void> {
   })
 }
 
+/** Leaves the functions of release 1.0.0 in the current schema. */
+async function dropNewFunctions(client: pg.Client): Promise<void> {
+  const { rows } = await client.query(`SELECT string_agg(oid::regprocedure::text, ', ') AS list FROM pg_proc
+    WHERE pronamespace = current_schema::regnamespace AND proname !~ '^holdfast_(guard|guard_table|refuse_stale_row)$'`)
+  await client.query(`DROP FUNCTION ${rows[0].list}`)
+}
+
 async function testAdministration(t: Test, server: PostgresServer): Promise<void> {
   const [admin, writer] = [await server.connect(), await server.connect()]
 
@@ -188,12 +195,27 @@ async function testAdministration(t: Test, server: PostgresServer): Promise<void
     await client.query('CREATE ROLE starter; CREATE SCHEMA own AUTHORIZATION starter; SET search_path TO own')
     await client.query('SET ROLE starter')
     await installPostgresGuard(client)
-    // This leaves the functions of release 1.0.0.
-    const added = `SELECT string_agg(oid::regprocedure::text, ', ') AS list FROM pg_proc
-      WHERE pronamespace = 'own'::regnamespace AND proname !~ '^holdfast_(guard|guard_table|refuse_stale_row)$'`
-    await client.query(`DROP FUNCTION ${(await client.query(added)).rows[0].list}; RESET ROLE`)
+    await dropNewFunctions(client)
+    await client.query('RESET ROLE')
     await installPostgresGuard(client)
     await client.query('SET ROLE starter')
+    await t.resolves(installPostgresGuard(client))
+  })
+
+  await t.test('an upgrade that cannot give the new functions to their owner says what to do', async (t) => {
+    const client = await server.connect()
+    await client.query(`CREATE ROLE app; CREATE ROLE upgrader IN ROLE app; CREATE SCHEMA shared AUTHORIZATION upgrader;
+      GRANT ALL ON SCHEMA shared TO app; SET search_path TO shared; SET ROLE app`)
+    await installPostgresGuard(client)
+    await dropNewFunctions(client)
+    const warnings: unknown[] = []
+    client.on('notice', ({ code, message, hint }) => code === '01000' && warnings.push({ message, hint }))
+    await client.query('SET ROLE upgrader; REVOKE CREATE ON SCHEMA shared FROM app')
+    await installPostgresGuard(client)
+    await client.query('GRANT CREATE ON SCHEMA shared TO app')
+    await installPostgresGuard(client)
+    t.match(warnings, [{ message: /^the role app can no longer install the guard/, hint: /^Grant that role CREATE/ }])
+    await client.query('SET ROLE app')
     await t.resolves(installPostgresGuard(client))
   })
 
