@@ -21,6 +21,9 @@ import { byFile, compiledPath, edited } from './mutant.ts'
 import type { Edit } from './mutant.ts'
 
 const omitted = /\/(node_modules|__pycache__|\.\w+_cache)$|^build\/.*\.(map|d\.ts)$/
+/** The renewal thread runs a bundle of modules from these directories, which the build embeds in `workerText`. */
+const workerSources = /^src\/(base|client|tls)\//
+const workerText = 'build/src/client/renewal/worker-text.js'
 
 export class BuildCopy implements Disposable {
   readonly root: string
@@ -29,6 +32,8 @@ export class BuildCopy implements Disposable {
   #edits: readonly Edit[] = []
   /** Whether the bundles contain the edits. */
   #isBundled = false
+  /** Whether the code of the renewal thread contains the edits. */
+  #isEmbedded = false
   /** The `before` steps of suites that have run here. */
   readonly #steps = new Map<unknown, Promise<void>>()
 
@@ -47,7 +52,9 @@ export class BuildCopy implements Disposable {
   apply(edits: readonly Edit[]): void {
     if (this.#steps.size > 0) this.#copyBuild()
     else if (this.#isBundled) this.#copy('build/bundled')
+    if (this.#isEmbedded) this.#restore(workerText)
     this.#isBundled = false
+    this.#isEmbedded = false
     this.#steps.clear()
     for (const { file } of this.#edits) this.#restore(compiledPath(file))
     this.#edits = edits
@@ -58,9 +65,10 @@ export class BuildCopy implements Disposable {
     }
   }
 
-  /** Builds what a test file runs besides the compiled modules: the bundles, or its suite's tarballs. */
+  /** Builds what a test file runs besides the compiled modules: the renewal thread, the bundles, or its suite's tarballs. */
   async prepare(test: string): Promise<void> {
     const { phase, before } = groupOf(test)
+    await this.#embedWorker()
     if (phase !== 'in-process') await this.bundle()
     if (before === undefined) return
     // npm packs no symbolic links.
@@ -93,6 +101,12 @@ export class BuildCopy implements Disposable {
   }
 
   readonly #remove = (): void => rmSync(this.root, { recursive: true, force: true })
+
+  async #embedWorker(): Promise<void> {
+    if (this.#isEmbedded || !this.#edits.some(({ file }) => workerSources.test(file))) return
+    this.#isEmbedded = true
+    await this.#evaluate(`(await import('./scripts/pack/worker-text.mjs')).writeWorkerText('build/src/client')`)
+  }
 
   async #evaluate(call: string): Promise<void> {
     await promisify(execFile)(process.execPath, ['--input-type=module', '-e', `await ${call}`], { cwd: this.root })

@@ -65,6 +65,15 @@ t.test('a mutant reaches the bundles and files that are not compiled, and only i
   for (const directory of [root, copy.root]) t.ok(read(directory).every((text, at) => text === originals[at]))
 })
 
+t.test('a mutant reaches the code that the renewal thread runs', async (t) => {
+  const isMutated = () => readFileSync(join(copy.root, 'build/src/client/renewal/worker-text.js')).includes('mutated')
+  copy.apply([{ file: 'src/client/renewal/renewal-program.ts', find: "'began'", put: "'mutated'" }])
+  await copy.prepare(file)
+  t.ok(isMutated())
+  copy.apply([])
+  t.notOk(isMutated())
+})
+
 t.test('a process that hangs is killed, and the test that hung is named', async (t) => {
   const started = join(copy.root, 'started')
   const program = `import fs from 'node:fs'; fs.writeSync(1, '# Subtest: loop\\n'); fs.writeFileSync('started', ''); for (;;);`
