@@ -37,6 +37,8 @@ ${suites.map(({ name, part = '', about }) => `  ${name.padEnd(16)}${part.padEnd(
 /** The tiers that each word selects. */
 const tiersOf = { quick: ['quick'], long: ['long'], all: ['quick', 'long'], release: ['quick', 'long', 'release'] }
 
+// After `nohup npm test`, this variable would make every CLI that a test starts ignore SIGHUP.
+delete process.env._
 process.chdir(fileURLToPath(new URL('../..', import.meta.url)))
 process.exitCode = await main(process.argv.slice(2))
 

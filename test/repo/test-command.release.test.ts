@@ -1,5 +1,6 @@
 // Runs single tests in the ways that CONTRIBUTING.md describes.
 import t from 'tap'
+import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { root } from '../support/compiled.ts'
@@ -21,6 +22,15 @@ t.test('a file runs in the debugger', async (t) => {
 
 t.test('a single file gets the exact patterns of the runner', async (t) => {
   t.match(npmTest('test/repo/patterns.test.ts'), { status: 0 })
+})
+
+t.test('the tests of the CLI also pass if nohup has started the runner', async (t) => {
+  const script = 'nohup "$0" scripts/test/main.mjs test/cli/under-lock.test.ts'
+  const { status } = spawnSync('bash', ['-c', script, process.execPath], {
+    cwd: root,
+    env: { PATH: process.env['PATH'] },
+  })
+  t.equal(status, 0)
 })
 
 t.test('a file runs even if a program of its suite cannot be installed', async (t) => {
