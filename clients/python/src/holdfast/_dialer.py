@@ -28,7 +28,7 @@ from ._settings import Endpoint
 T = TypeVar("T")
 
 _BLOCKING_HANDSHAKE_TIMEOUT = 5.0
-# Elsewhere, truststore leaves the verification of certificates to OpenSSL.
+# On macOS and Windows, the truststore package has the operating system verify certificates. Elsewhere, OpenSSL does.
 _HAS_NATIVE_VERIFIER = sys.platform in ("darwin", "win32")
 
 # Waits until the next step is possible. Returns False after the given timeout.
@@ -202,7 +202,7 @@ class Dialer:
 
 
 def _verifies_in_wrap_socket(context: ssl.SSLContext | None) -> bool:
-    """If so, `wrap_socket` must perform the whole handshake, or it would find no certificate."""
+    """Whether `wrap_socket` verifies the certificate, and must therefore perform the whole handshake."""
     return _HAS_NATIVE_VERIFIER and "truststore" in type(context).__module__
 
 
