@@ -194,6 +194,33 @@ def test_a_call_returns_to_a_handshake_that_has_finished_since_it_left(serve, cl
     assert (slow.methods, other.methods) == (["GET"], [])
 
 
+@pytest.mark.parametrize("call", ["renewal", "release"])
+def test_old_reserved_connections_do_not_bring_a_call_back_to_a_machine_that_was_shut_down(
+    gateways, url, name, clock, slow_handshakes, call
+):
+    dead, healthy, _ = gateways
+    with holdfast.Client([dead.url, healthy.url], ttl=TTL, timeout=600) as client:
+        earlier = [client.acquire(f"{name}/{number}") for number in range(4)]
+        together = threading.Barrier(len(earlier))
+        dead.respond = lambda request: (together.wait(), request.forward(url))
+        for release in [in_thread(each.release) for each in earlier]:
+            release.result(TIMEOUT)
+        dead.respond = lambda request: request.forward(url)
+        lock = client.acquire(name)
+        dead.close()
+        slow_handshakes.ports.add(dead.port)
+
+        if call == "release":
+            in_thread(lock.release)
+        else:
+            clock.advance(TTL / 2)
+        until(lambda: slow_handshakes.begun)
+        left_at = holdfast.now() + 2
+        clock.advance(2)
+        until(lambda: healthy.methods)
+        assert holdfast.now() == left_at
+
+
 def test_an_interrupted_dial_ends_for_the_thread_that_continues_it():
     def interrupt():
         raise KeyboardInterrupt
