@@ -1,6 +1,9 @@
 """The PostgreSQL guard with real database libraries."""
 
 import contextlib
+import copy
+from types import SimpleNamespace
+from unittest import mock
 
 import asyncpg
 import psycopg
@@ -29,11 +32,20 @@ def engine(postgres):
     engine.dispose()
 
 
+def mock_multi_lock(resource):
+    """A multi-lock whose token for `resource` is 1. That lock is its second, also by name."""
+    lock = mock.Mock(spec=holdfast.Lock, token=3, mode="exclusive", tokens={f"a/{resource}": 3, resource: 1})
+    lock.name = f"a/{resource}"
+    return lock
+
+
 def assert_fences(connection, begin, resource):
     with begin():
         guard_transaction(connection, resource=resource, token=2)
     with pytest.raises(holdfast.StaleToken, match=r"^token_stale"), begin():
         guard_transaction(connection, resource=resource, token=1)
+    with pytest.raises(holdfast.StaleToken, match=f"stale for {resource}:"), begin():
+        guard_transaction(connection, mock_multi_lock(resource))
 
 
 async def assert_fences_async(connection, begin, resource):
@@ -42,6 +54,9 @@ async def assert_fences_async(connection, begin, resource):
     with pytest.raises(holdfast.StaleToken, match=r"^token_stale"):
         async with begin():
             await guard_transaction_async(connection, resource=resource, token=1)
+    with pytest.raises(holdfast.StaleToken, match=f"stale for {resource}:"):
+        async with begin():
+            await guard_transaction_async(connection, mock_multi_lock(resource))
     with pytest.raises(TypeError):
         guard_transaction(connection, resource=resource, token=3)
 
@@ -111,6 +126,93 @@ def test_a_reader_fences_off_earlier_writers(client, connection, name):
             guard_transaction(connection, reader, token=reader.reading_token)
     with pytest.raises(holdfast.StaleToken, match=r"^token_stale"), connection.transaction():
         guard_transaction(connection, writer)
+
+
+def test_a_permit_of_a_semaphore_is_rejected(client, connection, name):
+    with client.lock(name, limit=2) as permit, pytest.raises(ValueError, match="only an exclusive lock"):
+        guard_transaction(connection, permit)
+
+
+def recorded_by(connection, lock, **options):
+    """Returns the resources and tokens that one call of the guard records, in the order in which it locks them."""
+    with connection.transaction(force_rollback=True):
+        guard_transaction(connection, lock, **options)
+        # The system columns say which transaction wrote a row, and with which of its commands.
+        written = "SELECT resource, fencing_token FROM holdfast_tokens WHERE xmin = pg_current_xact_id()::xid"
+        return connection.execute(f"{written} ORDER BY cmin::text::int").fetchall()
+
+
+@pytest.mark.parametrize("taken", ["a", "b", "c"])
+def test_a_multi_lock_is_stale_once_any_of_its_locks_has_a_new_holder(client, connection, name, taken):
+    with client.lock_all([f"{name}/b", f"{name}/c", f"{name}/a"]) as former, connection.transaction():
+        guard_transaction(connection, former)
+    with client.lock(f"{name}/{taken}") as successor, connection.transaction():
+        guard_transaction(connection, successor)
+    with pytest.raises(holdfast.StaleToken, match=f"stale for {name}/{taken}:"), connection.transaction():
+        guard_transaction(connection, former)
+
+
+def test_the_locks_of_a_multi_lock_are_checked_in_the_order_of_their_utf8_bytes(client, connection, name):
+    # A locale would put "a" before "Z", and UTF-16 would put the emoji before the fullwidth tilde.
+    names = [f"{name}/{suffix}" for suffix in ("10", "9", "Z", "a", "\uff5e", "\U0001f600")]
+    with client.lock_all(reversed(names)) as lock:
+        assert recorded_by(connection, lock) == [(each, lock.tokens[each]) for each in names]
+
+
+async def test_all_64_locks_of_an_asyncio_multi_lock_are_checked(async_client, connection, name):
+    async with async_client.lock_all(f"{name}/{number}" for number in range(64)) as lock:
+        assert recorded_by(connection, lock) == sorted(lock.tokens.items())
+
+
+def test_an_explicit_resource_is_the_only_one_checked(client, connection, name):
+    first, second, other = f"{name}/a", f"{name}/b", f"{name}/other"
+    with client.lock_all([first, second]) as lock:
+        assert lock.tokens[second] != lock.token
+        assert recorded_by(connection, lock, resource=first) == [(first, lock.token)]
+        assert recorded_by(connection, lock, resource=second) == [(second, lock.tokens[second])]
+        assert recorded_by(connection, lock, resource=other) == [(other, lock.token)]
+        assert recorded_by(connection, lock, resource=second, token=7) == [(second, 7)]
+        with pytest.raises(ValueError, match="resource must be the name of the lock"):
+            guard_transaction(connection, lock, resource=[first, second])
+
+
+def test_an_explicit_token_replaces_only_that_of_the_first_lock(client, connection, name):
+    first, second = f"{name}/b", f"{name}/a"
+    with client.lock_all([first, second]) as lock:
+        assert recorded_by(connection, lock, token=2**40) == [(second, lock.tokens[second]), (first, 2**40)]
+        assert lock.tokens[first] == lock.token
+
+
+class FakeLock(holdfast.Lock):
+    def __init__(self):
+        pass
+
+
+@pytest.mark.parametrize(
+    "create",
+    [
+        pytest.param(lambda _: mock.Mock(spec=holdfast.Lock), id="Mock"),
+        pytest.param(lambda _: mock.MagicMock(spec=holdfast.AsyncLock), id="MagicMock"),
+        pytest.param(lambda _: mock.create_autospec(holdfast.Lock), id="autospec of the class"),
+        pytest.param(lambda _: mock.create_autospec(holdfast.Lock, instance=True), id="autospec of an instance"),
+        pytest.param(lambda _: FakeLock(), id="subclass"),
+        pytest.param(lambda real: mock.Mock(spec=real), id="Mock of a held lock"),
+        pytest.param(mock.create_autospec, id="autospec of a held lock"),
+        pytest.param(copy.copy, id="copy of a held lock"),
+    ],
+)
+def test_a_mock_needs_only_a_name_a_token_and_a_mode(client, connection, name, create):
+    with client.lock(f"{name}/real") as real:
+        lock = create(real)
+    lock.name, lock.token, lock.mode = name, 34, "exclusive"
+    assert recorded_by(connection, lock) == [(name, 34)]
+    assert recorded_by(connection, lock, resource=f"{name}/other") == [(f"{name}/other", 34)]
+
+
+@pytest.mark.parametrize("lock", [34, SimpleNamespace(name="orders", token=34, mode="exclusive")])
+def test_an_object_that_is_not_a_lock_is_rejected(connection, lock):
+    with pytest.raises(TypeError, match="lock must be a held lock"):
+        guard_transaction(connection, lock)
 
 
 def test_an_idle_holder_does_not_block_the_next(postgres, connection, name):

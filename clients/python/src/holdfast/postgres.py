@@ -8,7 +8,7 @@ import contextlib
 import inspect
 import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from importlib import resources
 from typing import Any
 
@@ -44,7 +44,10 @@ def guard_transaction(
 
     Args:
         connection: A DB-API or Django connection, or a SQLAlchemy connection or session.
-        lock: An exclusive lock, whose name and token are the defaults for `resource` and `token`.
+        lock: An exclusive lock, whose token is checked under its name. For a multi-lock, every lock is checked, in the
+            order of their names.
+        resource: The only resource to check. If it names a lock of the multi-lock, that lock's own token is used.
+        token: The token for `resource`, or else for `lock.name`, instead of the lock's own.
         idle_timeout: The server ends a session that is idle or unreachable in this transaction for this long, because a
             paused holder would block the next one. A pause inside `executemany`, `COPY` or a statement of several
             megabytes is not detected. None keeps the server's settings.
@@ -98,21 +101,44 @@ def _message(pattern: str, error: object) -> str:
 
 
 def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | None, idle: Duration | None) -> str:
-    if lock is not None:
-        if not isinstance(lock, BaseLock):
-            raise TypeError(f"lock must be a held lock, not {lock!r}; pass a bare token as resource=..., token=...")
-        if token is None and lock.mode != "exclusive":
-            raise ValueError("only an exclusive lock can guard a write; a reader passes token=lock.reading_token")
-        resource, token = lock.name if resource is None else resource, lock.token if token is None else token
+    fences = [(resource, token)] if lock is None else _fences_of(lock, resource, token)
+    # The server makes the calls from left to right.
+    calls = [_guard_call(*fence) for fence in fences]
+    if idle is not None:
+        calls = _stall_limits(math.ceil(seconds("idle_timeout", idle) * 1000)) + calls
+    return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
+
+
+def _fences_of(lock: BaseLock, resource: str | None, token: int | None) -> list[tuple[str, int]]:
+    """Returns the resources to check with their tokens, in the order in which their rows must be locked."""
+    if not isinstance(lock, BaseLock):
+        raise TypeError(f"lock must be a held lock, not {lock!r}; pass a bare token as resource=..., token=...")
+    if token is None and lock.mode != "exclusive":
+        raise ValueError("only an exclusive lock can guard a write; a reader passes token=lock.reading_token")
+    tokens = _multi_lock_tokens(lock)
+    if resource is None:
+        tokens[lock.name] = lock.token if token is None else token
+        # Two transactions that lock the rows in different orders can deadlock. Python sorts by code point, which is the
+        # order of the UTF-8 bytes that the recipes for other languages use.
+        return sorted(tokens.items())
+    if token is None:
+        token = next((own for name, own in tokens.items() if name == resource), lock.token)
+    return [(resource, token)]
+
+
+def _multi_lock_tokens(lock: BaseLock) -> dict[str, int]:
+    """Returns a copy of the tokens of a multi-lock. It is empty for a single lock, whose mock needs no `tokens`."""
+    tokens = getattr(lock, "tokens", None)
+    return dict(tokens) if isinstance(tokens, Mapping) and len(tokens) > 1 else {}
+
+
+def _guard_call(resource: str | None, token: int | None) -> str:
     if not isinstance(resource, str) or not resource:
         raise ValueError(f"resource must be the name of the lock, not {resource!r}")
     if type(token) is not int or not 0 < token < 2**53:
         raise ValueError(f"token must be an integer from 1 to 2**53 - 1, not {token!r}")
     # Every driver has its own placeholders, so the values are written as digits, which need no quoting.
-    calls = [f"holdfast_guard(convert_from(decode('{resource.encode().hex()}', 'hex'), 'UTF8'), {token})"]
-    if idle is not None:
-        calls = _stall_limits(math.ceil(seconds("idle_timeout", idle) * 1000)) + calls
-    return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
+    return f"holdfast_guard(convert_from(decode('{resource.encode().hex()}', 'hex'), 'UTF8'), {token})"
 
 
 def _stall_limits(timeout_ms: int) -> list[str]:
