@@ -8,6 +8,7 @@ import type { OnceOptions, OnceResult, RunWork } from '../shared/job-types.ts'
 import { retryDefaultMs } from '../shared/lock-options.ts'
 
 export interface RunRequest<Result> {
+  readonly method: 'once' | 'schedule'
   readonly name: string
   readonly run: string
   readonly work: RunWork<Result>
@@ -17,7 +18,7 @@ export interface RunRequest<Result> {
 /** Executes one run of a job, or waits as a standby until another client has. `waitSignal` aborts only the wait. */
 export async function runOnce<Result>(
   context: ClientContext,
-  { name, run, work, options }: RunRequest<Result>,
+  { method, name, run, work, options }: RunRequest<Result>,
   waitSignal = options.signal,
 ): Promise<OnceResult<Result>> {
   const { waitMs = Infinity, retryMs = retryDefaultMs } = options
@@ -30,7 +31,12 @@ export async function runOnce<Result>(
     return { ran: false, run: error.details.run }
   }
   const held = lock.run ?? { name: run, attempt: 1 }
-  const result = await runUnderLock(context, lock, { name, options, work: (given) => work({ run: held, ...given }) })
+  const result = await runUnderLock(context, lock, {
+    method,
+    name,
+    options,
+    work: (given) => work({ run: held, ...given }),
+  })
   if (lock.outcome === 'failed' || lock.outcome === 'interrupted')
     throw lockLost({
       what: `lock ${name}`,

@@ -23,6 +23,7 @@ import { jitterOf } from '../../scheduling/jobs/periods.ts'
 import type { Plan } from '../../scheduling/jobs/plan.ts'
 import { describeWarning } from '../../scheduling/jobs/warnings.ts'
 import { isNameMismatch } from '../calls/name-check.ts'
+import { rejectGeneratorFunction } from '../locks/lazy-work.ts'
 import { hasOutcome, whenLost } from '../locks/lock.ts'
 import type { ClientContext } from '../locks/context.ts'
 import { backoffMs } from '../shared/backoff.ts'
@@ -316,7 +317,7 @@ export class RunningSchedule implements Schedule {
           return this.#runWork(attempt, held)
         }
         const signal = this.#drain?.expired ?? options.signal
-        const request = { name, run, work, options: { ...options, waitMs, signal } }
+        const request = { method: 'schedule', name, run, work, options: { ...options, waitMs, signal } } as const
         const ended = runOnce(this.#context, request, waiting.signal).then(resolve, reject)
       })
       this.#progress = closeRun(this.#progress, run)
@@ -333,6 +334,7 @@ export class RunningSchedule implements Schedule {
     try {
       const { work } = this.#job
       const result = await work({ plannedAt: new Date(attempt.run), ...held })
+      rejectGeneratorFunction(work, result)
       this.#warnIfRepeated(held)
       return result
     } finally {

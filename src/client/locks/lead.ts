@@ -69,13 +69,14 @@ async function serveTerm(
   const { clock } = context.environment
   let hasFinished = false
   let remaining: Period = { from: clock.now(), ms: 0 }
-  const work: ClientWork<void> = async (held) => {
-    await request.work(held)
+  const work: ClientWork<unknown> = async (held) => {
+    const result = await request.work(held)
     remaining = { from: clock.now(), ms: lock.remainingMs() }
     hasFinished = lock.loss === null && lock.revocation === null
+    return result
   }
   try {
-    await runUnderLock(context, lock, { name, options, work })
+    await runUnderLock(context, lock, { method: 'lead', name, options, work })
     return 'finished'
   } catch (error) {
     if (isHoldfastError(error) && error.code === 'lock_lost' && error.details.lock === name) {

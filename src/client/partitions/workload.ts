@@ -12,6 +12,7 @@ import {
 } from '../../scheduling/partitions/health.ts'
 import type { Health, RetryPolicy, Streak } from '../../scheduling/partitions/health.ts'
 import type { ClientContext } from '../locks/context.ts'
+import { warnIfLazy } from '../locks/lazy-work.ts'
 import { HeldLock, whenLost } from '../locks/lock.ts'
 import { scheduleOverlapWarning } from '../locks/with-lock.ts'
 import { elapsedMs } from '../shared/clock.ts'
@@ -196,7 +197,8 @@ export class Workload implements Health {
     allowManyListeners(signal)
     const unsubscribe = listenTo(lock.signal, () => call.abort(stopping.reason ?? lock.signal.reason))
     try {
-      await this.#deps.work({ partition, lock, token: lock.token, signal })
+      const result = await this.#deps.work({ partition, lock, token: lock.token, signal })
+      warnIfLazy('partitions', lock.name, result)
       return null
     } catch (error) {
       const isAbort = error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason)

@@ -1,0 +1,152 @@
+// Tests work that returns a generator or an observable. Each method warns only once in a process, so this file has its
+// own, and the tests that expect no warning come first.
+import t from 'tap'
+import type { Test } from 'tap'
+import { EventEmitter } from 'node:events'
+import { Readable } from 'node:stream'
+import { TestCluster } from '../../../src/testing/index.ts'
+import type { WorkMethod } from '../../../src/client/locks/lazy-work.ts'
+
+const warnings = t.capture(process, 'emitWarning')
+
+function* rows(): Generator<string> {
+  yield 'row'
+}
+
+async function* pages(): AsyncGenerator<string> {
+  yield 'page'
+}
+
+/** Has the members by which RxJS marks an observable. test/applications tests RxJS itself. */
+class Observable {
+  subscribe(): void {
+    throw new Error('the client must not subscribe')
+  }
+
+  '@@observable'(): this {
+    return this
+  }
+}
+
+async function startCluster(t: Test): Promise<TestCluster> {
+  const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  t.teardown(() => cluster.stop())
+  return cluster
+}
+
+/** Passes the work to a method, and resolves with the result that the method hands back, if it has one. */
+type Call = (cluster: TestCluster, name: string, work: () => unknown) => Promise<unknown>
+
+const calls: Readonly<Record<WorkMethod, Call>> = {
+  withLock: (cluster, name, work) => cluster.client().withLock(name, work),
+  withLocks: (cluster, name, work) => cluster.client().withLocks([name, 'other'], work),
+  'session.withLock': async (cluster, name, work) => (await cluster.client().session()).withLock(name, work),
+  lead: (cluster, name, work) => cluster.client().lead(name, work),
+  async tryWithLock(cluster, name, work) {
+    const outcome = await cluster.client().tryWithLock(name, work)
+    return outcome.ran && outcome.result
+  },
+  async once(cluster, name, work) {
+    const outcome = await cluster.client().once(name, 'first', work)
+    return outcome.ran && outcome.result
+  },
+  async schedule(cluster, name, work) {
+    await using _schedule = cluster.client().schedule(name, '* * * * *', work)
+    await cluster.advance(61_000)
+  },
+  async partitions(cluster, name, work) {
+    const worker = cluster.client().partitions(name, 1, work)
+    await cluster.advance(5000)
+    await cluster.until(worker.stop())
+  },
+}
+
+const touched: PropertyKey[] = []
+/** Like a strict mock, it objects to any use. Every promise reads `then` of its value. */
+const strictProxy = new Proxy(
+  {},
+  {
+    get: (_, key) => void (key === 'then' || touched.push(key)),
+    has: (_, key) => touched.push(key) > 0,
+    getOwnPropertyDescriptor: (_, key) => void touched.push(key),
+    getPrototypeOf: () => (touched.push('prototype'), null),
+  },
+)
+
+const ordinaryResults: Readonly<Record<string, () => unknown>> = {
+  nothing: () => {},
+  null: () => null,
+  string: () => 'row',
+  array: () => [...rows()],
+  'array iterator': () => ['row'].values(),
+  promise: () => Promise.resolve(['row']),
+  'object without a prototype': () => Object.create(null),
+  // oxlint-disable-next-line unicorn/no-thenable -- Query builders are thenables.
+  'query builder': () => Object.assign(new Observable(), { then: (resolve: (value: string[]) => void) => resolve([]) }),
+  stream: () => Readable.from(pages()),
+  'web stream': () => new ReadableStream(),
+  'message broker': () => Object.assign(new EventEmitter(), { subscribe() {}, pipe() {} }),
+  'mock with every method': () => new Proxy({}, { get: (_, key) => (key === 'then' ? undefined : () => {}) }),
+  'strict mock': () => strictProxy,
+  'heir of a strict mock': () => Object.create(strictProxy),
+  getter: () => Object.defineProperty({}, '@@observable', { get: () => touched.push('getter') }),
+}
+
+t.test('ordinary results cause no warning, and the client runs none of their code', async (t) => {
+  const cluster = await startCluster(t)
+  for (const [kind, work] of Object.entries(ordinaryResults)) {
+    await calls.withLock(cluster, kind, work)
+    t.same(warnings(), [], kind)
+  }
+  for (const [method, call] of Object.entries(calls)) await call(cluster, method, () => strictProxy)
+  t.same({ warnings: warnings(), touched }, { warnings: [], touched: [] })
+})
+
+const service = { rows, pages }
+const generatorFunctions = { sync: rows, async: pages, bound: service.pages.bind(service) }
+
+for (const [kind, work] of Object.entries(generatorFunctions))
+  t.test(`a scheduled generator function (${kind}) fails its run, and says why`, async (t) => {
+    const cluster = await startCluster(t)
+    const client = cluster.client()
+    const errors: unknown[] = []
+    cluster.setDate('2026-12-24T02:29:50Z')
+    client.schedule('report', '30 2 * * *', work, { maxAttempts: 1, onError: (error) => errors.push(error) })
+    await cluster.advance(60_000)
+    t.match(errors[0], { code: 'invalid_option', message: /is a generator function.*Pass an async function/ })
+    t.match(await client.runs('report'), [{ state: 'given_up', failures: [{ cause: /generator function/ }] }])
+    t.same(warnings(), [])
+  })
+
+t.test('without onError, a scheduled generator function is reported as a warning', async (t) => {
+  await calls.schedule(await startCluster(t), 'report', pages)
+  t.match(warnings()[0]?.args[0], /the scheduled job report failed: .*is a generator function/)
+})
+
+const lazyResults = [rows, pages, () => new Observable()]
+
+for (const [index, [method, call]] of Object.entries(calls).entries())
+  t.test(`${method} warns of a lazy result once, and otherwise treats it like any other`, async (t) => {
+    const cluster = await startCluster(t)
+    // The methods begin with different kinds, because only the first causes a warning.
+    const first = index % lazyResults.length
+    for (const [number, create] of [...lazyResults.slice(first), ...lazyResults.slice(0, first)].entries()) {
+      const result = create()
+      const name = `export-${number}`
+      const returned = await call(cluster, name, async () => result)
+      t.equal(returned, ['lead', 'schedule', 'partitions'].includes(method) ? undefined : result)
+      if (['once', 'schedule'].includes(method)) t.match(await cluster.client().runs(name), { 0: { state: 'done' } })
+      if ('next' in result) t.match(await result.next(), { done: false }, 'the generator is still unused')
+    }
+    const message = new RegExp(
+      `^the work of ${method}\\(\\) for export-0\\S* returned an? (generator|observable), which`,
+    )
+    t.match(warnings(), [{ args: [message, { type: 'HoldfastWarning', code: 'HOLDFAST_LAZY_RESULT' }] }])
+  })
+
+t.test('once completes its run even if the work itself is a generator function', async (t) => {
+  const client = (await startCluster(t)).client()
+  const outcome = await client.once('export', 'first', rows)
+  t.same(outcome.ran && [...outcome.result], ['row'])
+  t.match(await client.runs('export'), [{ state: 'done' }])
+})
