@@ -79,7 +79,7 @@ for (const { major, java } of [jdk(17), jdk(25)]) {
     t.equal(await run([...command, 'Invoices'], project, env), 'sending invoices with fencing token 1\n')
 
     const { child, nextLine } = startProgram(t, [...command, 'Guide'], env)
-    let missing = ['importing a.csv', 'leader: 10.0.0.7', 'migrating', 'report for', 'shard 11']
+    let missing = ['importing a.csv', 'leader: 10.0.0.7', 'announcing', 'report for', 'shard 11']
     const exit = once(child, 'exit')
     for (let line = await nextLine(); line !== null; line = await nextLine()) {
       missing = missing.filter((text) => !line.includes(text))
