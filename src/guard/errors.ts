@@ -28,7 +28,7 @@ export type GuardErrorCode =
    * table's lock. The write was rejected.
    */
   | 'guard_required'
-  /** On NFS, the guarded file was replaced without the guard. Both contents are kept until an operator picks one. */
+  /** On NFS, the guarded file was replaced without the guard, or restored. Both contents are kept until an operator picks one. */
   | 'file_conflict'
   /** On NFS, the write may or may not have been stored. A guarded read shows the current content. */
   | 'outcome_unknown'

@@ -1,5 +1,6 @@
 // The file system operations of the file guard, each of which is atomic in POSIX. They sit behind an interface so that
 // tests can check the protocols by interleaving many processes with crashes, power failures and the caches of NFS.
+import type { BigIntStats } from 'node:fs'
 import { link, mkdir, open, readdir, rename, stat, unlink } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { constants } from 'node:os'
@@ -80,7 +81,8 @@ export const realFileSystem: NfsFileSystem = {
       await file.close()
     }
   },
-  remove: (path) => succeedsUnlessMissing(unlink(path)),
+  // ESTALE does not prove that the name is gone, because a server also gives it while its export is withdrawn.
+  remove: async (path) => (await unlink(path).then(() => true, nullOn('ENOENT'))) ?? false,
   rename: ({ from, to }) => succeedsUnlessMissing(rename(from, to)),
   async sync(directory) {
     const handle = await open(directory, 'r')
@@ -96,7 +98,7 @@ export const realFileSystem: NfsFileSystem = {
     if (found === null) return null
     return {
       inode: found.ino,
-      fingerprint: [found.ino, found.size, found.mtimeNs].join('_'),
+      fingerprint: fingerprintOf(found),
       isDirectory: found.isDirectory(),
       permissions: { uid: Number(found.uid), gid: Number(found.gid), mode: Number(found.mode) & 0o7777 },
     }
@@ -106,6 +108,10 @@ export const realFileSystem: NfsFileSystem = {
     // Linux bypasses its cache to look up a name that is about to be created. Linking a directory always fails.
     await link(dirname(path), path).catch(nullOn('EEXIST', 'EPERM', 'EACCES', 'ENOENT', 'ESTALE', 'EXDEV'))
   },
+}
+
+export function fingerprintOf({ ino, size, mtimeNs }: BigIntStats): string {
+  return [ino, size, mtimeNs].join('_')
 }
 
 /**

@@ -2,3 +2,4 @@
 export { readFenced, writeFenced } from './fenced-file.ts'
 export type { LocatedFile } from './fenced-file.ts'
 export { locateFile } from './file-location.ts'
+export { fingerprintOf } from './file-system.ts'

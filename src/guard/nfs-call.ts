@@ -6,7 +6,7 @@ import type { GuardError } from './errors.ts'
 import { listEntries, removeSuperseded } from './fence-directory.ts'
 import type { FenceAccess } from './fence-directory.ts'
 import { markName, newAttemptName, nfsMarker } from './fence-entries.ts'
-import type { FenceEntries } from './fence-entries.ts'
+import type { FenceEntries, VersionId } from './fence-entries.ts'
 import { isFileError } from './file-system.ts'
 import type { NfsFileSystem } from './file-system.ts'
 
@@ -23,7 +23,7 @@ export interface FencedFile extends FenceAccess {
 export interface Call extends FencedFile {
   readonly pinName: string
   /** Returns the path for a new attempt, which pins the same versions as the call's pin. */
-  newAttempt(): string
+  newAttempt(publishes?: VersionId): string
   /**
    * Lists the fence directory anew, and throws if the token is stale. Set `hasChanged` if this call has just created
    * an entry there, which saves two requests.
@@ -61,7 +61,7 @@ function createCall(file: FencedFile, before: FenceEntries): Call {
   const call: Call = {
     ...file,
     pinName: newAttemptName({ token, pins }),
-    newAttempt: () => join(fence, newAttemptName({ token, pins })),
+    newAttempt: (publishes) => join(fence, newAttemptName({ token, pins }, publishes)),
     staleError: (highest) => staleToken({ resource: name, token, highest }),
     async list(options) {
       const entries = options?.hasChanged === true ? await listEntries(call) : await listAnew(call)
@@ -76,7 +76,7 @@ function createCall(file: FencedFile, before: FenceEntries): Call {
 async function enter(call: Call, before: FenceEntries): Promise<void> {
   const { fileSystem, fence, token } = call
   if (!before.usesNfs) await fileSystem.touch(join(fence, nfsMarker))
-  if (before.highest !== token) await fileSystem.touch(join(fence, markName(token)))
+  if (!before.marks.some((mark) => mark.token === token)) await fileSystem.touch(join(fence, markName(token)))
   // The pin comes last, because only its creation is certain to be this client's own change.
   const hasChanged = await fileSystem.touch(join(fence, call.pinName))
   await fileSystem.sync(fence)

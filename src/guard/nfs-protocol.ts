@@ -15,19 +15,20 @@
 //   A4. A client looks a name up again if it is asked to create it, or has listed it. Only the guarded file's name
 //       needs this: for conflicts, for repairs, and for its content as long as there is no version.
 //
-// Protocol (nfs-call.ts has steps 1 and 5, and nfs-publication.ts has step 4)
+// Protocol (nfs-call.ts has steps 1 and 5, and nfs-publication.ts and nfs-receipts.ts have step 4)
 //
 //   1. Enter. A call creates the NFS marker, its mark, and an empty attempt called its *pin*. It lists the directory
 //      and removes the attempts and marks of lower tokens. From now on, no lower token can commit or publish. If any
-//      listing shows a higher mark or lacks the pin, the token is stale.
+//      listing shows a mark, version or pin of a higher token, or lacks the call's own pin, the token is stale.
 //   2. Read. The call opens the latest version of a listing, or the guarded file if there is none. A second listing
 //      confirms that the pin, and so the result, was still valid.
 //   3. Commit. The call writes an attempt, lists the directory, and renames the attempt to the next version. This is
 //      the moment at which a write takes effect. The first write also records the fingerprint of the guarded file, in
 //      an empty file called an *original*.
 //   4. Publish. Unless the guarded file is the latest version, the call links that version to an attempt, lists the
-//      directory, and renames the attempt to the guarded file. Then it removes the older versions, oldest first. The
-//      guarded file is thus always a listed version, an original, or missing. Any other file is a conflict.
+//      directory, and renames the attempt to the guarded file. Then it records that in an empty file called a
+//      *receipt*, and removes the older versions, oldest first. The guarded file is thus always a listed version, an
+//      original, or missing. Any other file is a conflict, and so is one that a receipt shows to be a restored backup.
 //   5. Leave. The call removes its pin.
 //
 // Calls with the same token may overlap, and behave as if they had run one after the other. The name of each attempt
@@ -48,7 +49,7 @@ import type { Version } from './fence-entries.ts'
 import type { Content, FilePermissions, FileStatus, OpenFile } from './file-system.ts'
 import { inCall, listAnew, messageOf, triesMax } from './nfs-call.ts'
 import type { Call, FencedFile } from './nfs-call.ts'
-import { inspectFile, lookUpFile, publish, warnUnpublished } from './nfs-publication.ts'
+import { confirmFile, inspectFile, lookUpFile, publish, warnUnpublished } from './nfs-publication.ts'
 
 /** Receives the open file, or null if it does not exist. The file is closed afterwards. */
 export type Reader<Result> = (file: OpenFile | null) => Promise<Result>
@@ -92,7 +93,7 @@ async function openLatest(call: Call): Promise<OpenFile | null> {
 }
 
 async function openUnversioned(call: Call): Promise<OpenFile | null> {
-  const opened = (await lookUpFile(call)) === null ? null : await call.fileSystem.open(call.path)
+  const opened = await openIfFound(call)
   let isConfirmed = false
   try {
     isConfirmed = (await call.list()).versions.length === 0
@@ -103,11 +104,23 @@ async function openUnversioned(call: Call): Promise<OpenFile | null> {
   return isConfirmed ? opened : await openLatest(call)
 }
 
-/** Step 3. Returns the stored version, or throws. */
+/** Only a lookup can show that the file is missing. Opening it also fails with ESTALE while the export is withdrawn. */
+async function openIfFound(call: Call): Promise<OpenFile | null> {
+  for (let tries = 0; tries < triesMax; tries++) {
+    if ((await lookUpFile(call)) === null) return null
+    const opened = await call.fileSystem.open(call.path)
+    if (opened !== null) return opened
+  }
+  const message = `${call.name} exists, but cannot be opened. Check that the NFS server exports it, and try again`
+  throw Object.assign(new Error(message), { code: 'ESTALE' })
+}
+
+/** Step 3. Returns the stored version, or throws. That version may not exist, if it counts as overwritten. */
 async function commit(call: Call, content: Content): Promise<Version> {
   const { fileSystem, token } = call
   const before = await call.list()
-  const present = before.versions.length === 0 ? await lookUpFile(call) : (await inspectFile(call, before))?.status
+  const known = before.versions.at(-1)
+  const present = known === undefined ? await lookUpFile(call) : (await inspectFile(call, before))?.status
   if (present?.isDirectory === true) throw isDirectoryError(call)
   const attempt = call.newAttempt()
   let base: string
@@ -116,8 +129,9 @@ async function commit(call: Call, content: Content): Promise<Version> {
     await fileSystem.create(attempt, content, present?.permissions ?? (await permissionsOfLatest(call)))
     const entries = await call.list({ hasChanged: true })
     const latest = entries.versions.at(-1)
-    // A stream can take long, so check again for a conflict.
-    if (latest !== undefined) await inspectFile(call, entries)
+    // A stream can take long, so check again for a conflict. The file's receipt must also be current before the commit.
+    if (known !== undefined) await confirmFile(call, { known, entries })
+    else if (latest !== undefined) await inspectFile(call, entries)
     base = latest?.name ?? (await recordOriginal(call, present ?? null))
     version = newVersion(token, latest)
   } catch (error) {

@@ -8,6 +8,7 @@ import { nullOn } from './file-system.ts'
 import type { FileStatus } from './file-system.ts'
 import { changeDirectory, inCall, listAnew, messageOf, triesMax } from './nfs-call.ts'
 import type { Call } from './nfs-call.ts'
+import { isRestored, removeOlderLinks, writeReceipt } from './nfs-receipts.ts'
 
 interface PublishedFile {
   readonly status: FileStatus
@@ -16,7 +17,7 @@ interface PublishedFile {
 }
 
 interface Progress {
-  /** A version that existed before `entries` was listed. */
+  /** A version that existed before `entries` was listed, or that a later version at its position has overtaken. */
   readonly known: Version
   readonly entries: FenceEntries
 }
@@ -26,17 +27,30 @@ export async function publish(call: Call, start: Progress): Promise<void> {
   let { known, entries } = start
   for (let tries = 0; tries < triesMax;) {
     const latest = entries.versions.at(-1) ?? known
-    const published = (await inspectFile(call, entries))?.version ?? null
+    const published = await confirmFile(call, { known, entries })
     if (published !== null && compareVersions(published, latest) >= 0) {
-      return await removeOlder(call, { known, entries })
+      // Only the version that is the file can make others obsolete. After a failed rename, `known` may not exist.
+      if (published.name === known.name) return await removeOlder(call, { known, entries })
+      known = published
+    } else {
+      await linkFile(call, latest)
+      // Overlapping calls may have published a later version, which this call has just replaced.
+      tries = latest.name === known.name ? tries + 1 : 0
+      known = latest
     }
-    await linkFile(call, latest)
-    // Overlapping calls may have published a later version, which this call has just replaced.
-    tries = latest.name === known.name ? tries + 1 : 0
-    known = latest
     entries = await call.list()
   }
   throw new Error(`the file was still not linked after ${triesMax} tries`)
+}
+
+/** Returns the version that the guarded file is, if any, and writes its receipt if that is `known`. Throws on a conflict. */
+export async function confirmFile(call: Call, { known, entries }: Progress): Promise<Version | null> {
+  await removeOlderLinks(call, known, entries)
+  const file = await inspectFile(call, entries)
+  if (file?.version?.name === known.name) {
+    await writeReceipt(call, { version: known, fingerprint: file.status.fingerprint }, entries)
+  }
+  return file?.version ?? null
 }
 
 /** Handles a failure of `publish`. Only a conflict fails the call, because the latest version is stored in any case. */
@@ -50,10 +64,13 @@ export function warnUnpublished(call: Call, error: unknown): void {
 
 async function linkFile(call: Call, version: Version): Promise<void> {
   const { fileSystem, fence, path } = call
-  const attempt = call.newAttempt()
+  const attempt = call.newAttempt(version)
   let isReplaced: boolean | null
   try {
-    await call.list({ hasChanged: await fileSystem.link({ from: join(fence, version.name), to: attempt }) })
+    const hasChanged = await fileSystem.link({ from: join(fence, version.name), to: attempt })
+    const { versions } = await call.list({ hasChanged })
+    // A later version may already have its receipt, after which the file must not go back.
+    if (versions.some((other) => compareVersions(other, version) > 0)) return
     // These errors mean that the client failed to move the open file aside.
     isReplaced = await fileSystem.rename({ from: attempt, to: path }).catch(nullOn('ETXTBSY', 'EBUSY'))
   } finally {
@@ -104,7 +121,14 @@ export async function inspectFile(call: Call, entries: FenceEntries): Promise<Pu
   return null
 }
 
+/** Returns null if the guard did not put the file there. */
 async function identify(call: Call, status: FileStatus, entries: FenceEntries): Promise<PublishedFile | null> {
+  const file = await findAmong(call, status, entries)
+  if (file === null) return null
+  return isRestored({ version: file.version, fingerprint: status.fingerprint }, entries) ? null : file
+}
+
+async function findAmong(call: Call, status: FileStatus, entries: FenceEntries): Promise<PublishedFile | null> {
   for (const version of entries.versions.toReversed()) {
     const candidate = await call.fileSystem.stat(join(call.fence, version.name))
     if (candidate?.inode === status.inode) return { status, version }
@@ -141,7 +165,8 @@ const probePrefixLengthMax = 64
 
 function fileConflict({ name, token, fence }: Call): GuardError {
   const message =
-    `${name} was replaced without the guard, and differs from its latest version in ${fence}. Stop all writers. ` +
-    `To keep the file, delete ${join(fence, 'write-*')}. To restore the latest version, delete the file`
+    `${name} was replaced without the guard or restored from a backup, and is not its latest version in ${fence}. ` +
+    `Stop all writers. To keep the file, delete ${join(fence, 'write-*')}. ` +
+    'To return to the latest version, delete the file'
   return new GuardError('file_conflict', message, { details: { resource: name, token } })
 }

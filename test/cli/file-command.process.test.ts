@@ -1,9 +1,12 @@
 // Tests `holdfast file` on a local disk. file-command.release.test.ts has the rarer cases, and test/guards-real has the
 // tests with stalled holders and on NFS.
-import { chmodSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { holdfast } from '../support/processes/command-line.ts'
+import { printedCode } from '../support/docs/printed.ts'
+import { exitOf, holdfast, program } from '../support/processes/command-line.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { fileWith, token7, updateWith } from './file-fixtures.ts'
 
 t.setTimeout(120_000)
@@ -37,6 +40,36 @@ t.test('a command that edits the file in place does not get it emptied', async (
   t.match(err, /changed while the command ran/)
   t.equal(readFileSync(path, 'utf8'), 'before,after')
   t.same(readdirSync(`${path}.fence`), ['token-0000000000000007'])
+})
+
+t.test('under the protocol for NFS, a command that edits or moves the file does not get it emptied', async (t) => {
+  const path = fileWith(t, '')
+  mkdirSync(`${path}.fence`)
+  writeFileSync(`${path}.fence/nfs`, '')
+  t.match(await holdfast(t, updateWith(path, 'printf before'), token7), { code: 0, err: /^$/ })
+  for (const script of [`printf ,after >> '${path}'`, `mv '${path}' '${path}.old'`]) {
+    t.match(await holdfast(t, updateWith(path, script), token7), { code: 118, err: /changed while the command ran/ })
+    t.equal(readFileSync(path, 'utf8'), 'before,after')
+  }
+})
+
+t.test('updates that run in parallel under flock, as the manual prints them, are all stored', async (t) => {
+  const script = printedCode({ page: 'docs/guides/fencing/files.md', heading: 'Parallel updates', language: 'sh' })
+  const directory = temporaryDirectory(t)
+  writeFileSync(join(directory, 'new-hosts.txt'), 'web-1\nweb-2\nweb-3\nweb-4\n')
+  const env = {
+    ...process.env,
+    ...token7,
+    NODE: process.execPath,
+    PROGRAM: program,
+    PATH: `${directory}:${process.env['PATH']}`,
+  }
+  writeFileSync(join(directory, 'holdfast'), '#!/bin/sh\nexec "$NODE" "$PROGRAM" "$@"\n', { mode: 0o755 })
+  t.match(await exitOf(spawnForTest('sh', ['-c', script], { cwd: directory, env, stdio: ['ignore', 2, 2] })), {
+    code: 0,
+  })
+  const hosts = readFileSync(join(directory, 'hosts.txt'), 'utf8').trimEnd().split('\n')
+  t.same(hosts.toSorted(), ['web-1', 'web-2', 'web-3', 'web-4'])
 })
 
 t.test('update warns if it empties a file, but not if the file was empty', async (t) => {

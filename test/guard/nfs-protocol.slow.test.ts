@@ -7,17 +7,11 @@ import { noFaults } from './nfs-model/client.ts'
 import type { ClientFaults } from './nfs-model/client.ts'
 import { findViolation } from './nfs-model/judge.ts'
 import { anyFaults, runScenario, scenarios } from './nfs-model/search.ts'
-import { currentProtocol, localProtocol, World } from './nfs-model/world.ts'
+import { currentProtocol, localProtocol, World, writtenWorld } from './nfs-model/world.ts'
+import type { Protocol } from './nfs-model/world.ts'
 
 const commit = /^rename .* to .*-version-/
 const publication = /^(move aside \/etc\/file|rename .* to \/etc\/file)$/
-
-/** Returns a world in which token 1 has written `p1`. */
-async function writtenWorld(faults: Partial<ClientFaults> = {}): Promise<World> {
-  const world = new World({ seed: 1, faults: { ...noFaults, caches: true, ...faults }, protocol: currentProtocol })
-  await world.runAlone({ kind: 'write', machine: 'a', token: 1 })
-  return world
-}
 
 t.test(
   'on NFS, calls behave like those of a fenced register, whatever the clients cache, repeat or move aside',
@@ -137,9 +131,8 @@ t.test('a file that was replaced by hand stops every call, until one of the two 
       t.match(await world.runAlone({ kind, machine: 'a', token: 2 }), { result: 'file_conflict' })
     }
     t.equal(world.published, 'by hand')
-    const versions = [...world.server.entries(fencePath).keys()].filter((name) => name.startsWith('write-'))
-    for (const path of keepsFile ? versions.map((name) => `${fencePath}/${name}`) : [guardedPath])
-      world.server.remove(path)
+    if (keepsFile) world.removeEntries('write-')
+    else world.server.remove(guardedPath)
     const expected = keepsFile ? 'by hand' : 'p1'
     t.match(await world.runAlone({ kind: 'read', machine: 'a', token: 2 }), { result: 'ok', content: expected })
     t.equal(world.published, expected)
@@ -207,4 +200,62 @@ t.test('versions do not pile up while calls with one token keep overlapping', as
   const versions = [...world.server.entries(fencePath).keys()].filter((name) => name.includes('-version-'))
   t.ok(versions.length <= 3, versions.join(' '))
   t.equal(findViolation(world.history, null), null)
+})
+
+t.test('a write whose rename fails beside another write with its token leaves a version', async (t) => {
+  // Random names decide between two versions at one position, so each order occurs in about half of the rounds.
+  for (let round = 0; round < 30; round++) {
+    const world = await writtenWorld()
+    const failing = world.start({ kind: 'write', machine: 'c', token: 2 })
+    await world.scheduler.runUntil(failing, /^look up .*-version-/)
+    await world.runAlone({ kind: 'write', machine: 'b', token: 2 })
+    world.machines.c.faults = { ...noFaults, caches: true, timeoutRate: 1 }
+    await world.scheduler.runUntil(failing)
+    world.server.remove(guardedPath)
+    t.match(await world.runAlone({ kind: 'read', machine: 'a', token: 3 }), { result: 'ok', content: 'p3' })
+  }
+})
+
+t.test('after the marks are deleted, a token below the latest version is still stale', async (t) => {
+  for (const machine of ['b', 'server'] as const) {
+    const world = await writtenWorld()
+    await world.runAlone({ kind: 'write', machine: 'a', token: 9 })
+    world.removeEntries('token-')
+    t.match(await world.runAlone({ kind: 'write', machine, token: 5 }), { result: 'token_stale' })
+    t.match(await world.runAlone({ kind: 'read', machine, token: 9 }), { result: 'ok', content: 'p2' })
+    world.removeEntries('write-')
+    const late = await world.runAlone({ kind: 'write', machine: 'c', token: 5 })
+    t.match(late, { result: 'token_stale' }, 'the read has created its mark again')
+  }
+})
+
+t.test('no write is acknowledged and ignored if the marks are deleted at any step of a higher write', async (t) => {
+  for (let steps = 0, isRunning = true; isRunning; steps++) {
+    const world = await writtenWorld()
+    const higher = world.start({ kind: 'write', machine: 'b', token: 9 })
+    isRunning = await world.runSteps(higher, steps)
+    world.removeEntries('token-')
+    const lower = world.start({ kind: 'write', machine: 'c', token: 5 })
+    await world.scheduler.runUntil(lower, commit)
+    await world.scheduler.runUntil(higher)
+    await world.scheduler.runUntil(lower)
+    t.equal(world.history.find(({ token }) => token === 5)?.result, 'token_stale', `after ${steps} steps`)
+    t.equal(world.published, higher)
+  }
+})
+
+t.test('an existing file that fails to open is not reported as missing', async (t) => {
+  for (const [failures, expected] of [
+    [1, { result: 'ok', content: 'original' }],
+    [Infinity, { result: /cannot be opened/ }],
+  ] as const) {
+    let opens = 0
+    const read: Protocol['read'] = ({ fileSystem, ...file }) => {
+      const open = async (path: string) => (++opens <= failures ? null : await fileSystem.open(path))
+      return currentProtocol.read({ ...file, fileSystem: { ...fileSystem, open } })
+    }
+    const world = new World({ seed: 1, faults: noFaults, protocol: { ...currentProtocol, read } })
+    world.server.put(guardedPath, 'original')
+    t.match(await world.runAlone({ kind: 'read', machine: 'a', token: 1 }), expected)
+  }
 })

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process'
 import { closeSync, fstatSync, read } from 'node:fs'
 import { PassThrough, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
-import { locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
+import { fingerprintOf, locateFile, readFenced, writeFenced } from '../../guard/internal.ts'
 import type { LocatedFile } from '../../guard/internal.ts'
 import { openPipe } from './file-pipe.ts'
 
@@ -70,7 +70,7 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
   async function* produce(): AsyncGenerator<Uint8Array> {
     const { hadContent, before, output, ended } = await readFenced(located, async (opened) => ({
       hadContent: opened !== null && fstatSync(opened.fd).size > 0,
-      before: await localFingerprint(located),
+      before: located.usesNfs ? openFingerprint(opened?.fd) : await fingerprintByName(located),
       ...start({ ...producer, signal }, opened?.fd),
     }))
     hasEmptied = hadContent
@@ -81,7 +81,7 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
     const end = await ended
     signal.throwIfAborted()
     // A command that edits the file in place, such as `sed -i`, succeeds without printing the content.
-    if (isSuccess(end) && (await localFingerprint(located)) === before) return
+    if (isSuccess(end) && !(await hasChanged(located, { before, hasEmptied }))) return
     // A successor changes the file, and removes the old content on NFS. The stale token is then the cause to report.
     await readFenced(located, () => Promise.resolve())
     throw new UpdateFailure(isSuccess(end) ? { kind: 'conflict' } : end)
@@ -98,9 +98,25 @@ export async function updateFile(file: TransferredFile, producer: Producer): Pro
   }
 }
 
-/** Returns null for a missing file, and on NFS, where the status may be cached and the guard detects replacements. */
-async function localFingerprint({ fileSystem, path, usesNfs }: LocatedFile): Promise<string | null> {
-  return usesNfs ? null : ((await fileSystem.stat(path))?.fingerprint ?? null)
+/** Whether the file has changed since it had the fingerprint `before`, which is null for a missing file. */
+async function hasChanged(
+  file: LocatedFile,
+  { before, hasEmptied }: { readonly before: string | null; readonly hasEmptied: boolean },
+): Promise<boolean> {
+  if (!file.usesNfs) return (await fingerprintByName(file)) !== before
+  // A command such as `mv` removes the file and prints nothing, and the read below would hide that by repairing it. A
+  // missing file alone is no sign of a change, because a former holder's NFS client can move it aside.
+  if (hasEmptied && (await fingerprintByName(file)) === null) return true
+  // Only a guarded read gets past the client's caches.
+  return (await readFenced(file, async (opened) => openFingerprint(opened?.fd))) !== before
+}
+
+async function fingerprintByName({ fileSystem, path }: LocatedFile): Promise<string | null> {
+  return (await fileSystem.stat(path))?.fingerprint ?? null
+}
+
+function openFingerprint(fd: number | undefined): string | null {
+  return fd === undefined ? null : fingerprintOf(fstatSync(fd, { bigint: true }))
 }
 
 function isSuccess(end: CommandEnd): boolean {

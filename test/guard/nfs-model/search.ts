@@ -1,11 +1,13 @@
 // Draws scenarios for the model, runs them, and checks the results and the files that remain.
 import { fc } from '../../support/fast-check.ts'
 import { fencePath, guardedPath } from '../model-file-system.ts'
+import { backUp, restore, restoreTools } from './backup.ts'
+import type { RestoreTool } from './backup.ts'
 import { noFaults } from './client.ts'
 import type { ClientFaults } from './client.ts'
 import { findViolation } from './judge.ts'
 import type { Interruptions } from './scheduler.ts'
-import { World } from './world.ts'
+import { currentProtocol, World } from './world.ts'
 import type { Machine, Protocol, Task } from './world.ts'
 
 export interface Scenario {
@@ -51,16 +53,21 @@ export function scenarios(faults: fc.Arbitrary<ClientFaults>): fc.Arbitrary<Scen
 
 const privatePermissions = { uid: 7, gid: 7, mode: 0o600 }
 
+async function prepareWorld(scenario: Scenario, protocol: Protocol): Promise<World> {
+  const world = new World({ seed: scenario.seed, faults: scenario.faults, protocol })
+  if (scenario.hasCachedAbsence) for (const client of Object.values(world.machines)) client.lookUp(guardedPath)
+  if (scenario.exists) world.server.put(guardedPath, 'original', privatePermissions)
+  for (const task of scenario.earlier) await world.runAlone(task)
+  return world
+}
+
 /** Runs the scenario, and then a read with a higher token. Returns the world and what went wrong in it, if anything. */
 export async function runScenario(
   scenario: Scenario,
   protocol: Protocol,
 ): Promise<{ readonly world: World; readonly violation: string | null }> {
-  const { seed, faults, interruptions, exists } = scenario
-  const world = new World({ seed, faults, protocol })
-  if (scenario.hasCachedAbsence) for (const client of Object.values(world.machines)) client.lookUp(guardedPath)
-  if (exists) world.server.put(guardedPath, 'original', privatePermissions)
-  for (const task of scenario.earlier) await world.runAlone(task)
+  const { faults, interruptions, exists } = scenario
+  const world = await prepareWorld(scenario, protocol)
   for (const task of scenario.concurrent) world.start(task)
   await world.scheduler.run(interruptions)
   const isUndisturbed = faults.timeoutRate === 0 && !world.scheduler.trace.some((line) => line.endsWith('dies'))
@@ -84,6 +91,28 @@ export async function runScenario(
   return { world, violation: checks.find((violation) => violation !== null) ?? null }
 }
 
+export const anyRestoreTool = fc.constantFrom(...restoreTools)
+
+/**
+ * Takes a backup before the concurrent tasks, and restores it after them. No process dies and no request times out,
+ * because a write that has not finished may still take effect after a restore.
+ */
+export async function runRestore(
+  scenario: Scenario,
+  tool: RestoreTool,
+): Promise<{ readonly world: World; readonly violation: string | null }> {
+  const faults = { ...scenario.faults, timeoutRate: 0 }
+  const world = await prepareWorld({ ...scenario, faults, exists: true }, currentProtocol)
+  const backup = backUp(world.server)
+  for (const task of scenario.concurrent) world.start(task)
+  await world.scheduler.run({ ...scenario.interruptions, deathRate: 0 })
+  restore(world.server, backup, tool)
+  const restored = world.published
+  const read = await world.runAlone({ kind: 'read', machine: 'server', token: 5 })
+  const isKept = world.published === restored && (read?.result === 'file_conflict' || read?.content === restored)
+  return { world, violation: isKept ? null : `the restore with ${tool.name} was undone` }
+}
+
 function findUnexpectedError({ history }: World, { timeoutRate }: ClientFaults): string | null {
   const expected = ['ok', 'running', 'token_stale', ...(timeoutRate > 0 ? ['Error: EIO'] : [])]
   const failed = history.find(({ result }) => !expected.includes(result))
@@ -94,6 +123,8 @@ function findLeftovers({ server }: World): string | null {
   const names = [...server.entries(fencePath).keys()]
   const versions = names.filter((name) => name.includes('-version-'))
   // The empty original of a first write that failed stays until a write succeeds.
-  const kept = versions.length === 0 ? /^(nfs|token-0+5)$|-original-/ : /^(nfs|token-0+5)$|-version-/
-  return versions.length <= 1 && names.every((name) => kept.test(name)) ? null : `files were left: ${names.join(' ')}`
+  const kept = versions.length === 0 ? /^(nfs|token-0+5)$|-original-/ : /^(nfs|token-0+5)$|-version-|-receipt-/
+  const receipts = names.filter((name) => name.includes('-receipt-'))
+  const isTidy = versions.length <= 1 && receipts.length <= 1 && names.every((name) => kept.test(name))
+  return isTidy ? null : `files were left: ${names.join(' ')}`
 }

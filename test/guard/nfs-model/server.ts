@@ -5,9 +5,9 @@ import type { FilePermissions } from '../../../src/guard/file-system.ts'
 
 export interface Inode {
   readonly number: number
-  /** Unique for each file. It stands in for the modification time. */
-  readonly generation: number
-  readonly content: string
+  /** Unique for each written content. It stands in for the modification time, so a restored copy keeps it. */
+  generation: number
+  content: string
   readonly permissions: FilePermissions
 }
 
@@ -39,10 +39,21 @@ export class Server {
 
   /** Creates a file, or replaces it with a new one. */
   put(path: string, content: string, permissions = defaultPermissions): void {
+    this.putCopy(path, { generation: ++this.#generations, content, permissions })
+  }
+
+  putCopy(path: string, { generation, content, permissions }: Omit<Inode, 'number'>): void {
     const used = new Set([...this.#names.values()].map(({ number }) => number))
     let number = 1
     while (used.has(number)) number++
-    this.#set(path, { number, generation: ++this.#generations, content, permissions })
+    this.#set(path, { number, generation, content, permissions })
+  }
+
+  /** Writes into an existing file, or creates it. */
+  overwrite(path: string, content: string): void {
+    const inode = this.lookUp(path)
+    if (inode === null) this.put(path, content)
+    else Object.assign(inode, { generation: ++this.#generations, content })
   }
 
   create(path: string, content: string, permissions = defaultPermissions): boolean {

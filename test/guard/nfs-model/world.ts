@@ -93,6 +93,19 @@ export class World {
     return this.history.at(-1)
   }
 
+  /** Runs at most `count` steps of a process. Returns false if it has ended before that. */
+  async runSteps(process: string, count: number): Promise<boolean> {
+    for (let n = 0; n < count; n++) if (!(await this.scheduler.runStep(process))) return false
+    return true
+  }
+
+  /** Runs `rm PREFIX*` in the fence directory on the server. */
+  removeEntries(prefix: string): void {
+    for (const name of this.server.entries(fencePath).keys()) {
+      if (name.startsWith(prefix)) this.server.remove(`${fencePath}/${name}`)
+    }
+  }
+
   async #run(process: string, { kind, machine, token }: Task): Promise<void> {
     const file: LocatedFile = {
       fileSystem: this.machines[machine].mount(process),
@@ -131,4 +144,11 @@ export class World {
     operation.endedAt = this.scheduler.now
     return operation.result
   }
+}
+
+/** Returns a world in which token 1 has written `p1`. */
+export async function writtenWorld(faults: Partial<ClientFaults> = {}, protocol = currentProtocol): Promise<World> {
+  const world = new World({ seed: 1, faults: { ...noFaults, caches: true, ...faults }, protocol })
+  await world.runAlone({ kind: 'write', machine: 'a', token: 1 })
+  return world
 }
