@@ -112,16 +112,26 @@ t.test('H51 a run is executed or reported, if all its schedulers end just as it 
       })
 })
 
-t.test('a standby that stops during a long run leaves the next run announced', async (t) => {
-  const { start, announced } = jobOf(t)
-  const { work, finish } = slowWork()
-  start({ work })
-  const standby = start({ clockAheadMs: -500 })
-  await cluster.advance(7_000)
-  await cluster.until(standby.schedule.stop())
-  t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' })
-  finish()
-})
+for (const [moment, stopAfterMs, failures] of [
+  ['a second after the run began', 2_000, 0],
+  ['a second after a retry began', 12_000, 1],
+  ['during a long run', 70_000, 0],
+] as const)
+  t.test(`schedulers that stop ${moment} leave the next run announced`, async (t) => {
+    const { begun, start, announced } = jobOf(t)
+    const slow = slowWork()
+    const work: ScheduledWork = ({ run }) => (run.attempt > failures ? slow.work() : Promise.reject(new Error('down')))
+    const options = { work, retryMs: 10_000, drainMs: 600_000 }
+    const schedulers = [start(options), start({ ...options, clockAheadMs: -500 })]
+    await cluster.advance(stopAfterMs)
+    t.equal(begun.length, failures + 1)
+    const stopped = Promise.all(schedulers.map(({ schedule }) => schedule.stop()))
+    await cluster.advance(1_000)
+    t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' }, 'during the drain')
+    slow.finish()
+    await cluster.until(stopped)
+    t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' }, 'after the run is done')
+  })
 
 t.test('a client warns once of a job that has several of its live schedules', async (t) => {
   const { errors, start } = jobOf(t)

@@ -29,8 +29,6 @@ import type { ScheduleWarning } from './warnings.ts'
 const handoverMs = 30_000
 /** A run that began this long before its scheduled time was executed by a host with a wrong clock. */
 const earlyMs = 5 * 60_000
-/** How long after a grant its holder may still be waiting for the response to its confirmation. */
-const confirmationMs = 5000
 /** How often the job is read, to find a run that an operator requested or that another process left unfinished. */
 export const jobCheckMs = 10_000
 
@@ -135,7 +133,7 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const deadline = isAwaited ? Math.min(next, period.start + plan.startDeadlineMs) : next
   const outlook = { now, period, history, isInheriting, isAwaited }
   const dueTime = dueTimeOf(plan, outlook, announcedAt(stored))
-  const announce = isStopping ? restoredDueTime(plan, before, outlook) : dueTime.announce
+  const announce = isStopping ? restoredDueTime(plan, outlook) : dueTime.announce
   const disagreement = trackDisagreement(plan, before.disagreement, { now, history })
   const warnings = [...changedRuns(plan, before, outlook), ...dueTime.warnings]
   if (outlastsRollout(disagreement)) warnings.push({ kind: 'disagreement', own: plan.expression })
@@ -401,20 +399,13 @@ function dueTimeOf(
 
 /**
  * A client that stops while its confirmation is in flight withdraws the grant, perhaps after another has announced the
- * next run. A stopping scheduler therefore restores the time of an open run that has no record or was just granted. If
- * that run continues, any scheduler that is up, or starts later, announces the next time again.
+ * next run. A stopping scheduler therefore restores the time of an open run that has no record.
  */
-function restoredDueTime(
-  plan: Plan,
-  { open }: Progress,
-  { now, period, history, isAwaited }: Outlook,
-): number | undefined {
+function restoredDueTime(plan: Plan, { period, history, isAwaited }: Outlook): number | undefined {
   // A run that stands in for the period has the due time of another schedule.
   if (period === null || period.run !== runNameOf(period.planned) || hasOtherExpression(plan, history)) return undefined
-  const run = open.includes(period.run) ? recordOf(history, period.run) : undefined
-  const isJustGranted = run?.state === 'running' && now - Date.parse(run.startedAt) < confirmationMs
   const isPassed = (announcedAt(history) ?? -Infinity) > period.start
-  return isPassed && (isAwaited || isJustGranted) ? period.start : undefined
+  return isAwaited && isPassed ? period.start : undefined
 }
 
 function hasUnconfirmedRun({ runs }: History): boolean {

@@ -60,7 +60,7 @@ t.test('a scheduler is told when to ask again, what to request, and what it has 
 t.test('H51 a run whose grant is withdrawn as all schedulers end is reported by the next scheduler', async (t) => {
   const hourly = { cron: '0 * * * *' }
   const run = '2020-01-01T01:00:00Z'
-  for (const job of ['crash', 'stop-before-withdrawal', 'stop-after-withdrawal']) {
+  for (const job of ['crash', 'stop-after-withdrawal']) {
     const standby = schedulerOf(job, hourly)
     await standby('2020-01-01T00:59:00Z')
     const requestId = `request-before-the-${job}`
@@ -71,12 +71,20 @@ t.test('H51 a run whose grant is withdrawn as all schedulers end is reported by 
     const dueAt = isConfirmed ? '2020-01-01T02:00:00.000Z' : '2020-01-01T01:00:00.000Z'
     const unconfirmed = isConfirmed ? undefined : true
     t.match((await get(app, `/v1/jobs/${job}`)).body, { runs: [{ unconfirmed }], schedule: { dueAt } }, job)
-    const stop = () => standby('2020-01-01T01:00:01Z', { stopping: true })
-    if (job === 'stop-before-withdrawal') await stop()
     await remove(app, `/v1/locks/${job}/requests/${requestId}`)
-    if (job === 'stop-after-withdrawal') await stop()
+    if (job === 'stop-after-withdrawal') await standby('2020-01-01T01:00:01Z', { stopping: true })
     t.match(await schedulerOf(job, hourly)('2020-01-01T01:30:00Z'), { missed: [{ runs: [run] }] }, job)
   }
+})
+
+t.test('a standby that stops just after a run has begun leaves the next run announced', async (t) => {
+  const standby = schedulerOf('begun', { cron: '0 * * * *' })
+  const run = '2020-01-01T01:00:00Z'
+  await standby('2020-01-01T00:59:00Z')
+  await acquire(app, 'begun', { once: run })
+  await standby(run)
+  await standby('2020-01-01T01:00:01Z', { stopping: true })
+  t.match((await get(app, '/v1/jobs/begun')).body, { schedule: { dueAt: '2020-01-01T02:00:00.000Z' } })
 })
 
 t.test('a scheduler that starts during an outage is responsible for the runs since its start', async (t) => {
