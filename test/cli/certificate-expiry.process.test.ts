@@ -3,8 +3,9 @@ import assert from 'node:assert/strict'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
+import type { Test } from 'tap'
 import { createAuthority } from '../../src/tls/generate-certificates.ts'
-import type { CertificateWithKey } from '../../src/tls/generate-certificates.ts'
+import type { CertificateWithKey, Validity } from '../../src/tls/generate-certificates.ts'
 import { environmentFor, holdfast } from '../support/processes/command-line.ts'
 import { ProcessCluster, until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
@@ -22,24 +23,46 @@ function saveCa(name: string, { certificate: pem }: CertificateWithKey): string 
   return join(directory, name)
 }
 
-t.test('`status` warns of a certificate, a trusted CA and a client certificate, and still succeeds', async (t) => {
-  const ca = await createAuthority('short-lived', days(-1, 10))
-  const served = save('http.pem', await certificate(ca, ['127.0.0.1'], days(-1, 5)))
-  const cluster = await ProcessCluster.start(t, 1, { 'http-cert': served, 'http-key': served, 'http-tls': 'accept' })
-  const endpoint = (await cluster.leader()).url.replace('http:', 'https:')
-  const { code, out, err } = await holdfast(t, ['status'], {
-    ...environmentFor(endpoint),
-    HOLDFAST_CA_FILE: saveCa('short-lived.pem', ca),
-    HOLDFAST_PRESENT_CLIENT_CERT: 'true',
-    HOLDFAST_CLIENT_CERT_FILE: save('client.pem', await certificate(ca, ['client'], days(-1, 20))),
+/** Runs `status` with a client certificate, against a node that uses one certificate on both of its ports. */
+async function statusWith(t: Test, validity: Readonly<Record<'ca' | 'node' | 'client', Validity>>) {
+  const ca = await createAuthority('short-lived', validity.ca)
+  const caFile = saveCa('short-lived.pem', ca)
+  const served = save('node.pem', await certificate(ca, ['127.0.0.1', 'n1'], validity.node))
+  const cluster = await ProcessCluster.start(t, 1, {
+    ...{ 'http-cert': served, 'http-key': served, 'http-tls': 'accept' },
+    ...{ 'peer-cert': served, 'peer-key': served, 'peer-ca': caFile },
   })
+  const endpoint = (await cluster.leader()).url.replace('http:', 'https:')
+  return holdfast(t, ['status'], {
+    ...environmentFor(endpoint),
+    HOLDFAST_CA_FILE: caFile,
+    HOLDFAST_PRESENT_CLIENT_CERT: 'true',
+    HOLDFAST_CLIENT_CERT_FILE: save('client.pem', await certificate(ca, ['client'], validity.client)),
+  })
+}
+
+t.test('`status` warns of a certificate, a trusted CA and a client certificate, and still succeeds', async (t) => {
+  const { code, out, err } = await statusWith(t, { ca: days(-31, 10), node: days(-16, 5), client: days(-61, 20) })
   t.equal(code, 0)
   t.notMatch(out, /expire/)
   t.match(err.trim().split('\n'), [
-    /n1: the certificate of the client port, or its CA, expires at 2.*Z\. Renew it$/,
+    /n1: the certificate of the (client|peer) port, or its CA, expires at 2.*Z\. Renew it$/,
+    /n1: the certificate of the (client|peer) port, or its CA, expires at 2.*Z\. Renew it$/,
     /https:.*: the CA certificate "short-lived" expires at/,
     /this client: the client certificate expires at/,
   ])
+})
+
+t.test('`status` is silent while a quarter of a lifetime, or three weeks, remain', async (t) => {
+  const result = await statusWith(t, { ca: days(-3650, 22), node: days(-5, 2), client: days(-1, 1) })
+  t.match(result, { code: 0, err: /^$/ })
+})
+
+t.test('`status` warns of an old CA whose new certificates end when it does', async (t) => {
+  const ca = days(-3650, 5)
+  const truncated = { ...days(-1, 5), until: ca.until }
+  const result = await statusWith(t, { ca, node: truncated, client: truncated })
+  t.match(result, { code: 0, err: /n1: the certificate of the client port, or its CA, expires at/ })
 })
 
 t.test('`status` warns of the expired peer certificate of a member that can no longer connect', async (t) => {

@@ -10,8 +10,10 @@ import { printable } from '../output/table.ts'
 import type { Cluster } from './connection.ts'
 import { probe } from './probe.ts'
 
-/** As in the alert HoldfastCertificateExpiring. ACME clients renew earlier, so their certificates cause no warning. */
+/** As in the alert HoldfastCertificateExpiring. */
 const warningMs = 21 * 86_400_000
+/** Automatic renewal normally replaces a short-lived certificate before only this share of its lifetime remains. */
+const warningShare = 1 / 4
 
 interface Expiry {
   /** The member or endpoint that uses the certificate. */
@@ -19,6 +21,11 @@ interface Expiry {
   readonly certificate: string
   /** Unix time in milliseconds. */
   readonly expiresAt: number
+}
+
+/** A handshake also shows the lifetime of a certificate, which members do not report. */
+interface SeenExpiry extends Expiry {
+  readonly validFrom: number
 }
 
 const hasCertificates = shapeOf({
@@ -40,12 +47,22 @@ export async function expiryRemarks(
     .map((url) => inspectHandshake(url, cluster.tlsOptions, timeoutMs))
   const reported = (await Promise.all(reports)).flat()
   const seen = (await Promise.all(handshakes)).flat()
-  const unreported = seen.filter(({ expiresAt }) => reported.every((each) => each.expiresAt !== expiresAt))
   const now = Date.now()
-  const expiring = [...reported, ...unreported]
-    .filter(({ expiresAt }) => expiresAt - now < warningMs)
-    .sort((a, b) => a.expiresAt - b.expiresAt)
+  const reportedSoon = reported.filter((expiry) => isReportedSoon(expiry, seen, now))
+  const unreported = seen.filter(({ expiresAt }) => reported.every((each) => each.expiresAt !== expiresAt))
+  const seenSoon = unreported.filter((expiry) => isSoon(expiry, now))
+  const expiring = [...reportedSoon, ...seenSoon].sort((a, b) => a.expiresAt - b.expiresAt)
   return groupByMessage(expiring.map((expiry) => [expiry.user, describe(expiry, now)])).map(printable)
+}
+
+function isSoon({ validFrom, expiresAt }: SeenExpiry, now: number): boolean {
+  return expiresAt - now < Math.min(warningMs, warningShare * (expiresAt - validFrom))
+}
+
+/** A report stands for every seen certificate with its time of expiry, such as a CA and a certificate that ends with it. */
+function isReportedSoon({ expiresAt }: Expiry, seen: readonly SeenExpiry[], now: number): boolean {
+  const matching = seen.filter((each) => each.expiresAt === expiresAt)
+  return matching.length === 0 ? expiresAt - now < warningMs : matching.some((each) => isSoon(each, now))
 }
 
 function describe({ certificate, expiresAt }: Expiry, now: number): string {
@@ -67,7 +84,7 @@ async function queryMembers({ environment }: Cluster, endpoint: string, timeoutM
 }
 
 /** Sends no request. A failure yields nothing, because the table of nodes already shows which endpoints work. */
-function inspectHandshake(endpoint: string, tlsOptions: ConnectionOptions, timeoutMs: number): Promise<Expiry[]> {
+function inspectHandshake(endpoint: string, tlsOptions: ConnectionOptions, timeoutMs: number): Promise<SeenExpiry[]> {
   const url = new URL(endpoint)
   const host = url.hostname.replace(/^\[|\]$/g, '')
   const socket = connect({
@@ -76,28 +93,27 @@ function inspectHandshake(endpoint: string, tlsOptions: ConnectionOptions, timeo
     servername: isIP(host) === 0 ? host : '',
     ...tlsOptions,
   })
-  return new Promise<Expiry[]>((resolve) => {
+  return new Promise<SeenExpiry[]>((resolve) => {
     socket.once('secureConnect', () => resolve(expiriesOf(socket, endpoint)))
     socket.on('error', () => resolve([]))
     socket.setTimeout(timeoutMs, () => resolve([]))
   }).finally(() => socket.destroy())
 }
 
-function expiriesOf(socket: TLSSocket, endpoint: string): Expiry[] {
+function expiriesOf(socket: TLSSocket, endpoint: string): SeenExpiry[] {
   const expiries = chainOf(socket.getPeerCertificate(true))
-    .map(({ subject, valid_to: validTo }, position) => ({
+    .map(({ subject, valid_from: validFrom, valid_to: validTo }, position) => ({
       user: endpoint,
       certificate: position === 0 ? 'the certificate' : `the CA certificate ${JSON.stringify(subject?.CN ?? '')}`,
+      validFrom: Date.parse(validFrom),
       expiresAt: Date.parse(validTo),
     }))
     // The handshake has succeeded without an expired certificate of the chain, such as an old cross-signature.
     .filter(({ expiresAt }) => expiresAt > Date.now())
   const own = socket.getX509Certificate()
   if (own === undefined) return expiries
-  return [
-    ...expiries,
-    { user: 'this client', certificate: 'the client certificate', expiresAt: Date.parse(own.validTo) },
-  ]
+  const validity = { validFrom: Date.parse(own.validFrom), expiresAt: Date.parse(own.validTo) }
+  return [...expiries, { user: 'this client', certificate: 'the client certificate', ...validity }]
 }
 
 /** The chain ends with the trusted root, which is its own issuer, or with a trusted intermediate CA, which has none. */
