@@ -48,11 +48,16 @@ async function estimateHeapBytes(path: string): Promise<number> {
   return emptyNodeBytes + headroom * tableBytes
 }
 
-/** A record becomes objects and strings of up to two bytes per character. A short command can create such a record. */
+/** A short command can create a record. */
 function loadedBytesOf(part: BackupPart): number {
-  if (part.kind === 'records') return part.records.reduce((sum, { value }) => sum + 700 + 2 * value.length, 0)
+  if (part.kind === 'records') return part.records.reduce((sum, { value }) => sum + recordBytes(value.length), 0)
   if (part.kind === 'entries') return part.entries.reduce((sum, { payload }) => sum + 8 * payload.length, 0)
   return 0
+}
+
+/** A record becomes objects and strings of up to two bytes per character, or a block of hundreds of tombstones. */
+function recordBytes(storedBytes: number): number {
+  return Math.max(700 + 2 * storedBytes, 8 * storedBytes)
 }
 
 /** After any other failure of the child process, this process finds the cause by reading the backup itself. */

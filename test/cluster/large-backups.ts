@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict'
 import { asDigest, asIndex, asLockName, asRequestId, asSequence, asTerm, asToken } from '../../src/base/ids.ts'
 import { encodeRecord, hashRecord } from '../../src/codec/record.ts'
+import { releasesPerBlock } from '../../src/lockfsm/dedup/release-blocks.ts'
 import type { StateRecord } from '../../src/lockfsm/state/record-types.ts'
 import { countersRecord } from '../../src/lockfsm/state/records.ts'
 import type { LockState } from '../../src/lockfsm/state/state.ts'
@@ -34,6 +35,22 @@ export function backupOfRuns({ count, nameLength }: Size): Buffer {
   return backupOf(table.state, count, (n) => {
     const name = new Date(Date.UTC(2026, 0, 1, 0, n)).toISOString().replace('.000', '')
     return { ...run, ...identifiers(n), lock: lockName(n % jobs, nameLength), name }
+  })
+}
+
+/** The tombstones of the releases that a busy cluster has made in the last minute. */
+export function backupOfReleases(count: number): Buffer {
+  return backupOf(new Table().state, Math.ceil(count / releasesPerBlock), (number) => {
+    const tokens = Array.from({ length: releasesPerBlock }, (_, index) => asToken(number * releasesPerBlock + index))
+    return {
+      kind: 'releaseBlock',
+      bucket: 0,
+      number,
+      tokens,
+      locks: tokens.map((token) => asLockName(`orders/${token}`)),
+      requestIds: tokens.map((token) => asRequestId(String(token).padStart(22, 'r'))),
+      sessions: tokens.map(() => null),
+    }
   })
 }
 

@@ -7,7 +7,7 @@ import type { Test } from 'tap'
 import { exitCodes } from '../../src/server/exit-codes.ts'
 import { ClusterNode, freePort } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { backupOfLocks, backupOfRuns } from './large-backups.ts'
+import { backupOfLocks, backupOfReleases, backupOfRuns } from './large-backups.ts'
 
 t.setTimeout(600_000)
 
@@ -16,6 +16,8 @@ const [runs, locks] = [join(directory, 'runs.backup'), join(directory, 'locks.ba
 // Long names keep the number of records small. The runs take about 60 MiB of heap, and so do the locks.
 writeFileSync(runs, backupOfRuns({ count: 60_000, nameLength: 500 }))
 writeFileSync(locks, backupOfLocks({ count: 50_000, nameLength: 500 }))
+const releases = join(directory, 'releases.backup')
+writeFileSync(releases, backupOfReleases(350_000))
 
 async function restore(
   t: Test,
@@ -44,6 +46,7 @@ async function checkRejection(t: Test, node: ClusterNode): Promise<number> {
 
 for (const [title, file, heapMiB] of [
   ['locks that cannot be loaded', locks, 48],
+  ['releases that cannot be loaded', releases, 72],
   ['runs that can be loaded, but not served', runs, 96],
 ] as const)
   t.test(`a backup with ${title} is rejected, and restores with the heap that the error names`, async (t) => {
