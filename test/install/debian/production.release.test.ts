@@ -110,11 +110,12 @@ t.test('the timer saves a backup that verifies, and only a successful backup del
   t.match(await ops('systemctl show -P TimersCalendar holdfast-backup.timer'), 'OnCalendar=*-*-* *:00:00')
   const directory = '/var/lib/holdfast/backups'
   await ops(`systemctl stop holdfast-backup.timer holdfast-backup.service; cd ${directory}; rm ./*
-    touch -d '49 hours ago' old.backup; touch -d '47 hours ago' recent.backup`)
+    touch -d '50 hours ago' old.backup; touch -d '49 hours ago' "operator's.backup"
+    touch -d '47 hours ago' recent.backup`)
 
   await ops('mv /etc/holdfast/backup.key ~')
   await t.rejects(ops('systemctl start holdfast-backup.service'))
-  t.equal(await ops(`ls ${directory}`), 'old.backup\nrecent.backup')
+  t.equal(await ops(`ls ${directory}`), "old.backup\noperator's.backup\nrecent.backup")
   await ops('mv ~/backup.key /etc/holdfast')
 
   const { token } = JSON.parse(await workstation('holdfast acquire before-backup --ttl 1h --json'))
