@@ -278,6 +278,7 @@ export const suites = [
         'python3-django-redis',
         'php-cli',
         'php-redis',
+        'php-predis',
         'php-illuminate-cache',
         'php-illuminate-redis',
         'php-illuminate-config',

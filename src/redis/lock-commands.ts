@@ -7,8 +7,8 @@ import type { CommandWindow, Keys, TransactionResult, WatchedKey } from '../serv
 import type { Service } from '../service/service.ts'
 import { commands, find, integer, unknownCommand, unknownSubcommand, wrongArity } from './commands/command.ts'
 import type { Command } from './commands/command.ts'
-import { keyCommands, onlyInScripts } from './commands/key-commands.ts'
-import { errorOf } from './commands/problems.ts'
+import { keyCommands, onlyInScripts, scriptCommands } from './commands/key-commands.ts'
+import { errorOf, invalidCode } from './commands/problems.ts'
 import type { CommandContext, Done, Plan } from './connection.ts'
 import type { PortWatch } from './port-watch.ts'
 import { redisLimits } from './protocol/limits.ts'
@@ -315,7 +315,7 @@ function isOutage(error: unknown): boolean {
 }
 
 function runInScript(keys: Keys, words: Words): Reply {
-  const command = find(keyCommands, words)
+  const command = find(scriptCommands, words)
   if (command === undefined) throw unknownCommand(words[0], 'in scripts')
   return command.parse(words.slice(1), true)(keys)
 }
@@ -335,6 +335,7 @@ function lockName(key: string, database: number): string {
   const prefix = database === 0 ? '' : `db${database}/`
   if (!/[\x80-\xff]/.test(key)) return prefix + key
   const bytes = Buffer.from(key, 'latin1')
-  if (!isUtf8(bytes)) throw new ErrorReply(`ERR key ${quote(key)} is not UTF-8, which the name of a lock must be`)
+  if (!isUtf8(bytes))
+    throw new ErrorReply(`${invalidCode} key ${quote(key)} is not UTF-8, which the name of a lock must be`)
   return prefix + bytes.toString()
 }

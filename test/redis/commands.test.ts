@@ -37,7 +37,7 @@ t.test('outside a script, only a conditional SET creates a key', async (t) => {
 
 t.test('an unsupported command is named in its error, and the connection stays usable', async (t) => {
   const client = await open()
-  for (const name of ['HSET', 'INCR', 'TIME', 'PUBLISH', 'KEYS', 'constructor'])
+  for (const name of ['HSET', 'INCR', 'TIME', 'PUBLISH', 'KEYS', 'PERSIST', 'constructor'])
     t.match(await client.send(name, 'k'), new RegExp(`^-ERR unknown command '${name}'.*docs/reference/redis\\.md$`))
   t.match(await client.send('EVAL', 'return redis.call("time")', 0), /^-ERR unknown command 'time'.* in scripts/)
   t.match(await client.send('SET', 'k', 'v', 'NX', 'PXAT', 1), /^-ERR PXAT is not supported/)
@@ -135,10 +135,10 @@ t.test('values are binary, and keys are lock names in UTF-8', async (t) => {
   client.write(frame('GET', 'b\xc3\xbcro'))
   t.equal(await client.read(), `$256\r\n${bytes}\r\n`)
   t.equal((await inspect('büro')).holders.length, 1)
-  t.match(await client.send('SETNX', 'b\xfcro', 'v'), /^-ERR key 'b\?ro' is not UTF-8/)
+  t.match(await client.send('SETNX', 'b\xfcro', 'v'), /^-INVALID key 'b\?ro' is not UTF-8/)
   for (const key of ['', 'a\0', '\xef\xbb\xbfa', 'k'.repeat(513)])
-    t.match(await client.send('SETNX', key, 'v'), /^-ERR key: must be 1 to 512 bytes/)
-  t.match(await client.send('SETNX', 'large', 'v'.repeat(4097)), /^-ERR value: must be at most 4096 bytes/)
+    t.match(await client.send('SETNX', key, 'v'), /^-INVALID key: must be 1 to 512 bytes/)
+  t.match(await client.send('SETNX', 'large', 'v'.repeat(4097)), /^-INVALID value: must be at most 4096 bytes/)
 })
 
 t.test('a script or transaction that fails changes nothing', async (t) => {
@@ -333,8 +333,33 @@ t.test('a sentinel reports the role of the master, by which Spring Data Redis re
 
 t.test('with a flag, keys need a TTL by the end of their script', async (t) => {
   const client = await (await startRedis(t, { requiresKeyTtl: true })).open()
-  t.match(await client.send('SETNX', 'k', 'v'), /^-ERR ttl: is required/)
+  t.match(await client.send('SETNX', 'k', 'v'), /^-INVALID ttl: is required/)
   t.equal(await client.send('EVAL', 'redis.call("msetnx", "k", "v") return redis.call("expire", "k", 9)', 0), ':1')
+})
+
+t.test('a script removes a TTL with PERSIST, unless the node requires one', async (t) => {
+  const persist = ['EVAL', 'return redis.call("persist", KEYS[1])', 1, 'persisted']
+  const { send } = await open()
+  t.equal(await send(...persist), ':0', 'the key is missing')
+  await send('SET', 'persisted', 'v', 'NX', 'EX', 600)
+  t.same([await send(...persist), await send('TTL', 'persisted')], [':1', ':-1'])
+  t.equal(await send(...persist), ':0', 'the key has no TTL')
+
+  const strict = await (await startRedis(t, { requiresKeyTtl: true })).open()
+  await strict.send('SET', 'persisted', 'v', 'NX', 'EX', 600)
+  t.match(await strict.send(...persist), /^-INVALID ttl: is required/)
+  t.not(await strict.send('TTL', 'persisted'), ':-1')
+})
+
+t.test('an invalid write has its own error code in scripts and transactions too', async (t) => {
+  const { send } = await open()
+  for (const key of ['line\nbreak', 'b\xfcro']) {
+    t.match(await send('EVAL', 'return redis.call("setnx", KEYS[1], "v")', 1, key), /^-INVALID key/)
+    await send('MULTI')
+    await send('SETNX', key, 'v')
+    t.match(await send('EXEC'), /^-INVALID key/)
+  }
+  t.match(await send('SET', 'eternal', 'v', 'NX', 'EX', 2 ** 40), /^-INVALID ttl/)
 })
 
 t.test('D13: the password is an access key, whose permissions cover every key that a script touches', async (t) => {

@@ -48,6 +48,7 @@ const inScripts = fc.oneof(
   { weight: 3, arbitrary: anywhere },
   of('SET', key, value, expiry),
   of('SETEX', key, seconds, value),
+  of('PERSIST', key),
   of('PSETEX', key, ms, value),
   of(oneOf('MSET', 'MSETNX'), key, value, key, value),
 )

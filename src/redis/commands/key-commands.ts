@@ -61,6 +61,12 @@ export const keyCommands = commands<KeyCommand>({
   delex: { arity: [3, 3], parse: parseDelEx },
 })
 
+/** Outside a script, PERSIST is an unknown command, because it cannot check who holds the key. */
+export const scriptCommands = commands<KeyCommand>({
+  ...Object.fromEntries(keyCommands),
+  persist: { arity: [1, 1], parse: parsePersist },
+})
+
 export function onlyInScripts(what: string): ErrorReply {
   return new ErrorReply(
     `ERR ${what} is allowed only in scripts: Holdfast stores locks, not cached data. Use SET with NX. See ${manualPage}`,
@@ -194,6 +200,11 @@ function parseExpire(command: string, unitMs: number, [name = '', duration = '',
     if (!conditions.every((isMet) => isMet(keys.ttlMs(name) ?? 0, ttlMs))) return 0
     return Number(ttlMs > 0 ? keys.expire(name, ttlMs) : keys.delete(name))
   }
+}
+
+/** The reply is 0 if the key is missing, or has no TTL to remove. */
+function parsePersist([name = '']: readonly string[]): Action {
+  return (keys) => Number(keys.ttlMs(name) !== Infinity && keys.expire(name, Infinity))
 }
 
 function parseDelEx([name = '', condition = '', value = '']: readonly string[]): Action {

@@ -4,7 +4,14 @@ import type { ErrorCode } from '../../api/errors.ts'
 import type { ProblemDetails } from '../../api/problem.ts'
 import { ErrorReply, toBytes } from '../protocol/reply.ts'
 
+/**
+ * The code of a command that can never succeed. phpredis returns false for `ERR`, which lock libraries take for a busy
+ * lock, and throws for a code that it does not know. Other libraries treat such a code like `ERR`.
+ */
+export const invalidCode = 'INVALID'
+
 const redisCodes: Readonly<Partial<Record<ErrorCode, string>>> = {
+  invalid_request: invalidCode,
   unauthenticated: 'NOAUTH',
   forbidden: 'NOPERM',
   not_owner: 'NOPERM',
