@@ -176,7 +176,13 @@ export const suites = [
       conda('holdfast-mysql', 'mysqld', ['mysql-server=8', 'mysql-client=8']),
       conda('holdfast-mongodb', 'mongod', ['mongodb=8']),
       conda('holdfast-seaweedfs', 'weed', ['seaweedfs=4.18']),
-      npmPackages('holdfast-stores/node', 'test/guards-real/drivers/node/packages.json'),
+      ...['node', 'mongoose', 'older-s3', 'migrations'].map((name) =>
+        npmPackages(`holdfast-stores/${name}`, `test/guards-real/drivers/${name}/packages.json`),
+      ),
+      pythonPackages(newestInterpreter, {
+        name: 'holdfast-stores/alembic',
+        manifest: 'test/guards-real/drivers/migrations/requirements.txt',
+      }),
       pythonPackages(conda('holdfast-python/newest', 'python', ['python=3.15', 'pip']), {
         name: 'holdfast-stores/python',
         manifest: 'test/guards-real/drivers/python/requirements.txt',
