@@ -193,6 +193,20 @@ export const suites = [
     hoursMax: 1,
   },
   {
+    name: 'web-requests',
+    about: "the manual's handlers in Express, FastAPI, Django, net/http and Spring Boot, judged by their totals",
+    part: 'integrations',
+    directory: 'web-requests/',
+    needs: [postgresql],
+    releaseNeeds: [
+      newestPython,
+      ...[goModules('test/go/guide'), debian('gcc'), optional(debianLibraries(['libc6-dev']))],
+      ...[javaClient, mavenPackages('holdfast-web-requests', 'test/web-requests/spring/pom.xml')],
+    ],
+    hoursMax: 1,
+    coverage: false,
+  },
+  {
     name: 'nfs',
     about: "the file guard on the kernel's NFS server with separate clients, in User-mode Linux",
     part: 'integrations',
