@@ -24,6 +24,11 @@ export function whyNoNamespaces(): string | null {
   return status === 0 ? null : stderr.trim().split('\n').at(-1) || `it ended with ${status}`
 }
 
+/** Returns the command that runs a Node.js program in its own namespaces. Killing the command ends all of them. */
+export function inNamespaces(program: readonly string[]): readonly string[] {
+  return [...unshare, process.execPath, ...program]
+}
+
 /**
  * Runs a Node.js program and returns its exit code. When it ends or `signal` fires, everything that it started is
  * killed.
@@ -32,7 +37,7 @@ export function runInSandbox(
   program: readonly string[],
   { hasNamespaces, signal }: { readonly hasNamespaces: boolean; readonly signal: AbortSignal },
 ): Promise<number> {
-  const [command = '', ...args] = [...(hasNamespaces ? unshare : []), process.execPath, ...program]
+  const [command = '', ...args] = hasNamespaces ? inNamespaces(program) : [process.execPath, ...program]
   // Use a separate process group, so that only this process receives the terminal's signals.
   const child = spawn(command, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], env, detached: true })
   const end = (): void => endGroup(child)

@@ -19,6 +19,7 @@ export interface Channel {
 }
 
 export interface Adapter extends Hello {
+  readonly pid: number
   channel(cell: string): Channel
   /** What the adapter has written to stderr. */
   log(): string
@@ -69,6 +70,7 @@ export async function startAdapter(
 
   return {
     ...(await take<Hello>('hello')),
+    pid: child.pid ?? -1,
     log: () => log,
     signal,
     channel: (cell) => ({

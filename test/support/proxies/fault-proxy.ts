@@ -29,7 +29,7 @@ export class FaultProxy implements AsyncDisposable {
   /** The mode of the direction from the connecting side to the target. */
   #forth: ProxyMode = pass
   #back: ProxyMode = pass
-  #port = 0
+  #address: Address = { host: loopback, port: 0 }
 
   private constructor(target: Address) {
     this.#target = target
@@ -37,21 +37,22 @@ export class FaultProxy implements AsyncDisposable {
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (near) => this.#forward(near))
   }
 
-  static async to(target: Address): Promise<FaultProxy> {
+  /** By default, the proxy listens on a free loopback port. */
+  static async to(target: Address, own: Address = { host: loopback, port: 0 }): Promise<FaultProxy> {
     const proxy = new FaultProxy(target)
-    await new Promise<void>((resolve) => proxy.#server.listen(0, loopback, resolve))
+    await new Promise<void>((resolve) => proxy.#server.listen(own, resolve))
     const address = proxy.#server.address()
     if (address === null || typeof address === 'string') throw new Error('a TCP server has a port')
-    proxy.#port = address.port
+    proxy.#address = { host: own.host, port: address.port }
     return proxy
   }
 
   get address(): Address {
-    return { host: loopback, port: this.#port }
+    return this.#address
   }
 
   get url(): string {
-    return `http://${loopback}:${this.#port}`
+    return `http://${this.#address.host}:${this.#address.port}`
   }
 
   set forth(mode: ProxyMode) {
@@ -72,6 +73,14 @@ export class FaultProxy implements AsyncDisposable {
     }
   }
 
+  /** Closes all connections at both ends, as the exit of a process does. */
+  closeConnections(): void {
+    for (const { near, far } of this.#connections) {
+      near.destroy()
+      far.destroy()
+    }
+  }
+
   /** Closes only the target's side. The connecting side sees a connection that accepts data and never responds. */
   leaveHalfOpen(): void {
     for (const connection of this.#connections) {
@@ -84,10 +93,7 @@ export class FaultProxy implements AsyncDisposable {
   /** Closes the proxy permanently. Data in transit is lost, and new connections are refused. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve))
-    for (const { near, far } of this.#connections) {
-      near.destroy()
-      far.destroy()
-    }
+    this.closeConnections()
     await closed
   }
 
