@@ -212,6 +212,7 @@ export const suites = [
     part: 'integrations',
     directory: 'guards-real/nfs/',
     releaseNeeds: [
+      debian('rsync'),
       unpackedDebian('holdfast-nfs', [
         ...['user-mode-linux', 'busybox-static', 'iproute2', 'e2fsprogs'],
         ...['nfs-kernel-server', 'nfs-common', 'rpcbind', 'libtirpc-common'],
