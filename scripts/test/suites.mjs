@@ -278,6 +278,18 @@ export const suites = [
     coverage: false,
   },
   {
+    name: 'network',
+    about: 'all clients under generated network faults, elections and restarts; --minutes N draws fresh seeds',
+    part: 'faults',
+    directory: 'network/',
+    search: 'test/network/main.js',
+    releaseNeeds: [
+      ...[linux, debian('nftables', 'nft'), debian('iproute2', 'ip'), oldestPython],
+      ...[go, debian('gcc'), optional(debianLibraries(['libc6-dev'])), javaClient],
+    ],
+    coverage: false,
+  },
+  {
     name: 'conformance',
     about: 'the Node.js and Python clients under the same faults and connection cases, and deliberate defects',
     part: 'faults',
