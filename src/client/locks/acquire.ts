@@ -123,8 +123,10 @@ function acquireGrant<Taken>(
   })
 }
 
-const selfDeadlock =
-  'this program already holds the lock, and locks are not reentrant, so do not acquire it again while running under it'
+/** The client cannot tell contention between its own calls from a nested call, so it names both. */
+const ownHolderHint =
+  'this program already holds the lock, and locks are not reentrant. The holder is either a concurrent call, ' +
+  'such as another request, or the work in which this call is nested, which would wait for itself'
 
 /**
  * Sends an acquire. If this client holds the lock itself, the error says so and a long wait is reported to `onTrouble`.
@@ -144,7 +146,7 @@ export async function sendAcquire(
     if (own !== undefined)
       defaults.onTrouble({
         kind: 'waits_for_itself',
-        message: `still waiting for lock ${own}: ${selfDeadlock}`,
+        message: `still waiting for lock ${own}: ${ownHolderHint}`,
         lock: own,
       })
   }
@@ -164,7 +166,7 @@ export async function sendAcquire(
     const message = code === 'wait_timeout' ? `${error.message}, after a wait of ${waitMs} ms` : error.message
     const isOwn = details.holders?.some(({ token }) => ownLocks.has(details.lock ?? lock, token)) === true
     if (code === 'lock_held' && !isOwn) throw error
-    throw new HoldfastError(code, isOwn ? `${message}: ${selfDeadlock}` : message, { details })
+    throw new HoldfastError(code, isOwn ? `${message}: ${ownHolderHint}` : message, { details })
   }
 }
 

@@ -21,6 +21,16 @@ t.test('acquiring a lock that the client already holds fails with a self-deadloc
     }
 })
 
+t.test('the error of a request that waits behind another of the same client names both possible causes', async (t) => {
+  await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
+  const client = cluster.client()
+  await client.acquire('orders/17')
+  await t.rejects(cluster.until(client.withLock('orders/17', { waitMs: 200 }, () => {})), {
+    code: 'wait_timeout',
+    message: /either a concurrent call, such as another request, or the work in which this call is nested/,
+  })
+})
+
 t.test('there is no self-deadlock hint for a lock that was released and is held by another client', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
   const client = cluster.client()

@@ -8,10 +8,14 @@ import java.util.concurrent.atomic.AtomicLong;
 
 /**
  * Warns of a thread that waits behind a grant that it has acquired itself. That is not always a
- * deadlock: another thread may close a {@code HeldLock}, or free a permit.
+ * deadlock: another thread may close a {@code HeldLock}, or free a permit. A pool's thread may also
+ * have acquired the grant for another task.
  */
 final class ReentryDetector {
   private static final long WARNING_INTERVAL_MS = 30_000;
+  private static final String POSSIBLE_CAUSES =
+      "either another task acquired it on this reused thread and has not released it yet, or this"
+          + " call is nested under that lock and may wait forever, because locks are not reentrant";
 
   private record Entry(long threadId, String lock, long token) {}
 
@@ -42,8 +46,8 @@ final class ReentryDetector {
     for (String name : names) {
       if (hasAcquired(thread.getId(), name) && claimWarning()) {
         log.warn(
-            "thread \"%s\" waits for lock \"%s\", which it already holds: locks are not reentrant, so it may wait forever"
-                .formatted(thread.getName(), name));
+            "thread \"%s\" waits for lock \"%s\", which it already holds: %s"
+                .formatted(thread.getName(), name, POSSIBLE_CAUSES));
         return true;
       }
     }

@@ -163,6 +163,8 @@ class LockTest extends NodeFixture {
       lock.acquire().close();
       closer.get();
       assertEquals(1, log.count("not reentrant"));
+      assertEquals(1, log.count("either another task"));
+      assertEquals(1, log.count("or this call is nested"));
     }
   }
 
