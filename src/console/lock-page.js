@@ -113,7 +113,7 @@ function SharedHolders({ lock: { holders, holderCount: count = holders.length },
 function buttons(holder, onAction, object = '') {
   const revoke = html`<button
     class="filled good"
-    title="Safe: holders never overlap"
+    title="Safe: two grants never overlap"
     onClick=${() => onAction({ how: 'revoke', holder })}
   >
     Revoke${object}
@@ -140,7 +140,10 @@ function Revoke({ path, lock, holder, onClose }) {
       <b>${ownerName(holder)}</b> ${holder.redisKey ? '' : 'is notified and '}can no longer renew
       <${Name} text=${lock.lock} />.
     </p>
-    <p>The next holder gets the lock only after it is released or its lease expires, so the two never overlap.</p>
+    <p>
+      The next holder gets the lock only after it is released or its lease expires, so two grants never overlap. Work
+      that ignores the loss can still overlap with the next holder, and needs a guard.
+    </p>
     ${next && html`<p><b>${ownerName(next)}</b> is next in the queue.</p>`}
     ${holder.session && html`<p>If the holder uses an older client, all locks of its session are revoked.</p>`}
   <//>`

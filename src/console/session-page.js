@@ -101,9 +101,12 @@ function Revoke({ path, session: { holds, revoked } }) {
   >
     <p>The client is notified and can no longer renew the session.</p>
     <p>The session holds ${pluralize(holds.length, 'lock')}.</p>
-    <p>It keeps each lock until the client releases it or the session expires, so holders never overlap.</p>
+    <p>
+      It keeps each lock until the client releases it or the session expires, so two grants never overlap. Work that
+      ignores the loss can still overlap with the next holder, and needs a guard.
+    </p>
   <//>`
-  return html`${revoked ? null : html`<button class="filled good" title="Safe: holders never overlap" onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
+  return html`${revoked ? null : html`<button class="filled good" title="Safe: two grants never overlap" onClick=${() => setOpen(true)}>Revoke this session</button>`}${isOpen ? dialog : null}`
 }
 
 /** @param {{ path: string, session: Session }} props */
