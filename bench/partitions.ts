@@ -24,7 +24,7 @@ export async function measurePartitions({ rounds }: Settings, collector: Collect
       starts++
       lastStartAt = performance.now()
       worker.running++
-      await once(signal, 'abort')
+      if (!signal.aborted) await once(signal, 'abort')
       worker.running--
     })
   }
