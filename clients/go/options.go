@@ -228,7 +228,7 @@ func RetryDelay(d time.Duration) Option {
 }
 
 // KeepRun never evicts a run of [Client.Once] from its job's history. Use it
-// for migrations.
+// for a run that is requested at every start.
 func KeepRun() Option {
 	return func(o *options) error {
 		o.body.Keep = true

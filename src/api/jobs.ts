@@ -40,7 +40,10 @@ export const onceFields = {
     }),
   ),
   keep: Type.Optional(
-    Type.Boolean({ description: 'only with `once`: the run is never evicted from the history; meant for migrations' }),
+    Type.Boolean({
+      description:
+        'only with `once`: the run is never evicted from the history; meant for runs that are requested at every start',
+    }),
   ),
 }
 

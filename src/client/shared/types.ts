@@ -75,8 +75,8 @@ export interface Trouble {
    *   reported when a watch waits for a valid key in `keyFile`.
    * - `renewal_late`: two thirds of the TTL have passed since a lock or session was last renewed. It is still held.
    * - `recovered`: the cluster is responding again.
-   * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Locks are not reentrant,
-   *   so work must not acquire the lock under which it runs.
+   * - `waits_for_itself`: a call has waited almost a minute for a lock that this client holds. Either a concurrent
+   *   call holds it, or the call is nested in the work under that lock. Locks are not reentrant.
    * - `partitions_differ`: another worker of a partition group has a different list, as during a deployment.
    * - `work_outlives_lock`: a lock was lost a second ago, and the work under it is still running.
    * - `paused`: a call has waited almost a minute for a lock that an operator has paused. Each pause is reported once.
@@ -155,7 +155,7 @@ export interface RunOptions {
    * up to 64 times its value or one day. Default: 15,000 for `once` and `schedule`, and otherwise 0.
    */
   readonly retryMs?: number | undefined
-  /** Never evicts the run from the cluster's history. Use it for migrations, which must not run again. Default: false. */
+  /** Never evicts the run from the cluster's history. Use it for a run that is requested at every start. Default: false. */
   readonly keep?: boolean | undefined
 }
 

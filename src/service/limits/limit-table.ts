@@ -90,7 +90,8 @@ export const limitTable: Readonly<Record<LimitName, Limit>> = {
     ...inTablePool('kept_runs'),
     unit: 'of job runs with `keep`',
     isBytes: true,
-    advice: 'Use `keep` only for migrations. Forget runs that are no longer requested, or give the members more memory',
+    advice:
+      'Use `keep` only for runs that are requested indefinitely. Forget runs that are no longer requested, or give the members more memory',
   },
   remembered: {
     ...inTablePool('tombstones'),

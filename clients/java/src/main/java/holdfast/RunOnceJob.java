@@ -41,8 +41,8 @@ public interface RunOnceJob {
   RunOnceJob withRetryDelay(Duration delay);
 
   /**
-   * Sets whether completed runs are never evicted from the job's history, as migrations need. The
-   * default is false.
+   * Sets whether completed runs are never evicted from the job's history. Set it if they are
+   * requested at every start. The default is false.
    */
   RunOnceJob withKeepRuns(boolean keep);
 
