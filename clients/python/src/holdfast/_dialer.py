@@ -65,11 +65,13 @@ class Dial:
         return self.result or TimeoutError("timed out")
 
 
-class _Lookup(threading.Thread):
-    """A lookup has no timeout, and can take longer than a lease."""
+class _Lookup:
+    """A lookup has no timeout, and can take longer than a lease.
 
-    def __init__(self, look_up: Callable[[], None], *, name: str) -> None:
-        super().__init__(name=name, daemon=True)
+    It is not a subclass of `Thread`, because Sentry wraps a thread's `run` so that no other thread can call it.
+    """
+
+    def __init__(self, look_up: Callable[[], None]) -> None:
         self._look_up = look_up
         self.ended = threading.Event()
         self.error: Exception | None = None
@@ -150,9 +152,9 @@ class Dialer:
             raise lookup.error
 
     def _start_lookup(self) -> _Lookup:
-        lookup = _Lookup(self._look_up, name=f"holdfast {self.endpoint}")
+        lookup = _Lookup(self._look_up)
         try:
-            lookup.start()
+            threading.Thread(target=lookup.run, name=f"holdfast {self.endpoint}", daemon=True).start()
         except RuntimeError:
             # The process has run out of threads, or is exiting.
             lookup.run()
