@@ -26,9 +26,8 @@ class Cancellation:
         for event in list(self._waits):
             event.set()
         for in_use in list(self._sockets):
-            # SSLSocket.shutdown would also discard the TLS state, which the other thread is using.
             with contextlib.suppress(OSError):
-                socket.socket.shutdown(in_use, socket.SHUT_RDWR)
+                _shut_down(in_use)
 
     def sleep(self, duration: float) -> None:
         self._event.wait(max(0, duration))
@@ -72,3 +71,12 @@ class ProcessCancellation(Cancellation):
         if os.getpid() != self._pid:
             raise Forked
         super().check()
+
+
+def _shut_down(connected: socket.socket) -> None:
+    if isinstance(connected, socket.SocketType):
+        # SSLSocket.shutdown would also discard the TLS state, which the other thread is using.
+        socket.SocketType.shutdown(connected, socket.SHUT_RDWR)
+    else:
+        # A plain socket of eventlet only wraps one.
+        connected.shutdown(socket.SHUT_RDWR)
