@@ -60,6 +60,14 @@ def test_a_call_under_gevent_does_not_wait_for_the_greenlet_of_another_native_th
     assert result.stdout.split() == ["True", "True"], result.stderr
 
 
-def test_a_wait_under_gevent_lets_other_greenlets_run_even_if_select_is_not_patched():
-    result = run_python(PROGRAMS / "gevent_without_select.py")
+@pytest.mark.parametrize("omitted", [["select"], ["select", "socket"]], ids=" and ".join)
+def test_a_wait_under_gevent_lets_other_greenlets_run_without_a_patch_of(omitted):
+    result = run_python(PROGRAMS / "partly_patched.py", "gevent", "ssl", *omitted)
     assert result.stdout.split() == ["True"], result.stderr
+
+
+@pytest.mark.parametrize(("omitted", "warnings"), [(["select"], 0), (["select", "thread"], 1)])
+def test_gevent_with_native_threads_works_and_causes_one_warning(url, name, omitted, warnings):
+    result = run_python(PROGRAMS / "gevent_locks.py", url, name, *omitted)
+    assert result.stdout.split() == ["held", "held"], result.stderr
+    assert result.stderr.count("leak file descriptors") == warnings

@@ -8,10 +8,11 @@ import importlib
 import select
 import socket
 import ssl
-
-from ._thread_cache import are_threads_greenlets
+import threading
+from types import ModuleType
 
 WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_COOPERATIVE_SELECTS = {"gevent": "gevent.select", "eventlet": "eventlet.green.select"}
 
 
 def wait_until_readable(connected: socket.socket, timeout: float) -> bool:
@@ -26,12 +27,17 @@ def wait_until_writable(connected: socket.socket, timeout: float) -> bool:
 
 def _wait(connected: socket.socket, timeout: float, *, for_writing: bool) -> bool:
     timeout = max(0, timeout)
+    module = _select_module()
     # `select` rejects descriptors above 1023, but Windows and eventlet have no `poll`.
-    if not hasattr(select, "poll"):
+    if not hasattr(module, "poll"):
         readers, writers = ([], [connected]) if for_writing else ([connected], [])
-        return any(select.select(readers, writers, [connected], timeout))
-    # An application can tell gevent not to patch `select`, whose `poll` would then block all greenlets.
-    is_cooperative = type(connected).__module__.startswith("gevent.") and are_threads_greenlets()
-    poller = importlib.import_module("gevent.select").poll() if is_cooperative else select.poll()
+        return any(module.select(readers, writers, [connected], timeout))
+    poller = module.poll()
     poller.register(connected, select.POLLOUT if for_writing else select.POLLIN)
     return bool(poller.poll(timeout * 1000))
+
+
+def _select_module() -> ModuleType:
+    """An application can patch threads but not `select`, whose waits would then block all greenlets."""
+    library = threading.get_ident.__module__.partition(".")[0]
+    return importlib.import_module(_COOPERATIVE_SELECTS[library]) if library in _COOPERATIVE_SELECTS else select

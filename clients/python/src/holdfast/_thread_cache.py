@@ -8,15 +8,20 @@ from __future__ import annotations
 
 import inspect
 import queue
+import sys
 import threading
 from collections.abc import Callable
 from typing import TypeAlias
+
+from ._errors import logger
 
 # Only a busy client profits, and a program should not find idle threads when it forks or looks for leaks.
 _IDLE_LIMIT = 0.1
 
 # None tells the thread to end.
 Inbox: TypeAlias = "queue.SimpleQueue[Callable[[], None] | None]"
+
+_has_warned_of_gevent = False
 
 
 class ThreadCache:
@@ -32,6 +37,7 @@ class ThreadCache:
         try:
             thread, inbox = self._idle.popitem()
         except KeyError:
+            _warn_of_leak_under_gevent()
             inbox = queue.SimpleQueue()
             inbox.put(function)
             threading.Thread(target=self._serve, args=(inbox,), name=name, daemon=True).start()
@@ -71,3 +77,17 @@ class ThreadCache:
 def are_threads_greenlets() -> bool:
     """Whether a library such as gevent has patched `threading`."""
     return not inspect.isbuiltin(threading.get_ident)
+
+
+def _warn_of_leak_under_gevent() -> None:
+    """Each native thread that uses a patched queue or lookup gets an event loop, which gevent never closes."""
+    global _has_warned_of_gevent
+    monkey = sys.modules.get("gevent.monkey")
+    if monkey is None or _has_warned_of_gevent or are_threads_greenlets():
+        return
+    if monkey.is_module_patched("queue") or monkey.is_module_patched("socket"):
+        _has_warned_of_gevent = True
+        logger.warning(
+            "gevent has patched this process but not its threads, so the client's threads leak file descriptors; "
+            "call gevent.monkey.patch_all() without thread=False at the start of the program"
+        )
