@@ -1,5 +1,6 @@
 """Locks in the blocking interface. The conformance suite adds the behavior that all clients share."""
 
+import asyncio
 import contextlib
 import gc
 import itertools
@@ -57,7 +58,18 @@ def test_a_semaphore_has_a_limit(client, name, caplog):
 def test_a_thread_that_waits_for_its_own_lock_is_warned_and_a_try_lock_passes_the_error_on(client, name, caplog):
     with pytest.raises(holdfast.LockBusy, match=r"^wait_timeout"), client.try_lock(name), client.lock(name, wait=0.1):
         pass
-    assert re.findall("waits for lock .*", caplog.text) == [f"waits for lock '{name}', which it already holds"]
+    [warning] = re.findall("waits for lock .*", caplog.text)
+    assert re.match(f"waits for lock '{name}', which it already holds: either the call is nested", warning)
+
+
+async def test_coroutines_that_contend_through_the_blocking_client_are_told_to_use_the_other(client, name, caplog):
+    async def handle():
+        with client.lock(name, wait=0.1):
+            await asyncio.sleep(0)
+
+    _, error = await asyncio.gather(handle(), handle(), return_exceptions=True)
+    assert isinstance(error, holdfast.LockBusy)
+    assert re.search("or a concurrent request took the lock on the same thread.*use AsyncClient", caplog.text)
 
 
 def test_a_revoked_lock_sets_the_event_in_every_thread_and_passes_on_after_the_block(client, operator, clock, name):

@@ -205,7 +205,12 @@ class BaseClient:
         with process.mutex:
             outer = [each for each in process.activities if each.depends_on(holder)]
         if any(isinstance(each, Request) and request.waits_for_own(each) for each in outer):
-            logger.warning("this thread or task waits for lock %r, which it already holds", request.name)
+            logger.warning(
+                "this thread or task waits for lock %r, which it already holds: either the call is nested, and locks "
+                "are not reentrant, or a concurrent request took the lock on the same thread. In a coroutine, use "
+                "AsyncClient, because Client blocks the event loop",
+                request.name,
+            )
         self._start(request)
 
     def _current_lock(self, kind: type[T]) -> T:
