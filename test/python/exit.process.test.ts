@@ -1,92 +1,16 @@
 // Tests what happens to the locks of a Python program that exits without closing its client, or is interrupted.
 import t from 'tap'
-import type { Test } from 'tap'
-import { once } from 'node:events'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
-import { free, operatorAt, pythons, startPython } from './python.ts'
+import { testExit, testExitOfAsyncio } from './exit-cases.ts'
+import { pythons } from './python.ts'
 
 t.setTimeout(300_000)
 t.jobs = 3
 
 const { url } = (await ProcessCluster.start(t, 1)).node('n1')
-const operator = operatorAt(url)
 
-for (const [name, interpreter] of Object.entries(pythons)) {
-  const preamble = `
-clock.stop()
-client = holdfast.Client(ttl=600)
-signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-def in_background(function, *args): threading.Thread(target=function, args=args, daemon=True).start()`
-  const python = (t: Test, program: string) =>
-    startPython(t, preamble + program, { python: interpreter, env: { HOLDFAST_ENDPOINTS: url } })
-  const isHeld = async (lock: string) => (await operator.inspect(`${name}/${lock}`)).holders.length > 0
-
-  t.test(`SIGTERM hands over the locks of daemon threads whose work stops (${name} Python)`, async (t) => {
-    const program = python(
-      t,
-      `
-ready = threading.Barrier(3)
-def ignore_stop(lock):
-    ready.wait()
-    lock.lost.wait()
-    # The grace period begins when only this lock and the manual one are left.
-    while len(holdfast._request.open_requests()) > 2: time.sleep(0.01)
-    clock.start()
-    time.sleep(600)
-in_background(client.lead, "${name}/leader", lambda lock: (ready.wait(), lock.lost.wait()))
-in_background(client.lead, "${name}/stubborn", ignore_stop)
-ready.wait()
-client.acquire("${name}/left")
-in_background(client.acquire, "${name}/left")
-while True: time.sleep(0.1)`,
-    )
-    await operator.queued(`${name}/left`)
-    program.child.kill('SIGTERM')
-    t.same(await program.rest(), [])
-    t.match(await operator.inspect(`${name}/leader`), free)
-    t.match(await operator.inspect(`${name}/left`), { holders: { length: 1 }, queue: { length: 0 } })
-    t.ok(await isHeld('stubborn'))
-    t.match(program.log(), /^the process exits without releasing lock '\w+\/stubborn'.*\n$/)
-  })
-
-  t.test(`Ctrl-C leaves a manual lock, under which other work may still run (${name} Python)`, async (t) => {
-    const program = python(
-      t,
-      `
-client.acquire("${name}/manual")
-print("held")
-while True: time.sleep(0.1)`,
-    )
-    await program.line()
-    program.child.kill('SIGINT')
-    await once(program.child, 'exit')
-    t.ok(await isHeld('manual'))
-  })
-
-  t.test(`an observer on a stopped event loop does not keep the process alive (${name} Python)`, async (t) => {
-    const source = `
-async def observe():
-    async for leader in holdfast.AsyncClient().observe("observed"): loop.call_soon(signal.raise_signal, signal.SIGINT)
-loop = asyncio.new_event_loop()
-with report(): loop.run_until_complete(observe())
-loop.close()`
-    t.same(await python(t, source).rest(), ['KeyboardInterrupt'])
-  })
-
-  t.test(`a signal during the last operation of a block releases the lock (${name} Python)`, async (t) => {
-    const source = `
-signal.signal(signal.SIGALRM, lambda *_: 1 / 0)
-try:
-    with client.lock("${name}/signaled"):
-        numbers = itertools.chain(map(signal.setitimer, [signal.ITIMER_REAL], [0.001]), itertools.repeat(0, 10**7))
-        found = 1 in numbers
-    time.sleep(1)
-except ZeroDivisionError: print(client.leader("${name}/signaled"))
-with contextlib.ExitStack() as stack:
-    block = client.lock("${name}/stacked")
-    hasattr(block, "__exit__")
-    lock = stack.enter_context(block)
-    print(hasattr(block, "__exit__"), bool(block), bool(lock.lost))`
-    t.same(await python(t, source).rest(), ['None', 'True True False'])
-  })
+for (const [name, python] of Object.entries(pythons)) {
+  const subject = { name, title: `${name} Python`, python, url }
+  testExit(t, subject)
+  testExitOfAsyncio(t, subject)
 }

@@ -46,19 +46,44 @@ export function testWithPytest(t: Test, tier: Tier): void {
   }
 }
 
+/** Runs all tests of some modules, in an interpreter that has first executed the code `setup`. */
+export async function checkModulesAfter(
+  t: Test,
+  { python, setup }: { readonly python: string; readonly setup: string },
+  modules: readonly string[],
+): Promise<void> {
+  const report = await runModules(
+    t,
+    python,
+    ['-c', `${setup}\nimport pytest\nraise SystemExit(pytest.main())`],
+    modules,
+  )
+  for (const module of modules) checkModule(t, module, report)
+}
+
 function hasTestsIn(tier: Tier, module: string): boolean {
   const source = readFileSync(join(directory, module), 'utf8')
   return tier === 'release' ? source.includes('mark.release') : !/^pytestmark = .*mark\.release/m.test(source)
 }
 
-async function runPytest(t: Test, { version, tier, modules }: Selection): Promise<Report> {
+function runPytest(t: Test, { version, tier, modules }: Selection): Promise<Report> {
+  const command = [...coverageArgs(version, tier), '-m', 'pytest', '-m', tier === 'release' ? 'release' : 'not release']
+  return runModules(t, pythons[version], command, modules)
+}
+
+/** `command` has the arguments that make this Python start pytest. */
+async function runModules(
+  t: Test,
+  python: string,
+  command: readonly string[],
+  modules: readonly string[],
+): Promise<Report> {
   const args = [
-    ...coverageArgs(version, tier),
-    ...['-m', 'pytest', '--verbose', '--tb=short', '--color=no', '-p', 'no:cacheprovider'],
-    ...['--basetemp', temporaryDirectory(t), '-m', tier === 'release' ? 'release' : 'not release'],
+    ...command,
+    ...['--verbose', '--tb=short', '--color=no', '-p', 'no:cacheprovider', '--basetemp', temporaryDirectory(t)],
     ...modules.map((module) => `tests/${module}`),
   ]
-  const child = spawnForTest(pythons[version], args, {
+  const child = spawnForTest(python, args, {
     cwd: packageDirectory,
     env: { ...process.env, ...pythonEnvironment },
   })

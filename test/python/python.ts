@@ -59,6 +59,8 @@ def on_connect(action):
 export interface ProgramOptions {
   readonly env?: Readonly<Record<string, string>>
   readonly python?: string
+  /** Code that runs before any import, such as a monkey patch. */
+  readonly setup?: string
 }
 
 /**
@@ -69,8 +71,8 @@ export interface ProgramOptions {
  *   call times out and no renewal is due, however slow the machine is. It does not affect asyncio's timers or the node.
  * - `on_connect(action)` calls `action(number, port)` before each connection is opened. The first number is 0.
  */
-export function startPython(t: Test, program: string, { env, python = pythons.oldest }: ProgramOptions) {
-  const child = spawnForTest(python, ['-W', 'error::ResourceWarning', '-c', `${preamble}\n${program}`], {
+export function startPython(t: Test, program: string, { env, python = pythons.oldest, setup = '' }: ProgramOptions) {
+  const child = spawnForTest(python, ['-W', 'error::ResourceWarning', '-c', `${setup}${preamble}\n${program}`], {
     env: { ...process.env, ...pythonEnvironment, ...env },
   })
   t.teardown(() => void child.kill('SIGKILL'))

@@ -10,6 +10,7 @@ import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator
+from pathlib import Path
 from types import ModuleType
 from unittest import mock
 
@@ -22,6 +23,9 @@ from support.nodes import Operator, SecureNode, run_node, run_secure_node
 from support.postgres import Postgres, run_postgres
 from support.stubs import Request, Stub
 from support.waiting import TIMEOUT, in_thread, wait_for_collections
+
+# These tests need the packages in their own requirements.txt, and run only if they are named.
+collect_ignore = ["libraries"]
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -157,6 +161,14 @@ def on_connect(monkeypatch: pytest.MonkeyPatch) -> Callable[[Callable[[int], Non
 def secure_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecureNode]:
     with run_secure_node(tmp_path_factory.mktemp("secure-node")) as node:
         yield node
+
+
+@pytest.fixture
+def secure_options(secure_node: SecureNode, tmp_path: Path) -> dict[str, object]:
+    """The options of a client of `secure_node` that reads its key from a file."""
+    key_file = tmp_path / "key"
+    key_file.write_text(secure_node.key)
+    return {"endpoints": secure_node.url, "key_file": key_file, "ca_file": secure_node.ca_file, "timeout": 3600}
 
 
 @pytest.fixture(scope="session")

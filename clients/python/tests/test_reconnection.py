@@ -1,8 +1,5 @@
 """A holder keeps its lock through a reconnection, even if its process is busy or handshakes are slow."""
 
-import math
-import socket
-import ssl
 import threading
 from types import SimpleNamespace
 
@@ -13,6 +10,7 @@ from holdfast import _dialer, _readiness
 from holdfast._handshakes import Handshake
 from holdfast._states import ProtocolState
 from holdfast._thread_cache import ThreadCache
+from support.pools import break_connections, close_connections, pools_of
 from support.stubs import Request, stay_silent
 from support.waiting import TIMEOUT, in_thread, until, until_async
 
@@ -21,23 +19,6 @@ pytestmark = pytest.mark.usefixtures("clock")
 TTL = 600
 # The longest call into C that the manual allows.
 GIL_HELD = TTL / 20
-
-
-def pools_of(client):
-    return list(client._process.transport.router.pools.values())
-
-
-def break_connections(client):
-    for pool in pools_of(client):
-        for stack in pool._idle, pool._reserved, pool._unused:
-            for connection, _ in stack._stack:
-                socket.socket.shutdown(connection.socket, socket.SHUT_RDWR)
-
-
-def close_connections(client):
-    for pool in pools_of(client):
-        while connection := pool.take_idle(reserved=True, idle_after=-math.inf):
-            connection.close()
 
 
 @pytest.fixture
@@ -59,13 +40,6 @@ def keep_gil(clock, monkeypatch, gate):
         monkeypatch.setattr(ThreadCache, "run", run_later)
 
     return begin
-
-
-@pytest.fixture
-def secure_options(secure_node, tmp_path):
-    key_file = tmp_path / "key"
-    key_file.write_text(secure_node.key)
-    return {"endpoints": secure_node.url, "key_file": key_file, "ca_file": secure_node.ca_file, "timeout": 3600}
 
 
 def is_renewed_or_lost(lock, deadline):
@@ -108,6 +82,33 @@ def test_a_renewal_needs_no_thread_for_an_ip_address_or_the_system_cas(client, n
         assert credentials.tls_context(timeout=0) is context
         clock.advance(TTL / 2)
         until(lambda: lock.remaining() > TTL / 2)
+
+
+def test_a_renewal_reconnects_to_a_host_name_although_no_thread_can_be_started(url, name, clock):
+    with holdfast.Client(url.replace("127.0.0.1", "localhost"), ttl=TTL, timeout=600) as client:
+        lock = client.acquire(name)
+        close_connections(client)
+        # No system provides such a stack, so each start fails as it does at a container's limit.
+        previous = threading.stack_size(1 << 60)
+        try:
+            clock.advance(TTL / 2)
+            until(lambda: lock.remaining() > TTL / 2 or lock.lost.is_set())
+        finally:
+            threading.stack_size(previous)
+        lock.check()
+
+
+@pytest.mark.parametrize("scheme", ["http", "https"])
+def test_closing_the_client_ends_a_call_that_waits_for_a_response(url, secure_options, name, scheme):
+    options = secure_options if scheme == "https" else {"endpoints": url}
+    name = f"billing/{name}"
+    with holdfast.Client(**options, ttl=TTL) as holder, holder.lock(name):
+        waiter = holdfast.Client(**options)
+        waiting = in_thread(waiter.acquire, name)
+        until(lambda: holder.inspect(name).waiters)
+        waiter.close()
+        assert isinstance(waiting.exception(TIMEOUT), holdfast.ClientClosed)
+        assert not holder.inspect(name).waiters
 
 
 @pytest.fixture
@@ -207,7 +208,7 @@ def test_old_reserved_connections_do_not_bring_a_call_back_to_a_machine_that_was
             release.result(TIMEOUT)
         dead.respond = lambda request: request.forward(url)
         lock = client.acquire(name)
-        dead.close()
+        break_connections(client)
         slow_handshakes.ports.add(dead.port)
 
         if call == "release":
@@ -219,6 +220,7 @@ def test_old_reserved_connections_do_not_bring_a_call_back_to_a_machine_that_was
         clock.advance(2)
         until(lambda: healthy.methods)
         assert holdfast.now() == left_at
+        slow_handshakes.may_finish.set()
 
 
 def test_an_interrupted_dial_ends_for_the_thread_that_continues_it():
@@ -268,56 +270,3 @@ def test_only_four_hung_handshakes_at_a_time_last_twenty_seconds(serve, clock, g
         gate.set()
         assert [call.result(TIMEOUT) for call in calls] == [None] * 4
     assert sum(timeout > 5 for timeout in timeouts[:8]) == 4
-
-
-@pytest.fixture
-def truststore(secure_options, monkeypatch):
-    """Replaces the TLS context. It records each socket's timeout and certificate, and waits for `may_finish`."""
-    seen = SimpleNamespace(timeouts=[], certificates=[], may_finish=threading.Event())
-    seen.may_finish.set()
-
-    class Context(ssl.SSLContext):
-        __module__ = "truststore._api"
-
-        def wrap_socket(self, opened, **options):
-            seen.timeouts.append(opened.gettimeout())
-            seen.may_finish.wait()
-            secured = super().wrap_socket(opened, **options)
-            seen.certificates.append(secured.version() and secured.getpeercert())
-            return secured
-
-    context = Context(ssl.PROTOCOL_TLS_CLIENT)
-    context.load_verify_locations(secure_options["ca_file"])
-    monkeypatch.setattr("holdfast._tls.TlsFiles.context", lambda _self: context)
-    yield seen
-    seen.may_finish.set()
-
-
-@pytest.mark.parametrize("has_native_verifier", [True, False])
-def test_truststore_performs_the_handshake_only_where_it_verifies_the_certificate(
-    secure_options, name, truststore, monkeypatch, has_native_verifier
-):
-    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", has_native_verifier)
-    with holdfast.Client(**secure_options) as client:
-        client.acquire(f"billing/{name}").release()
-    assert {bool(certificate) for certificate in truststore.certificates} == {has_native_verifier}
-
-
-def test_a_renewal_neither_waits_for_a_handshake_of_truststore_nor_shortens_it(
-    secure_options, name, clock, truststore, monkeypatch
-):
-    monkeypatch.setattr(_dialer, "_HAS_NATIVE_VERIFIER", True)
-    with holdfast.Client(**secure_options, ttl=TTL) as client, client.lock(f"billing/{name}") as lock:
-        [pool] = pools_of(client)
-        busy = pool.take_idle(reserved=True, idle_after=-math.inf)
-        close_connections(client)
-        truststore.timeouts.clear()
-        truststore.may_finish.clear()
-        clock.advance(TTL / 2)
-        until(lambda: truststore.timeouts)
-        pool.put_back(busy, reserved=True, is_renewal=False)
-        try:
-            until(lambda: lock.remaining() > TTL / 2)
-        finally:
-            truststore.may_finish.set()
-    assert set(truststore.timeouts) == {5}
