@@ -115,6 +115,28 @@ const handshakes: Cases = {
   },
 }
 
+const rotation: Cases = {
+  async 'tries every endpoint before it times out at any of them a third time'(scene) {
+    const gateways = await useGateways(scene, 3)
+    const acquires = new Map<TlsGateway, number>()
+    let mostTimeouts = 0
+    for (const gateway of gateways) {
+      gateway.forwardsUpgrades = false
+      // No acquire gets a response until the client has sent one to the last endpoint.
+      gateway.ignores = (path) => {
+        if (!path.endsWith('/acquire')) return false
+        const count = (acquires.get(gateway) ?? 0) + 1
+        acquires.set(gateway, count)
+        if (acquires.size === gateways.length) return false
+        mostTimeouts = Math.max(mostTimeouts, count)
+        return true
+      }
+    }
+    await scene.acquire({ ttlMs: longTtlMs, timeoutMs: 60_000 })
+    assert(mostTimeouts <= 2, `the call timed out ${mostTimeouts} times at one endpoint`)
+  },
+}
+
 function idleTimeoutCases([name, response]: [string, string]): Cases {
   return {
     async [`ignores ${name} that reached an idle connection while it was stopped`](scene) {
@@ -177,6 +199,7 @@ export const reconnectionCases: Cases = Object.assign(
   {},
   busyHolders,
   handshakes,
+  rotation,
   slowKeyFileCase('unauthenticated'),
   slowKeyFileCase('forbidden'),
   ...Object.entries(idleTimeouts).map(idleTimeoutCases),
