@@ -235,6 +235,20 @@ t.test('identities with equal shares lose runs in turn, and a reloaded table evi
   }
 })
 
+t.test('forgetting a dated run does not affect its attempt in progress, but the next starts at 1', async (t) => {
+  const table = newTable()
+  const run = '2026-12-24'
+  const forget = () => table.send({ kind: 'forgetRuns', lock, run }).result
+  table.fail(table.hold({ once: run }).token)
+  const second = table.hold({ once: run })
+  t.match(forget(), { forgotten: 1 })
+  table.reload()
+  table.fail(second.token)
+  t.match(lastRun(table), { state: 'failed', attempt: 2 })
+  forget()
+  t.equal(table.hold({ once: run }).attempt, 1)
+})
+
 t.test('forgetting an earlier run does not expose the newest one to routine eviction', async (t) => {
   const table = newTable({ historyKiB: 8 })
   const [earlier, newest] = ['2026-12-23T02:00:00Z', '2026-12-24T02:00:00Z']

@@ -44,7 +44,10 @@ export function checkJobs(state: LockState, requests: readonly Request[]): void 
     if (run === null) continue
     const isLeaving = hasRequestEnded(request, state.time) || (isBounded(state) && isUnserved(state, lock))
     if (isSettled(run)) assert(token === null && isLeaving, 'a settled run is not granted')
-    else assert(token === null || options.once.attempt === attemptsUsed(run) + 1, 'attempts are counted one by one')
+    // An attempt keeps its number if an operator forgets the run meanwhile, which leaves a marker without attempts.
+    const isForgottenSince = isReopened(run) && run.sequence > request.sequence
+    if (token !== null && !isForgottenSince)
+      assert(options.once.attempt === attemptsUsed(run) + 1, 'attempts are counted one by one')
     assert(token === null || !isInBackoff(state, run), 'a run in backoff is not granted')
   }
   assert(unseen === 0, 'the requests of a job live')
