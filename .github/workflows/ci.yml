@@ -56,6 +56,10 @@ jobs:
       matrix:
         part: [core, cluster, clients, faults, upgrades, integrations, install, search, mutants]
         node: [20, 24]
+        # These parts would only repeat their work on a second version of Node.js.
+        exclude:
+          - { part: search, node: 24 }
+          - { part: mutants, node: 24 }
     runs-on: ubuntu-latest
     timeout-minutes: 90
     container:

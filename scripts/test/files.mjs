@@ -65,8 +65,8 @@ export function groupsOf(sources) {
     return Object.entries(kinds).flatMap(([suffix, kind]) => {
       const files = owned.filter((source) => suffixOf(source) === suffix).map(compiledOf)
       const { needs = [], releaseNeeds = [] } = suite
-      const allNeeds = kind.tier === 'release' ? [...needs, ...releaseNeeds] : needs
-      return files.length === 0 ? [] : { ...suite, ...kind, needs: allNeeds, files }
+      const ofTier = kind.tier === 'release' ? { needs: [...needs, ...releaseNeeds], env: {} } : { needs }
+      return files.length === 0 ? [] : { ...suite, ...kind, ...ofTier, files }
     })
   })
 }
@@ -88,7 +88,7 @@ function suiteOf(source) {
   const isInProcess = kinds[suffix].phase === 'in-process'
   return suites
     .filter(({ directory }) => directory !== undefined && source.startsWith(`test/${directory}`))
-    .filter((suite) => (isInProcess ? suite.suffix === suffix : suite.suffix === undefined))
+    .filter(({ suffixes }) => suffixes?.includes(suffix) ?? !isInProcess)
     .sort((a, b) => b.directory.length - a.directory.length)[0]
 }
 
@@ -104,25 +104,24 @@ function repeatingGroup(suite, sources) {
   return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated.map(compiledOf) }
 }
 
-function repeatedBy({ name, repeats: { prefixes = [''], except = [], calling } }, sources) {
+function repeatedBy({ name, repeats: { prefixes = [''], except = [], importing } }, sources) {
   const startsWith = (source) => (prefix) => source.startsWith(`test/${prefix}`)
   const unused = prefixes.find((prefix) => !sources.some((source) => startsWith(source)(prefix)))
   if (unused !== undefined) throw new Error(`The suite ${name} repeats test/${unused}, but there is no such test file.`)
   return sources
     .filter((source) => prefixes.some(startsWith(source)) && !except.some(startsWith(source)))
-    .filter((source) => calling === undefined || contains(source, calling))
+    .filter((source) => importing === undefined || importsOf(source).has(importing))
 }
 
-/** Whether a test file or the test code that it imports matches a pattern. */
-function contains(source, pattern) {
+/** The test code that a file imports, directly or indirectly, and the file itself. */
+function importsOf(source) {
   const files = new Set([source])
   for (const file of files) {
     const text = readFileSync(file, 'utf8')
-    if (pattern.test(text)) return true
     for (const [, specifier] of text.matchAll(/ from '(\.[^']+)'$/gm)) {
       const imported = join(dirname(file), specifier)
       if (imported.startsWith('test/') && existsSync(imported)) files.add(imported)
     }
   }
-  return false
+  return files
 }

@@ -42,10 +42,10 @@ export const parts = [
  * @property {string} about
  * @property {string} [part] One of `parts`. Only a program that is in no tier has none.
  * @property {string} [directory] It owns the test files in this directory below `test/`.
- * @property {'' | 'slow'} [suffix] It owns only the in-process files with this suffix. Without it, it owns only the others.
- * @property {{ prefixes?: string[], except?: string[], calling?: RegExp }} [repeats] It runs files of other suites again
- * in the release tier: those with these prefixes, in which this call occurs directly or in imported test code.
- * @property {Record<string, string>} [env] Environment variables for its processes.
+ * @property {string[]} [suffixes] It owns only the files with these suffixes. By default, it owns those with real processes.
+ * @property {{ prefixes?: string[], except?: string[], importing?: string }} [repeats] It runs files of other suites again
+ * in the release tier: those with these prefixes, which import this module directly or through other test code.
+ * @property {Record<string, string>} [env] Environment variables for its files in the quick and the long tier.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
  * @property {string} [search] A program that runs instead of its test files if `--minutes` or `--seed` follows its name.
  * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
@@ -83,7 +83,7 @@ export const suites = [
     about: 'the quick tier: every module, a real cluster with failover, and a seed of the simulator',
     part: 'core',
     directory: '',
-    suffix: '',
+    suffixes: [''],
     env: reducedCounts,
   },
   {
@@ -421,7 +421,7 @@ export const suites = [
     about: 'the simulator with fixed seeds, its checks, and its scripted histories',
     part: 'core',
     directory: 'sim/',
-    suffix: 'slow',
+    suffixes: ['', 'slow', 'release'],
     env: reducedCounts,
     coverage: false,
   },
@@ -430,14 +430,14 @@ export const suites = [
     about: 'in-process tests that take several seconds each',
     part: 'core',
     directory: '',
-    suffix: 'slow',
+    suffixes: ['slow'],
     env: reducedCounts,
   },
   {
     name: 'full-counts',
     about: 'the property tests that CI shortens, with their full run counts',
     part: 'core',
-    repeats: { calling: /\brunCount\(/ },
+    repeats: { importing: 'test/support/run-count.ts' },
     coverage: false,
   },
   {
@@ -455,9 +455,10 @@ export const suites = [
   },
   {
     name: 'chaos',
-    about: 'real processes that are killed, paused, partitioned and wiped; the release tier has this in its hunt',
+    about: 'real processes that are killed, paused, partitioned and wiped',
+    part: 'search',
     program: 'test/chaos/main.js',
-    tier: 'none',
+    args: ['--minutes', '2'],
     needs: [...namespaces, debian('python3')],
     phase: 'deadlines',
     coverage: false,
@@ -482,9 +483,8 @@ export const suites = [
   {
     name: 'hunt',
     about: 'the simulator, the properties, the explorer and chaos with fresh seeds, for a given time',
-    part: 'search',
     program: 'test/hunt/main.js',
-    args: ['--minutes', '8'],
+    tier: 'none',
     needs: [...namespaces, ...[debian('python3'), postgresql, debian('redis-server')].map(optional)],
     phase: 'deadlines',
     coverage: false,

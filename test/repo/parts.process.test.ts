@@ -39,6 +39,12 @@ t.test('a suite that repeats files installs what they need', async (t) => {
   )
 })
 
+t.test('the full counts repeat the files that CI shortens, and not those with a namesake of `runCount`', async (t) => {
+  const repeated = groups.find(({ name }) => name === 'full-counts')?.files?.map(sourceOf) ?? []
+  t.ok(repeated.includes('test/lockfsm/eviction-property.slow.test.ts'))
+  t.notOk(repeated.includes('test/lockfsm/eviction-workloads.slow.test.ts'))
+})
+
 t.test('the workflow runs every part', async (t) => {
   const [, listed = ''] = /^ +part: \[(.*)\]$/m.exec(read('.github/workflows/ci.yml')) ?? []
   t.strictSame(listed.split(', '), parts)
