@@ -1,5 +1,5 @@
 // Revocation takes a lock away safely (DESIGN 5). The grant keeps the last deadline that its holder was given, but
-// cannot be renewed. The lock passes on when the holder releases it or at that deadline, so holders never overlap.
+// cannot be renewed. The lock passes on when the holder releases it or at that deadline, so grants never overlap.
 //
 // A session renewal extends all of the session's locks, unless the client declared that it reads the list of exceptions
 // in the response (taken-grants.ts). Without that declaration, the only safe way to stop extending one lock is to stop
