@@ -38,7 +38,7 @@ function buildSite(destination) {
   cpSync(join(mermaidDirectory, 'dist/mermaid.tiny.js'), join(source, mermaidScript))
   for (const file of ['LICENSE', 'THIRD_PARTY_NOTICES'])
     cpSync(join(mermaidDirectory, file), join(source, dirname(mermaidScript), file))
-  cpSync('scripts/pack/site/book.toml', join(book, 'book.toml'))
+  for (const file of ['book.toml', 'layout.css']) cpSync(join('scripts/pack/site', file), join(book, file))
   const env = { ...process.env, MDBOOK_LOG: 'warn' }
   execFileSync(mdBook, ['build', book, '--dest-dir', destination], { env, stdio: 'inherit' })
 }
