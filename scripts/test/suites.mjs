@@ -227,6 +227,12 @@ export const suites = [
     part: 'clients',
     directory: 'python/',
     needs: [oldestPython, newestPython, postgresql],
+    releaseNeeds: [
+      pythonPackages(newestInterpreter, {
+        name: 'holdfast-python/venv-libraries',
+        manifest: 'clients/python/tests/libraries/requirements.txt',
+      }),
+    ],
   },
   {
     name: 'go',
