@@ -25,7 +25,7 @@ export function warnIfLazy(method: WorkMethod, name: string, result: unknown): v
   const isGenerator = types.isGeneratorObject(result)
   if (!isGenerator && !isObservable(result)) return
   warned.add(method)
-  const [kind, remedy] = isGenerator ? ['a generator', 'for await'] : ['an observable', 'await lastValueFrom()']
+  const [kind, remedy] = isGenerator ? ['a generator', '`for await`'] : ['an observable', '`await lastValueFrom()`']
   process.emitWarning(
     `the work of ${method}() for ${name} returned ${kind}, which runs after the lock is released, or never. ` +
       `Consume it inside the work, for example with ${remedy}`,
