@@ -59,6 +59,28 @@ t.test('in a browser without a network', async (t) => {
     t.match(page.url(), /docs\/guides\/fencing\/postgresql\.html.*#migrations-and-repairs$/)
   })
 
+  for (const [question, answer] of Object.entries({
+    'enable TLS': 'operations/security.html',
+    'how do I back up the cluster': 'operations/backups.html',
+    'what happens if the process holding the lock crashes': 'concepts/locks-and-leases.html',
+  }))
+    await t.test(`one of the first three results answers "${question}"`, async (t) => {
+      const page = await open(t, browser, `${urlOf('index.html')}?search=${encodeURI(question)}`, { offline: true })
+      const links = page.locator('ul[id$=searchresults] a')
+      await links.nth(2).waitFor()
+      const targets = await Promise.all([0, 1, 2].map((position) => links.nth(position).getAttribute('href')))
+      t.match(targets.join(' '), answer)
+    })
+
+  await t.test('the examples need no scrolling on a laptop', async (t) => {
+    const page = await open(t, browser, urlOf('docs/guides/deploying.html'), { offline: true })
+    await page.setViewportSize({ width: 1366, height: 768 })
+    const overflows = await page.evaluate(
+      "[...document.querySelectorAll('pre > code')].map((code) => code.scrollWidth - code.clientWidth)",
+    )
+    t.same(new Set(overflows as number[]), new Set([0]))
+  })
+
   await t.test('the architecture page draws its diagram', async (t) => {
     const page = await open(t, browser, urlOf('ARCHITECTURE.html'), { offline: true })
     const label = page.locator('.mermaid svg').getByText('raft: consensus (pure)')
