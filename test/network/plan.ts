@@ -69,16 +69,17 @@ export const outageMaxMs = 14_000
 const outagePeriodMs = 30_000
 /** Two cores carry about 50 processes and their bursts without delays of their own. */
 const historiesPerClient = 8
-/** The histories start at different times, so that their bursts rarely coincide. */
-const staggerMs = 8000
+/** The histories start one after another, because the first call of a process can take a second of CPU time. */
+const staggerMs = 500
 
 export function drawPlan(seed: number): Plan {
   const random = createRandom(seed)
   const outages = drawOutages(random.fork('outages'))
-  const histories = clientNames.flatMap((client) =>
+  const histories = clientNames.flatMap((client, clientIndex) =>
     Array.from({ length: historiesPerClient }, (_, index) => {
       const name = `${client}-${index + 1}`
-      return drawHistory(random.fork(name), { name, client, outages })
+      const startMs = (index * clientNames.length + clientIndex) * staggerMs
+      return drawHistory(random.fork(name), { name, client, startMs, outages })
     }),
   )
   return { outages, histories }
@@ -103,17 +104,18 @@ function drawOutages(random: Random): readonly Outage[] {
 interface Setting {
   readonly name: string
   readonly client: ClientName
+  readonly startMs: number
   readonly outages: readonly Outage[]
 }
 
-function drawHistory(random: Random, { name, client, outages }: Setting): History {
+function drawHistory(random: Random, { name, client, startMs, outages }: Setting): History {
   const ttlMs = random.pick([10_000, 10_000, 30_000])
-  const phaseCount = ttlMs === 10_000 ? 8 : 3
+  const phaseCount = ttlMs === 10_000 ? 7 : 3
   // Each call of the CLI is a process.
   const burstMax = client === 'cli' ? 2 : random.pick([2, 16, 32, 32])
   const waitingPhase = random.whole(1, phaseCount - 2)
   const phases: Phase[] = []
-  let fromMs = random.whole(0, staggerMs)
+  let fromMs = startMs
   for (let index = 0; index < phaseCount; index++) {
     // A phase outlasts the TTL. If the reachable node changed faster, it could evade any client.
     const untilMs = fromMs + ttlMs + random.whole(4000, 7000)

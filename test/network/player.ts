@@ -34,6 +34,7 @@ interface Call {
   readonly lock: string
   /** The only report that is correct now. Any other fails the history. */
   expected: Report['report'] | 'anything' | null
+  expectedSinceMs: number
 }
 
 export class Player {
@@ -63,12 +64,13 @@ export class Player {
   }
 
   async #playPhases(): Promise<void> {
-    const { history, timeline } = this.#stage
+    const { history, timeline, tally } = this.#stage
     const calls: Promise<void>[] = []
     let held: Call | null = null
     for (const phase of history.phases) {
       await timeline.reach(phase.fromMs, this.#failure.signal)
       await this.#changeNetwork(phase.endpoints)
+      tally.recordMax('latest network change, ms', timeline.nowMs - phase.fromMs)
       held ??= await this.#acquireMainLock()
       calls.push(...phase.calls.map((call) => this.#playCalls(call).catch((error: unknown) => this.#fail(error))))
       await timeline.reach(phase.untilMs, this.#failure.signal)
@@ -177,11 +179,13 @@ export class Player {
 
   #start(lock: string): Call {
     const { adapter, history } = this.#stage
-    const call: Call = { lock, expected: null }
+    const call: Call = { lock, expected: null, expectedSinceMs: 0 }
     const channel = adapter.channel(lock)
     channel.listen((report) => this.#receive(call, report))
     const { ttlMs } = history
-    channel.send({ command: 'start', environment: true, recipe: 'withLock', mode: 'exclusive', lock, ttlMs })
+    // With the shorter TTL, the default grace period leaves the CLI too little time to get past two silent nodes.
+    const grace = history.client === 'cli' && ttlMs === 10_000 ? { graceMs: 1000 } : {}
+    channel.send({ command: 'start', environment: true, recipe: 'withLock', mode: 'exclusive', lock, ttlMs, ...grace })
     this.#openCallsMax = Math.max(this.#openCallsMax, ++this.#openCalls)
     return call
   }
@@ -194,7 +198,9 @@ export class Player {
 
   #receive(call: Call, report: Report): void {
     if (call.expected === 'anything') return
-    const hasFailed = report.report === 'settled' && report.code !== null
+    const hasExpired = this.#hasExpiredDuringRelease(call, report)
+    if (hasExpired) this.#stage.tally.add('expiries during a release')
+    const hasFailed = report.report === 'settled' && report.code !== null && !hasExpired
     if (report.report === call.expected && !hasFailed) {
       // The CLI exits with an error after a loss.
       call.expected = report.report === 'stopped' ? 'anything' : null
@@ -205,14 +211,23 @@ export class Player {
     }
   }
 
+  /** Unlike the other clients, the Node.js client reports a loss if the lease ends while its release is failing over. */
+  #hasExpiredDuringRelease({ expected, expectedSinceMs }: Call, report: Report): boolean {
+    const { history, timeline } = this.#stage
+    const isNodeClient = history.client === 'node' || history.client === 'cli'
+    const wasSlow = expected === 'settled' && timeline.nowMs - expectedSinceMs > history.ttlMs / 4
+    const message = report.report === 'settled' ? (report.message ?? '') : ''
+    return isNodeClient && wasSlow && message.includes('it had ended before it was released')
+  }
+
   async #expect(call: Call, report: keyof typeof actions, withinMs = callMaxMs): Promise<void> {
     const { timeline, tally } = this.#stage
-    const since = timeline.nowMs
     const action = actions[report]
     const timer = setTimeout(() => this.#fail(`the ${action} of ${call.lock} took over ${seconds(withinMs)}`), withinMs)
     call.expected = report
+    call.expectedSinceMs = timeline.nowMs
     await once(this.#reports, call.lock, { signal: this.#failure.signal }).finally(() => clearTimeout(timer))
-    if (action !== 'loss') tally.recordMax(`slowest ${action}, ms`, timeline.nowMs - since)
+    if (action !== 'loss') tally.recordMax(`slowest ${action}, ms`, timeline.nowMs - call.expectedSinceMs)
   }
 
   #lockName(name: string): string {

@@ -9,6 +9,7 @@ const counts = [
   'calls in bursts',
   'waiting acquires',
   'losses after a cut-off',
+  'expiries during a release',
   ...faults,
 ] as const
 const maximums = [
@@ -16,6 +17,7 @@ const maximums = [
   'slowest release, ms',
   'descriptors, % of limit',
   'threads, % of limit',
+  'latest network change, ms',
 ] as const
 
 export type Count = (typeof counts)[number]

@@ -59,6 +59,8 @@ export interface EnvironmentStart extends Omit<Start, 'endpoint' | 'endpoints' |
   readonly timeoutMs?: number
   /** For this long, the work keeps the process as busy as the client's documentation allows. */
   readonly busyMs?: number
+  /** Only for the CLI: its `--grace`. */
+  readonly graceMs?: number
 }
 
 export type Command =

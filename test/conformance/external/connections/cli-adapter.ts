@@ -1,4 +1,5 @@
-// The adapter for the CLI, with only what the connection cases and nginx.ts need. Its argument is the CLI's program.
+// The adapter for the CLI, with only what the connection cases, nginx.ts and the network histories need. Its argument is
+// the CLI's program.
 import { createInterface } from 'node:readline'
 import { spawnForTest } from '../../../support/processes/end-with-test.ts'
 import type { EnvironmentCommand, EnvironmentStart, Line } from '../protocol.ts'
@@ -24,7 +25,8 @@ function argumentsOf({ recipe, lock, cron = '', count, timeoutMs }: EnvironmentS
 
 function run({ cell, ...start }: Line<EnvironmentStart>): void {
   const write = (fields: object): void => console.log(JSON.stringify({ cell, ...fields }))
-  const args = [...argumentsOf(start), `--ttl=${start.ttlMs}ms`, '--', 'sh', '-c', work]
+  const grace = start.graceMs === undefined ? [] : [`--grace=${start.graceMs}ms`]
+  const args = [...argumentsOf(start), `--ttl=${start.ttlMs}ms`, ...grace, '--', 'sh', '-c', work]
   const child = spawnForTest(process.execPath, [program, ...args], {})
   let message = ''
   createInterface({ input: child.stderr }).on('line', (line) => {
