@@ -396,7 +396,7 @@ export const suites = [
       conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
       conda('holdfast-kubernetes', 'kubelet', ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd', 'coredns']),
       unpackedDebian('holdfast-containerd', ['containerd', 'runc', 'containernetworking-plugins']),
-      ...[debian('nftables', 'nft'), debian('python3'), go],
+      ...[debian('nftables', 'nft'), debian('python3'), go, javaClient],
       ...[debian('bubblewrap', 'bwrap'), debian('iproute2', 'ip'), debian('socat'), debian('curl'), debian('tini')],
       debian('redis-tools', 'redis-cli'),
     ],
