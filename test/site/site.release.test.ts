@@ -61,7 +61,7 @@ t.test('in a browser without a network', async (t) => {
 
   for (const [question, answer] of Object.entries({
     'enable TLS': 'operations/security.html',
-    'how do I back up the cluster': 'operations/backups.html',
+    'add a node to the cluster': 'operations/membership.html',
     'what happens if the process holding the lock crashes': 'concepts/locks-and-leases.html',
   }))
     await t.test(`one of the first three results answers "${question}"`, async (t) => {
