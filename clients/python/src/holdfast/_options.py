@@ -53,7 +53,7 @@ class RunOptions(HoldOptions, total=False):
     retry_delay: Duration
     """The backoff after the first failed attempt. It doubles with each further one. Default: 15 seconds."""
     keep: bool
-    """Never evicts the run from the history. Use it for migrations."""
+    """Never evicts the run from the history. Use it for a run that is requested at every start."""
 
 
 class ScheduleOptions(RunOptions, total=False):
