@@ -17,8 +17,13 @@ const amounts = { earlier: 1, former: 10, successor: 100 }
 const allowanceMs = 10_000
 const pollMs = 10
 
+interface JudgeOptions {
+  /** The most histories of a guard that wait for its store's timeout. Default: one for each step at which it blocks. */
+  readonly endlessStallsMax?: number
+}
+
 /** Tests that no history makes any of the guards lose an update, store a rejected one, or block a successor. */
-export async function judgeGuards(t: Test, adapters: readonly Adapter[]): Promise<void> {
+export async function judgeGuards(t: Test, adapters: readonly Adapter[], options: JudgeOptions = {}): Promise<void> {
   // One guard runs at a time, because `isHolderWaiting` may see the holders of a whole server.
   const trials: Trial[] = []
   for (const adapter of adapters) {
@@ -27,7 +32,7 @@ export async function judgeGuards(t: Test, adapters: readonly Adapter[]): Promis
     trials.push(trial)
   }
   // These histories mostly wait for the stores' timeouts, so all guards run together.
-  await Promise.all(trials.map((trial) => trial.stallWithoutEnd()))
+  await Promise.all(trials.map((trial) => trial.stallWithoutEnd(options.endlessStallsMax)))
   for (const { adapter, violation, histories, rejections } of trials) {
     t.equal(violation, null, `${adapter.name}: the totals are right in ${histories} histories`)
     t.ok(rejections > 0, `${adapter.name}: the guard met a stale token`)
@@ -93,8 +98,8 @@ class Trial {
   }
 
   /** Repeats the histories in which the successor was blocked, and leaves it to the store to end that. */
-  async stallWithoutEnd(): Promise<void> {
-    for (const history of this.#blocking.filter(({ hasWritten }) => hasWritten)) {
+  async stallWithoutEnd(historiesMax = Infinity): Promise<void> {
+    for (const history of this.#blocking.filter(({ hasWritten }) => hasWritten).slice(0, historiesMax)) {
       if (this.violation === null) await this.#play({ ...history, successorSteps: Infinity, isEndless: true })
     }
   }
