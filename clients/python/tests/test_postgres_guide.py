@@ -27,6 +27,13 @@ def test_with_a_mock_of_a_multi_lock(connection):
         ship(connection, lock, 18)
 
 
+def test_with_a_mock_of_a_lost_lock():
+    lock = mock_lock("orders", 1)
+    lock.check.side_effect = holdfast.LockLost("the test broke it")
+    with pytest.raises(holdfast.LockLost):
+        lock.check()
+
+
 def test_the_table_still_requires_the_guard(connection):
     with pytest.raises(holdfast.GuardRequired), holdfast.postgres.guard_errors():
         connection.execute("INSERT INTO shipments VALUES (19)")
@@ -67,7 +74,7 @@ def run_tests(tmp_path, monkeypatch):
 
 def test_the_tests_pass_twice(database, run_tests):
     for _ in range(2):
-        assert "\n4 passed in" in run_tests("test")
+        assert "\n5 passed in" in run_tests("test")
 
 
 def test_the_mock_needs_no_node(database, run_tests, tmp_path):
