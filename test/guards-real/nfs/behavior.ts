@@ -1,7 +1,9 @@
-// Runs in the guest: the file guard with the caches of real NFS clients, changes by hand, a full disk and a restart.
+// Runs in the guest: the file guard with the caches of real NFS clients, changes by hand, a full disk and outages.
 import { execFileSync, spawnSync } from 'node:child_process'
+import { EventEmitter, once } from 'node:events'
 import * as fs from 'node:fs'
 import { readFile } from 'node:fs/promises'
+import { constants } from 'node:os'
 import t from 'tap'
 import { guardedRead, guardedReplace } from '../../../src/guard/index.ts'
 import { program } from '../../support/processes/command-line.ts'
@@ -20,7 +22,7 @@ async function increment(path: string, token: number): Promise<void> {
 
 const stored = (file: Paths): string => fs.readFileSync(file.server, 'utf8')
 const fenceEntries = (file: Paths): string[] => fs.readdirSync(`${file.server}.fence`).toSorted()
-const tidyEntries = ['nfs', /^token-/, /-version-/]
+const tidyEntries = ['nfs', /^token-/, /-version-/, /^write-receipt-/]
 
 function replaceByHand(path: string, content: string): void {
   fs.writeFileSync(`${path}.new`, content)
@@ -110,6 +112,58 @@ for (const mount of [version3, version41]) {
     t.equal(await readFile(file.server, 'utf8'), 'second')
   })
 }
+
+/** Runs `work`, and withdraws the export during the first of its operations that `matches`, as a failover can. */
+async function withOutage<Result>(
+  matches: (operation: string, path?: string) => boolean,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  let state: 'waiting' | 'withdrawn' | 'over' = 'waiting'
+  const endOutage = (): void => {
+    if (state !== 'withdrawn') return
+    execFileSync('exportfs', ['-i', '-o', 'rw,sync,insecure,no_root_squash,no_subtree_check,fsid=256', '*:/mnt/fine'])
+    state = 'over'
+  }
+  const pause = (operation: string, path?: string): undefined => {
+    endOutage()
+    if (state !== 'waiting' || !matches(operation, path)) return
+    execFileSync('exportfs', ['-u', '*:/mnt/fine'])
+    state = 'withdrawn'
+  }
+  const result = await withPauses(pause, work).finally(endOutage)
+  if (state === 'waiting') throw new Error('the operation did not occur')
+  return result
+}
+
+t.test('an existing file is not taken for missing while the export is withdrawn', async (t) => {
+  const file = sharedFile(version3)
+  fs.writeFileSync(file.server, 'existing')
+  const opensFile = (operation: string, path?: string) => operation === 'open' && path === file.a
+  t.equal(String(await withOutage(opensFile, () => guardedRead({ path: file.a, token: 1 }))), 'existing')
+})
+
+t.test("a successor fails if the export is withdrawn while it removes a former holder's attempt", async (t) => {
+  const file = sharedFile(version3)
+  await increment(file.a, 1)
+  const progress = new EventEmitter()
+  const stalled = once(progress, 'stalled')
+  const resumed = once(progress, 'resumed')
+  const stallAtRename = async (operation: string): Promise<void> => {
+    if (operation !== 'rename') return
+    progress.emit('stalled')
+    await resumed
+  }
+  const former = withPauses(stallAtRename, () => guardedReplace({ path: file.a, token: 1 }, 'former'))
+  await stalled
+  const holdsContent = (name: string) => fs.readFileSync(`${file.server}.fence/${name}`, 'utf8') === 'former'
+  const attempt = `${file.b}.fence/${fenceEntries(file).find(holdsContent)}`
+  const removesAttempt = (operation: string, path?: string) => operation === 'unlink' && path === attempt
+  const read = withOutage(removesAttempt, () => guardedRead({ path: file.b, token: 2 }))
+  t.match(await read.catch((error: unknown) => error), { errno: -constants.errno.ESTALE })
+  progress.emit('resumed')
+  await former
+  t.equal(String(await guardedRead({ path: file.b, token: 2 })), 'former')
+})
 
 t.test('no call failed to publish the file', async (t) => {
   t.same(warnings, [])

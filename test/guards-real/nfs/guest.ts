@@ -12,10 +12,10 @@ import { temporaryDirectory } from '../../support/temporary-directory.ts'
 const packages = join(root, 'node_modules/.cache/holdfast-nfs')
 
 /** `name` is a tap program in this directory. Its failure fails the test, and shows its output. */
-export async function runInGuest(t: Test, name: string): Promise<void> {
+export async function runInGuest(t: Test, name: string, args: readonly string[] = []): Promise<void> {
   const exchange = temporaryDirectory(t)
   const patterns = join(root, 'scripts/test/exact-patterns.mjs')
-  const command = [process.execPath, '--import', patterns, compiled(`test/guards-real/nfs/${name}.js`)]
+  const command = [process.execPath, '--import', patterns, compiled(`test/guards-real/nfs/${name}.js`), ...args]
   writeFileSync(join(exchange, 'command'), command.map((word) => `'${word.replaceAll("'", `'\\''`)}'`).join(' '))
   const kernelArguments = [
     ...['mem=1024M', `uml_dir=${exchange}`, 'con=null', 'con0=null,fd:1', 'quiet'],

@@ -18,6 +18,11 @@ export interface Mount {
 
 export const version3: Mount = { name: 'NFS 3', options: 'vers=3', disk: 'fine' }
 export const version41: Mount = { name: 'NFS 4.1', options: 'vers=4.1', disk: 'fine' }
+export const coarseVersion3: Mount = {
+  name: 'NFS 3 with coarse timestamps and nocto',
+  options: 'vers=3,nocto',
+  disk: 'coarse',
+}
 
 export const allMounts: readonly Mount[] = [
   version3,
@@ -28,7 +33,7 @@ export const allMounts: readonly Mount[] = [
     options: 'vers=4.1,rsize=1048576,wsize=1048576,hard,timeo=600,retrans=2,noresvport',
     disk: 'fine',
   },
-  { name: 'NFS 3 with coarse timestamps and nocto', options: 'vers=3,nocto', disk: 'coarse' },
+  coarseVersion3,
   { name: 'NFS 4.1 with coarse timestamps and nocto', options: 'vers=4.1,nocto', disk: 'coarse' },
 ]
 

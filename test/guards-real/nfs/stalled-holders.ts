@@ -12,9 +12,12 @@ for (const mount of [version3, version41]) {
     const setup = { name: `on ${mount.name}`, directories: { former: a, successor: b, disk: server } }
     // A process is slow to start in the guest.
     const blocksForMs = 60_000
-    await judgeGuards(t, [
-      libraryAdapter({ ...setup, steps: { former: fileOperations, successor: ['rename'] } }),
-      { ...commandAdapter({ ...setup, steps: { former: ['rename'], successor: ['rename'] } }), blocksForMs },
-    ])
+    const library = libraryAdapter({ ...setup, steps: { former: fileOperations, successor: ['rename'] } })
+    const command = {
+      ...commandAdapter({ ...setup, steps: { former: ['rename'], successor: ['rename'] } }),
+      blocksForMs,
+    }
+    // The command makes the same calls as the library, so one version of NFS is enough for it.
+    await judgeGuards(t, mount === version41 ? [library, command] : [library])
   })
 }

@@ -6,12 +6,15 @@ import { syncBuiltinESMExports } from 'node:module'
 export const fileOperations = ['link', 'open', 'readdir', 'rename', 'stat', 'unlink'] as const
 export type FileOperation = (typeof fileOperations)[number]
 
+/** `path` is the first argument of the operation. */
+export type Pause = (operation: FileOperation, path?: string) => Promise<void> | undefined
+
 /** From now on, this process awaits `before` ahead of each operation. */
-export function interceptFileOperations(before: (operation: FileOperation) => Promise<void> | undefined): void {
+export function interceptFileOperations(before: Pause): void {
   for (const operation of fileOperations) {
     const original = promises[operation]
     const wrapped = async (...args: unknown[]): Promise<unknown> => {
-      await before(operation)
+      await before(operation, String(args[0]))
       return Reflect.apply(original, promises, args)
     }
     Object.assign(promises, { [operation]: wrapped })

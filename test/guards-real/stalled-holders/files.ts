@@ -9,7 +9,7 @@ import { exitOf, program } from '../../support/processes/command-line.ts'
 import { spawnForTest } from '../../support/processes/end-with-test.ts'
 import type { Adapter, Increment, Outcome, Role } from './adapter.ts'
 import { interceptFileOperations } from './file-steps.ts'
-import type { FileOperation } from './file-steps.ts'
+import type { FileOperation, Pause } from './file-steps.ts'
 
 export interface FileSetup {
   readonly name: string
@@ -19,11 +19,10 @@ export interface FileSetup {
   readonly steps: Readonly<Record<Role, readonly FileOperation[]>>
 }
 
-type Pause = (operation: FileOperation) => Promise<void> | undefined
 type Incrementer = (path: string, increment: Increment, pause: Pause) => Promise<Outcome>
 
 const pauses = new AsyncLocalStorage<Pause>()
-interceptFileOperations((operation) => pauses.getStore()?.(operation))
+interceptFileOperations((operation, path) => pauses.getStore()?.(operation, path))
 
 /** Runs `work`, and awaits `pause` before each of its file operations. */
 export function withPauses<Result>(pause: Pause, work: () => Promise<Result>): Promise<Result> {
