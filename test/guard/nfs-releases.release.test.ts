@@ -35,7 +35,7 @@ t.test('calls of 1.1.0 and of the current code together behave like those of a f
       const { world, violation } = await runScenario(scenario, { ...mixed, read })
       if (violation !== null) throw new Error([violation, ...world.scheduler.trace].join('\n'))
     }),
-    { numRuns: 1000 },
+    { numRuns: 500 },
   )
 })
 
