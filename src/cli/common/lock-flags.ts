@@ -80,7 +80,10 @@ export function onceOptions(): readonly Option[] {
       '--retry-delay <duration>',
       'with --once: backoff after a failed attempt, on all hosts; doubles each time (default: 15s for `run`, otherwise 0)',
     ).argParser(duration({ maxMs: ttlMaxMs })),
-    new Option('--keep', 'with --once: never evict the run from the history; use it for migrations'),
+    new Option(
+      '--keep',
+      'with --once: never evict the run from the history; for runs that are requested at every start',
+    ),
   ]
 }
 
