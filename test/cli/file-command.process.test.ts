@@ -3,10 +3,7 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import t from 'tap'
-import { printedCode } from '../support/docs/printed.ts'
-import { exitOf, holdfast, program } from '../support/processes/command-line.ts'
-import { spawnForTest } from '../support/processes/end-with-test.ts'
-import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { holdfast } from '../support/processes/command-line.ts'
 import { fileWith, token7, updateWith } from './file-fixtures.ts'
 
 t.setTimeout(120_000)
@@ -51,25 +48,6 @@ t.test('under the protocol for NFS, a command that edits or moves the file does 
     t.match(await holdfast(t, updateWith(path, script), token7), { code: 118, err: /changed while the command ran/ })
     t.equal(readFileSync(path, 'utf8'), 'before,after')
   }
-})
-
-t.test('updates that run in parallel under flock, as the manual prints them, are all stored', async (t) => {
-  const script = printedCode({ page: 'docs/guides/fencing/files.md', heading: 'Parallel updates', language: 'sh' })
-  const directory = temporaryDirectory(t)
-  writeFileSync(join(directory, 'new-hosts.txt'), 'web-1\nweb-2\nweb-3\nweb-4\n')
-  const env = {
-    ...process.env,
-    ...token7,
-    NODE: process.execPath,
-    PROGRAM: program,
-    PATH: `${directory}:${process.env['PATH']}`,
-  }
-  writeFileSync(join(directory, 'holdfast'), '#!/bin/sh\nexec "$NODE" "$PROGRAM" "$@"\n', { mode: 0o755 })
-  t.match(await exitOf(spawnForTest('sh', ['-c', script], { cwd: directory, env, stdio: ['ignore', 2, 2] })), {
-    code: 0,
-  })
-  const hosts = readFileSync(join(directory, 'hosts.txt'), 'utf8').trimEnd().split('\n')
-  t.same(hosts.toSorted(), ['web-1', 'web-2', 'web-3', 'web-4'])
 })
 
 t.test('update warns if it empties a file, but not if the file was empty', async (t) => {

@@ -5,6 +5,8 @@ import { readdirSync, readFileSync, statSync, truncateSync, writeFileSync } from
 import { join } from 'node:path'
 import t from 'tap'
 import { guardedRead } from '../../src/guard/index.ts'
+import { pathWithCli } from '../support/docs/pages.ts'
+import { printedCode } from '../support/docs/printed.ts'
 import { environmentFor, holdfast, program, RunningProcess, start } from '../support/processes/command-line.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
@@ -92,6 +94,14 @@ t.test('under holdfast run, an exclusive lock can write, and a shared lock can o
   t.match(await run(['--shared'], updateWith(path, 'printf shared')), { code: 112, err: /a shared lock cannot write/ })
   t.match(await run([], updateWith(path, 'cat; printf ,after')), { code: 0 })
   t.equal(readFileSync(path, 'utf8'), 'before,after')
+})
+
+t.test('updates that run in parallel under flock, as the manual prints them, are all stored', async (t) => {
+  const script = printedCode({ page: 'docs/guides/fencing/files.md', heading: 'Parallel updates', language: 'sh' })
+  const { url } = (await ProcessCluster.start(t, 1)).node('n1')
+  const env = { ...process.env, ...environmentFor(url), PATH: pathWithCli(temporaryDirectory(t)) }
+  const { out, err } = await new RunningProcess(spawnForTest('sh', ['-ec', script], { env })).ended
+  t.same(out.trimEnd().split('\n').toSorted(), ['web-1', 'web-2', 'web-3', 'web-4'], err)
 })
 
 t.test('a file of 3 GB is updated and read with less than 200 MB of memory', async (t) => {
