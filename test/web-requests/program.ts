@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Test } from 'tap'
 import { replaceIn } from '../guards-real/copied-code.ts'
 import { root } from '../support/compiled.ts'
@@ -9,7 +10,6 @@ import { printedCode } from '../support/docs/printed.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { call } from '../support/processes/http-client.ts'
 import type { HttpResponse } from '../support/processes/http-client.ts'
-import { until } from '../support/processes/process-cluster.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 
 const page = 'docs/guides/web-requests.md'
@@ -78,7 +78,10 @@ export async function startProgram(t: Test, { command, port, cwd, env }: Launch)
       if (response.status !== 423) return response
     }
   }
-  await until('the program listens', async () => child.exitCode !== null || post('/'), 100)
-  if (child.exitCode !== null) throw new Error(`the program did not start: ${output}`)
+  // Only the test's own timeout applies, because Spring can outlast that of `until` on a busy machine.
+  while ((await post('/').catch(() => null)) === null) {
+    if ((child.exitCode ?? child.signalCode) !== null) throw new Error(`the program did not start: ${output}`)
+    await sleep(100)
+  }
   return { post, postUntilServed, stop }
 }
