@@ -66,6 +66,10 @@ export class Network {
     }
   }
 
+  closeConnections(): void {
+    for (const relay of this.#relays) relay.closeConnections()
+  }
+
   /** For each node, how many packets the process has sent since `apply` to open a connection or to carry data. */
   async countPackets(): Promise<number[]> {
     const listing = await nft(`list table ${this.#table}`)

@@ -33,13 +33,17 @@ t.test('every phase outlasts the TTL', async (t) => {
 })
 
 t.test(
-  'the seed of the release tier draws every fault, both TTLs and both kinds of call for each client',
+  'the seed of the release tier draws every fault, both TTLs and every kind of call for each client',
   async (t) => {
     for (const name of clientNames) {
       const histories = drawPlan(1).histories.filter(({ client }) => client === name)
       const phases = histories.flatMap(({ phases }) => phases)
       const kinds = phases.flatMap(({ endpoints, calls }) => [...endpoints, ...calls]).map(({ kind }) => kind)
-      t.same(new Set(kinds), new Set([...faults, 'healthy', 'burst', 'wait']), name)
+      t.same(
+        new Set(kinds),
+        new Set([...faults, 'healthy', 'burst', 'wait', ...(name === 'cli' ? [] : ['churn'])]),
+        name,
+      )
       t.same(new Set(histories.map(({ ttlMs }) => ttlMs)), new Set([10_000, 30_000]), name)
     }
   },

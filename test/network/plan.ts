@@ -43,12 +43,21 @@ export interface Wait {
   readonly waitMs: number
 }
 
+/** One call after another, each after all connections were closed. This shows a leak that a burst would hide. */
+export interface Churn {
+  readonly kind: 'churn'
+  readonly atMs: number
+  readonly untilMs: number
+}
+
+export type Calls = Burst | Wait | Churn
+
 /** A period in which the network does not change. */
 export interface Phase {
   readonly fromMs: number
   readonly untilMs: number
   readonly endpoints: readonly EndpointState[]
-  readonly calls: readonly (Burst | Wait)[]
+  readonly calls: readonly Calls[]
 }
 
 export interface History {
@@ -79,7 +88,9 @@ export function drawPlan(seed: number): Plan {
     Array.from({ length: historiesPerClient }, (_, index) => {
       const name = `${client}-${index + 1}`
       const startMs = (index * clientNames.length + clientIndex) * staggerMs
-      return drawHistory(random.fork(name), { name, client, startMs, outages })
+      // Each call of the CLI is a process, which cannot leak anything for long.
+      const hasChurn = client !== 'cli' && index % 4 === 0
+      return drawHistory(random.fork(name), { name, client, startMs, hasChurn, outages })
     }),
   )
   return { outages, histories }
@@ -105,10 +116,11 @@ interface Setting {
   readonly name: string
   readonly client: ClientName
   readonly startMs: number
+  readonly hasChurn: boolean
   readonly outages: readonly Outage[]
 }
 
-function drawHistory(random: Random, { name, client, startMs, outages }: Setting): History {
+function drawHistory(random: Random, { name, client, startMs, hasChurn, outages }: Setting): History {
   const ttlMs = random.pick([10_000, 10_000, 30_000])
   const phaseCount = ttlMs === 10_000 ? 7 : 3
   // Each call of the CLI is a process.
@@ -125,14 +137,19 @@ function drawHistory(random: Random, { name, client, startMs, outages }: Setting
     const recovering = reliable.filter((node) => phases.at(-1)?.endpoints[node]?.kind !== 'healthy')
     const reachable = random.pick(recovering.length > 0 && random.chance(0.7) ? recovering : reliable)
     const endpoints = nodes.map((node): EndpointState => (node === reachable ? { kind: 'healthy' } : drawState(random)))
-    const calls: (Burst | Wait)[] = drawBursts(random, { fromMs, untilMs, ttlMs, burstMax })
+    const calls: Calls[] = drawBursts(random, { fromMs, untilMs, ttlMs, burstMax })
     if (index === waitingPhase) {
       calls.push({ kind: 'wait', atMs: random.whole(fromMs, untilMs), waitMs: random.whole(5000, 30_000) })
     }
-    phases.push({ fromMs, untilMs, endpoints, calls })
+    phases.push(hasChurn && index === 0 ? churnPhase(fromMs, untilMs) : { fromMs, untilMs, endpoints, calls })
     fromMs = untilMs
   }
   return { name, client, ttlMs, phases }
+}
+
+function churnPhase(fromMs: number, untilMs: number): Phase {
+  const churn: Churn = { kind: 'churn', atMs: fromMs, untilMs: untilMs - 2000 }
+  return { fromMs, untilMs, endpoints: nodes.map(() => ({ kind: 'healthy' })), calls: [churn] }
 }
 
 function nodesWithoutOutage(outages: readonly Outage[], period: Pick<Phase, 'fromMs' | 'untilMs'>): NodeIndex[] {

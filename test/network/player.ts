@@ -6,7 +6,7 @@ import type { Adapter } from '../conformance/external/adapter-process.ts'
 import type { Report } from '../conformance/external/protocol.ts'
 import type { Network } from './network.ts'
 import { nodes } from './plan.ts'
-import type { Burst, EndpointState, History, Phase, Wait } from './plan.ts'
+import type { Burst, Calls, Churn, EndpointState, History, Phase, Wait } from './plan.ts'
 import { countResources, resourceLimits } from './resources.ts'
 import type { Resources } from './resources.ts'
 import type { Tally } from './tally.ts'
@@ -15,6 +15,8 @@ import type { Timeline } from './timeline.ts'
 
 /** The default timeout of the clients. An acquire of a free lock, a grant to a waiter and a release each get this long. */
 const callMaxMs = 15_000
+/** A renewal needs a connection that lasts for a moment. */
+const churnPauseMs = 150
 
 /** What each report of an adapter completes. */
 const actions = { started: 'acquire', settled: 'release', stopped: 'loss' } as const
@@ -126,9 +128,30 @@ export class Player {
     }
   }
 
-  async #playCalls(calls: Burst | Wait): Promise<void> {
+  async #playCalls(calls: Calls): Promise<void> {
     await this.#stage.timeline.reach(calls.atMs, this.#failure.signal)
-    await (calls.kind === 'burst' ? this.#playBurst(calls) : this.#playWait(calls))
+    switch (calls.kind) {
+      case 'burst':
+        return this.#playBurst(calls)
+      case 'wait':
+        return this.#playWait(calls)
+      case 'churn':
+        return this.#playChurn(calls)
+    }
+  }
+
+  async #playChurn({ untilMs }: Churn): Promise<void> {
+    const { network, timeline, tally } = this.#stage
+    timeline.note('single calls begin, each after all connections were closed')
+    while (timeline.nowMs < untilMs) {
+      network.closeConnections()
+      const call = this.#start(this.#lockName(`single-${++this.#callCount}`))
+      await this.#expect(call, 'started')
+      await this.#release(call)
+      tally.add('forced reconnections')
+      await sleep(churnPauseMs, undefined, { signal: this.#failure.signal })
+    }
+    timeline.note('the single calls have ended')
   }
 
   async #playBurst({ size, holdMs }: Burst): Promise<void> {

@@ -8,6 +8,7 @@ const counts = [
   'bursts',
   'calls in bursts',
   'waiting acquires',
+  'forced reconnections',
   'losses after a cut-off',
   'expiries during a release',
   ...faults,
