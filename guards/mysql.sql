@@ -2,7 +2,9 @@
 -- of a lock. The manual describes its use in docs/guides/fencing/mysql.md.
 --
 -- This file has two statements and no client commands, so that drivers and migration tools can run it. The command-line
--- client needs its --delimiter option to keep the procedure whole. Running the file again changes nothing.
+-- client needs its --delimiter option to keep the procedure whole. The file creates only what is missing.
+--
+-- Exclude holdfast_tokens from generated migrations, or tools such as Alembic, Drizzle Kit and Prisma drop it.
 
 -- The highest token of each resource. Never delete a row, because former holders could then write again.
 CREATE TABLE IF NOT EXISTS holdfast_tokens (

@@ -36,7 +36,11 @@ async function testWrites(t: Test, client: pg.Client): Promise<void> {
       'INSERT INTO orders VALUES (1)',
     ]
     for (const statement of writes) {
-      await t.rejects(client.query(statement), { ...rejected, table: 'orders', hint: /allow_unguarded/ }, statement)
+      await t.rejects(
+        client.query(statement),
+        { ...rejected, table: 'orders', hint: /holdfast_guard_transaction.*allow_unguarded/ },
+        statement,
+      )
       await guarded(client, 'orders', statement)
     }
     t.same((await client.query('TABLE orders')).rows, [{ id: 1 }])
@@ -141,6 +145,14 @@ async function testDescendants(t: Test, client: pg.Client): Promise<void> {
     }
     await client.query("SELECT holdfast_unrequire_guard('parts'), holdfast_unrequire_guard('parent')")
     await t.resolves(client.query(writes.join(';')))
+  })
+
+  await t.test('a detached partition requires the guard only for TRUNCATE, until that is removed too', async (t) => {
+    await client.query("SELECT holdfast_require_guard('parts', 'parts'); ALTER TABLE parts DETACH PARTITION parts_2")
+    await t.resolves(client.query('INSERT INTO parts_2 VALUES (2)'))
+    await t.rejects(client.query('TRUNCATE parts_2'), rejected)
+    await client.query("SELECT holdfast_unrequire_guard('parts_2')")
+    await t.resolves(client.query('TRUNCATE parts_2'))
   })
 }
 

@@ -8,8 +8,10 @@
 -- table and its functions in the first schema of the search path, and changes none of your tables. It needs no superuser
 -- and no extension. The same role may run it again, also concurrently. It does not wait for guarded transactions.
 --
--- The functions run with the privileges of their caller. An application needs USAGE on the schema, and SELECT, INSERT
--- and UPDATE on holdfast_tokens.
+-- The functions run with the privileges of their caller. An application needs USAGE on the schema, EXECUTE on the
+-- functions that it calls, and SELECT, INSERT and UPDATE on holdfast_tokens.
+--
+-- Exclude holdfast_tokens from generated migrations, or tools such as Alembic, Drizzle Kit and Prisma drop it.
 --
 --   holdfast_guard_transaction(resource, token, idle_timeout)   Checks a token, and limits how long a stall can block.
 --   holdfast_guard(resource, token)                             Only checks a token.
@@ -110,7 +112,8 @@ BEGIN
   RAISE EXCEPTION 'table % requires the guard: call holdfast_guard for % earlier in the same transaction',
       TG_RELID::regclass, quote_literal(TG_ARGV[0])
     USING ERRCODE = 'LK428', SCHEMA = TG_TABLE_SCHEMA, TABLE = TG_TABLE_NAME,
-      HINT = 'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token. '
+      HINT = 'Start the transaction with holdfast_guard_transaction, which calls holdfast_guard and sets an idle timeout. '
+        'For a migration or a repair, run SET LOCAL holdfast.allow_unguarded = on. Never make up a token. '
         'If the transaction did call the guard, repeat holdfast_require_guard, as is needed after a partial restore.';
 END
 $guard$;
