@@ -11,10 +11,12 @@ export function serverProgram(server: 'mysql' | 'mongodb' | 'seaweedfs', program
 }
 
 /** Loads an npm package of a manifest. The compiler cannot see these packages, so the caller declares what it uses. */
-export function loadDriver(manifest: 'mysql2' | 'node', name: string): unknown {
+export function loadDriver(manifest: 'mysql2' | 'node' | 'mongoose' | 'older-s3', name: string): unknown {
   return createRequire(join(cache, 'holdfast-stores', manifest, 'package.json'))(name)
 }
 
 export const pythonWithDrivers = join(cache, 'holdfast-stores/python/bin/python')
+export const pythonWithAlembic = join(cache, 'holdfast-stores/alembic/bin/python')
+export const migrationPackages = join(cache, 'holdfast-stores/migrations/node_modules')
 export const javaDriversClassPath = join(cache, 'holdfast-stores/java/*')
 export const goDriversModule = join(root, 'test/guards-real/drivers/go')
