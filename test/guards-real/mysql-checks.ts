@@ -155,7 +155,8 @@ function checkRecipe(t: Test, server: MysqlServer): void {
   t.test('it commits, and leaves the connection as it was', async (t) => {
     const { ship } = await importMysql2Recipe()
     const pool = server.pool(t, { connectionLimit: 1 })
-    const session = 'SELECT CONNECTION_ID(), @@wait_timeout, @@net_read_timeout, @@net_write_timeout'
+    const session = `SELECT CONNECTION_ID(), @@wait_timeout, @@net_read_timeout, @@net_write_timeout
+      /*M!, @@idle_write_transaction_timeout */`
     const [before] = await pool.query(session)
     await pool.query("CREATE TABLE orders AS SELECT 17 AS id, 'pending' AS state")
     await ship(pool, { lock: { name: 'orders' }, token: 34 }, 17)

@@ -1,5 +1,5 @@
 // Runs the tests of guards/mysql.sql on MySQL. On both servers, it adds other settings and the migration tools.
-// stalled-holders/mysql-recipes.release.test.ts has the other tests of the recipes.
+// mysql-page.release.test.ts and stalled-holders/mysql-recipes.release.test.ts have the other tests of the recipes.
 import { join } from 'node:path'
 import t from 'tap'
 import { quickStart, run } from '../java/java.ts'
@@ -7,8 +7,7 @@ import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import { javaDriversClassPath, pythonWithDrivers } from './drivers.ts'
 import { assertGuards, checkMysqlGuard } from './mysql-checks.ts'
-import { mysqlRecipeCode } from './mysql-recipe.ts'
-import { jdbcUrl, selectValue, startMysql } from './mysql-server.ts'
+import { jdbcUrl, startMysql } from './mysql-server.ts'
 import { countingChangedRows, shippedGuard } from './scenarios/mysql.ts'
 import { passesScenarios } from './scenarios/scenarios.ts'
 
@@ -22,17 +21,6 @@ const migrations = join(root, 'test/guards-real/migrations')
 const except = ['an endless pause does not block the next holder'] as const
 
 checkMysqlGuard(t, mysql)
-
-t.test('the example for SQLAlchemy ships an order', async (t) => {
-  const pool = mariadb.pool(t)
-  await pool.query("CREATE TABLE orders AS SELECT 17 AS id, 'pending' AS state")
-  const program = `${mysqlRecipeCode('python')}
-import sqlalchemy, types
-engine = sqlalchemy.create_engine("mysql+pymysql://root@127.0.0.1:${mariadb.port}/shop")
-ship(engine, types.SimpleNamespace(name="orders", token=34), 17)`
-  await run([pythonWithDrivers, '-c', program])
-  t.equal(await selectValue(pool, 'SELECT state FROM orders'), 'shipped')
-})
 
 for (const server of [mysql, mariadb]) {
   const { flavor, port } = server

@@ -78,6 +78,8 @@ for (const flavor of ['mysql', 'mariadb'] as const) {
   await t.test(flavor, async (t) => {
     const server = await startMysql(t, flavor)
     const admin = server.pool(t)
+    // With this setting, MariaDB ignores wait_timeout in a transaction.
+    if (flavor === 'mariadb') await admin.query('SET GLOBAL idle_transaction_timeout = 600')
     const counters = await createMysqlCounters(t, server)
     const adapters = [mysql2Adapter(server, counters, 1), ...programAdapters(server, counters)]
 
