@@ -8,6 +8,7 @@ import { loadDriver, serverProgram } from './drivers.ts'
 type Document = Record<string, unknown>
 
 export interface MongoSession {
+  readonly id: unknown
   startTransaction(): void
   commitTransaction(): Promise<void>
   endSession(): Promise<void>
@@ -39,11 +40,16 @@ export interface MongoServer {
   connect(t: Test, port?: number): MongoDatabase
   /** Sets how long transactions may last, until the given test ends. */
   limitTransactions(t: Test, seconds: number): Promise<void>
+  /** Aborts the transaction of a session without telling its client, as that limit does. */
+  abortTransaction(session: MongoSession): Promise<void>
 }
 
 const mongodb = loadDriver('node', 'mongodb') as { MongoClient: new (url: string, options: object) => MongoClient }
 
-const urlOf = (port: number): string => `mongodb://127.0.0.1:${port}/?directConnection=true`
+export const urlOf = (port: number): string => `mongodb://127.0.0.1:${port}/?directConnection=true`
+
+/** Heartbeats are rare, because a relay would count them as steps. */
+export const clientOptions = { monitorCommands: true, serverMonitoringMode: 'poll', heartbeatFrequencyMS: 3_600_000 }
 
 export async function startMongodb(t: Test): Promise<MongoServer> {
   const folder = temporaryDirectory(t)
@@ -73,9 +79,7 @@ export async function startMongodb(t: Test): Promise<MongoServer> {
   return {
     port,
     connect: (owner, through = port) => {
-      // Heartbeats are rare, because a relay would count them as steps.
-      const options = { monitorCommands: true, serverMonitoringMode: 'poll', heartbeatFrequencyMS: 3_600_000 }
-      const client = new mongodb.MongoClient(urlOf(through), options)
+      const client = new mongodb.MongoClient(urlOf(through), clientOptions)
       owner.teardown(() => client.close())
       return client.db('shop')
     },
@@ -83,5 +87,6 @@ export async function startMongodb(t: Test): Promise<MongoServer> {
       const { was } = await admin.command({ setParameter: 1, transactionLifetimeLimitSeconds: seconds })
       owner.teardown(() => admin.command({ setParameter: 1, transactionLifetimeLimitSeconds: was }))
     },
+    abortTransaction: async ({ id }) => void (await admin.command({ killSessions: [id] })),
   }
 }

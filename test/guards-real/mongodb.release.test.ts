@@ -1,14 +1,20 @@
-// Tests the recipe of the MongoDB page.
+// Tests the recipes of the MongoDB page.
 import t from 'tap'
 import { startMongodb } from './mongodb-server.ts'
 import type { MongoSession } from './mongodb-server.ts'
+import { testMongooseRetries } from './mongoose-retries.ts'
+import { openAccounts } from './mongoose.ts'
 import { importMongoRecipe, recipeStore, wrongGuards } from './scenarios/mongodb.ts'
 import { failsScenarios, passesScenarios } from './scenarios/scenarios.ts'
+import { StorePage } from './store-page.ts'
 
 t.setTimeout(300_000)
 
 const server = await startMongodb(t)
-const { guard, ship, withGuard } = await importMongoRecipe()
+const page = new StorePage('mongodb')
+const { guard, ship, withGuard, deposit } = await importMongoRecipe(page.next('ship') + page.next('deposit'))
+
+t.test('the page has no other statement', async (t) => t.same(page.remaining, []))
 
 t.test('the recipe needs no installation, even if its first calls are concurrent', async (t) => {
   const db = server.connect(t)
@@ -21,6 +27,18 @@ t.test('the recipe needs no installation, even if its first calls are concurrent
     /LK412: the fencing token 33 is stale for orders/,
   )
 })
+
+t.test('the Mongoose recipe stores the deposit of a holder, and not that of a former holder', async (t) => {
+  const Account = await openAccounts(t, server.port)
+  const accounts = server.connect(t).collection('accounts')
+  await accounts.updateOne({ _id: 'savings' }, { $set: { balance: 20 } }, { upsert: true })
+  const lock = { name: 'accounts/savings' }
+  await deposit(Account, { lock, token: 34 }, 'savings', 100)
+  await t.rejects(deposit(Account, { lock, token: 33 }, 'savings', 1), /LK412/)
+  t.match(await accounts.findOne({ _id: 'savings' }), { balance: 120 })
+})
+
+t.test('the Mongoose recipe stores a save once if the driver retries after it', (t) => testMongooseRetries(t, server))
 
 t.test('the recipe passes the scenarios', async (t) => passesScenarios(t, recipeStore(server)))
 t.test('wrong guards fail them', async (t) => failsScenarios(t, wrongGuards(server)))

@@ -2,6 +2,7 @@
 import type { Test } from 'tap'
 import type { Fence } from '../../../src/guard/index.ts'
 import type { MongoDatabase, MongoServer, MongoSession } from '../mongodb-server.ts'
+import type { AccountModel, MongooseConnection } from '../mongoose.ts'
 import { importCode, recipeCode, replaceIn } from '../copied-code.ts'
 import { shortTimeoutSeconds } from './scenarios.ts'
 import type { OpenStore, Store, WrongGuard } from './scenarios.ts'
@@ -11,9 +12,20 @@ export interface MongoRecipe {
   guard(db: MongoDatabase, session: MongoSession, fence: Fence): Promise<void>
   withGuard<Result>(db: MongoDatabase, fence: Fence, work: (session: MongoSession) => Promise<Result>): Promise<Result>
   ship(db: MongoDatabase, held: { lock: { name: string }; token: number }, order: number): Promise<unknown>
+  withMongooseGuard<Result>(
+    connection: MongooseConnection,
+    fence: Fence,
+    work: (session: MongoSession) => Promise<Result>,
+  ): Promise<Result>
+  deposit(
+    Account: AccountModel,
+    held: { lock: { name: string }; token: number },
+    id: string,
+    amount: number,
+  ): Promise<void>
 }
 
-const printed = recipeCode('mongodb', { heading: 'Recipe', language: 'js' })
+const printed = ['Recipe', 'Mongoose'].map((heading) => recipeCode('mongodb', { heading, language: 'js' })).join('')
 
 export async function importMongoRecipe(code = printed): Promise<MongoRecipe> {
   return (await importCode(code)) as MongoRecipe
