@@ -39,7 +39,6 @@ interface S3Client extends S3Objects {
 export const bucket = 'shop'
 
 const credentials = { accessKeyId: 'test-key', secretAccessKey: 'test-secret' }
-const sdk = loadDriver('node', '@aws-sdk/client-s3') as { S3: new (options: object) => S3Client }
 
 export async function startS3(t: Test): Promise<{ s3: S3Objects; port: number }> {
   const folder = temporaryDirectory(t)
@@ -83,9 +82,14 @@ export async function startS3(t: Test): Promise<{ s3: S3Objects; port: number }>
   return { s3, port: s3Port }
 }
 
-/** With these explicit settings, the SDK never looks for credentials, a region or a metadata service. */
-export function connectS3(t: Test, port: number): S3Client {
-  const s3 = new sdk.S3({
+/**
+ * Connects with the current SDK, or with an older version. With these explicit settings, the SDK never looks for
+ * credentials, a region or a metadata service.
+ */
+export function connectS3(t: Test, port: number, version?: '3.699' | '3.700'): S3Client {
+  const sdk = version ? loadDriver('older-s3', `client-s3-${version}`) : loadDriver('node', '@aws-sdk/client-s3')
+  const { S3 } = sdk as { S3: new (options: object) => S3Client }
+  const s3 = new S3({
     credentials,
     endpoint: `http://127.0.0.1:${port}`,
     region: 'us-east-1',

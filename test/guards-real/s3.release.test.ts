@@ -1,29 +1,59 @@
 // Tests the recipes of the S3 page.
 import t from 'tap'
-import { bucket, pausingUploads, startS3 } from './s3-server.ts'
-import type { S3Object } from './s3-server.ts'
+import { bucket, connectS3, pausingUploads, startS3 } from './s3-server.ts'
+import type { S3Object, S3Objects } from './s3-server.ts'
 import { importS3Recipe, recipeStore, wrongGuards } from './scenarios/s3.ts'
 import { failsScenarios, passesScenarios } from './scenarios/scenarios.ts'
+import { StorePage } from './store-page.ts'
 
 t.setTimeout(300_000)
 
-const { s3 } = await startS3(t)
-const { guardedGet, guardedPut, publish } = await importS3Recipe()
+const { s3, port } = await startS3(t)
+const page = new StorePage('s3')
+const printed = page.next('guardedGet') + page.next('checkConditionalWrites') + page.next('publish')
+const { guardedGet, guardedPut, checkConditionalWrites, publish } = await importS3Recipe(printed)
 const objectAt = (Key: unknown): S3Object => ({ Bucket: bucket, Key: String(Key) })
 const download = async (object: S3Object): Promise<string> => (await s3.getObject(object)).Body.transformToString()
 
-t.test('the server passes the check of the manual', async (t) => {
-  const object = objectAt('conditions')
-  await s3.putObject({ ...object, Body: 'first' })
-  const { ETag, Body } = await s3.getObject(object)
-  await Body.transformToString()
-  await s3.putObject({ ...object, Body: 'second', IfMatch: ETag })
-  for (const condition of [{ IfNoneMatch: '*' as const }, { IfMatch: ETag }]) {
-    await t.rejects(s3.putObject({ ...object, ...condition, Body: 'third' }), {
-      name: 'PreconditionFailed',
-      $metadata: { httpStatusCode: 412 },
-    })
+t.test('the page has no other statement', async (t) => t.same(page.remaining, []))
+
+/** Lets a successor write between the download and the upload of a former holder, and returns the stored value. */
+async function valueAfterPause(client: S3Objects, object: S3Object): Promise<unknown> {
+  await guardedPut(client, object, 33, 'first')
+  const paused = pausingUploads(client, async () => void (await guardedPut(client, object, 34, 'successor')))
+  await Promise.allSettled([guardedPut(paused, object, 33, 'former')])
+  return guardedGet(client, object, 34)
+}
+
+t.test('the current and the oldest permitted SDK pass the check, and keep a former holder out', async (t) => {
+  for (const [name, client] of Object.entries({ current: s3, oldest: connectS3(t, port, '3.700') })) {
+    const object = objectAt(name)
+    t.equal(await valueAfterPause(client, object), 'successor')
+    await t.resolves(checkConditionalWrites(client, object))
+    await t.resolves(Promise.all([1, 2, 3].map(() => checkConditionalWrites(client, object))), 'replicas start at once')
+    t.equal(await guardedGet(client, object, 34), 'successor', 'the check leaves the guarded object alone')
   }
+})
+
+t.test('the check fails with the SDK before that, which lets a former holder overwrite its successor', async (t) => {
+  const client = connectS3(t, port, '3.699')
+  const object = objectAt('too-old')
+  t.equal(await valueAfterPause(client, object), 'former')
+  await t.rejects(checkConditionalWrites(client, object), /ignores IfMatch/)
+})
+
+t.test('the check fails if If-None-Match is lost, and does not take another error for a rejection', async (t) => {
+  const object = objectAt('proxied')
+  const forgetful: S3Objects = {
+    ...pausingUploads(s3),
+    putObject: ({ IfNoneMatch: _, ...upload }) => s3.putObject(upload),
+  }
+  await t.rejects(checkConditionalWrites(forgetful, object), /ignores IfNoneMatch/)
+  let uploads = 0
+  const failing = pausingUploads(s3, async () => {
+    if (++uploads > 1) throw new Error('the connection broke')
+  })
+  await t.rejects(checkConditionalWrites(failing, object), /the connection broke/)
 })
 
 t.test('the recipe passes the scenarios', async (t) => passesScenarios(t, () => recipeStore(s3)))

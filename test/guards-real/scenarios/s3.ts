@@ -9,10 +9,13 @@ import { counterId } from './transactional-store.ts'
 export interface S3Recipe {
   guardedGet(s3: S3Objects, object: S3Object, token: number): Promise<unknown>
   guardedPut(s3: S3Objects, object: S3Object, token: number, value: unknown): Promise<unknown>
+  checkConditionalWrites(s3: S3Objects, object: S3Object): Promise<void>
   publish(s3: S3Objects, object: S3Object, token: number, data: string): Promise<void>
 }
 
-const printed = ['Recipe', 'Large data'].map((heading) => recipeCode('s3', { heading, language: 'js' })).join('')
+const printed = ['Recipe', 'Check your SDK and server', 'Large data']
+  .map((heading) => recipeCode('s3', { heading, language: 'js' }))
+  .join('')
 
 export async function importS3Recipe(code = printed): Promise<S3Recipe> {
   return (await importCode(code)) as S3Recipe
