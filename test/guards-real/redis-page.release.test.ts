@@ -1,0 +1,45 @@
+// Runs every statement of the Redis page as it is printed, in the order of the page.
+import t from 'tap'
+import { hashTag } from '../../src/guard/index.ts'
+import { TestCluster } from '../../src/testing/index.ts'
+import { run } from '../java/java.ts'
+import { root } from '../support/compiled.ts'
+import { replaceIn } from './copied-code.ts'
+import { pythonWithDrivers } from './drivers.ts'
+import { startRedis } from './redis-server.ts'
+import { StorePage } from './store-page.ts'
+
+t.setTimeout(300_000)
+
+const page = new StorePage('redis')
+const server = await startRedis(t)
+const redis = server.connect()
+const tag = hashTag('orders')
+
+t.test('the Node.js program ships an order', async (t) => {
+  await using cluster = await TestCluster.start({ nodes: 1 })
+  await redis.sadd(`${tag}:pending`, 17)
+  const program = replaceIn(page.next('guardedSet'), 'http://127.0.0.1:7101', cluster.endpoints.join())
+  const env = { REDIS_URL: `redis://127.0.0.1:${server.port}` }
+  await run([process.execPath, '--input-type=module', '--eval', program], root, env)
+  t.equal(await redis.getdel(`${tag}:state`), 'shipped')
+  t.same(await redis.smembers(`${tag}:shipped`), ['17'])
+  t.same(await redis.smembers(`${tag}:pending`), [])
+})
+
+t.test('the Python recipe ships it for a later holder, and then rejects an earlier one', async (t) => {
+  const program = `${page.next('guarded_eval')}
+import redis, sys, types
+ship(redis.Redis(host="127.0.0.1", port=${server.port}), types.SimpleNamespace(name="orders", token=int(sys.argv[1])))`
+  await run([pythonWithDrivers, '-c', program, '1034'])
+  t.equal(await redis.get(`${tag}:state`), 'shipped')
+  await t.rejects(run([pythonWithDrivers, '-c', program, '1033']), /LK412/)
+})
+
+t.test('the server accepts the settings', async (t) => {
+  for (const line of page.next('appendfsync').trim().split('\n')) {
+    t.equal(await redis.call('CONFIG', 'SET', ...line.split(' ')), 'OK', line)
+  }
+})
+
+t.test('the page has no other statement', async (t) => t.same(page.remaining, []))
