@@ -18,5 +18,6 @@ export function loadDriver(manifest: 'mysql2' | 'node' | 'mongoose' | 'older-s3'
 export const pythonWithDrivers = join(cache, 'holdfast-stores/python/bin/python')
 export const pythonWithAlembic = join(cache, 'holdfast-stores/alembic/bin/python')
 export const migrationPackages = join(cache, 'holdfast-stores/migrations/node_modules')
+export const postgresPackages = join(cache, 'holdfast-guards/node_modules')
 export const javaDriversClassPath = join(cache, 'holdfast-stores/java/*')
 export const goDriversModule = join(root, 'test/guards-real/drivers/go')

@@ -7,7 +7,7 @@ import { promisify } from 'node:util'
 import type { Test } from 'tap'
 import { root } from '../support/compiled.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
-import { migrationPackages, pythonWithAlembic } from './drivers.ts'
+import { migrationPackages, postgresPackages, pythonWithAlembic } from './drivers.ts'
 
 export interface MigratedDatabase {
   readonly dialect: 'postgresql' | 'mysql'
@@ -67,14 +67,14 @@ export const drizzleKit: Generator = async (t, { dialect, url }, setting) => {
     }[dialect],
   }
   // The flag answers the question that Drizzle Kit asks before it drops a table with rows.
-  await runInProject(t, files, ['drizzle-kit/bin.cjs', 'push', '--force'])
+  await runInProject(t, { files, args: ['node_modules/drizzle-kit/bin.cjs', 'push', '--force'] })
 }
 
 /**
  * npm has Prisma's schema engine only as WebAssembly, which Prisma 6 can run. That build does not support MySQL, and
  * fails to read PostgreSQL's catalog, so a second schema describes the database before the migration.
  */
-export const prisma: Generator = async (t, database, setting) => {
+export const prisma6: Generator = async (t, database, setting) => {
   const datasource = `datasource db {
     provider = "postgresql"
     url = "${database.url}"
@@ -104,18 +104,58 @@ export const prisma: Generator = async (t, database, setting) => {
       })`,
   }
   const schemas = ['--from-schema-datamodel', 'before.prisma', '--to-schema-datamodel', 'after.prisma']
-  const script = await runInProject(t, files, ['prisma/build/index.js', 'migrate', 'diff', '--script', ...schemas])
-  await database.query(script)
+  const args = ['node_modules/prisma/build/index.js', 'migrate', 'diff', '--script', ...schemas]
+  await database.query(await runInProject(t, { files, args }))
 }
 
-/** Runs a program of an npm package in a new project with the given files, and returns its output. */
-async function runInProject(t: Test, files: Record<string, string>, [program, ...args]: string[]): Promise<string> {
+/** This does what `prisma db update` does, through the control API, because that command needs Node.js 22. */
+export const prisma8: Generator = async (t, { url }, setting) => {
+  const files = {
+    'contract.prisma': `// use prisma-8
+      capabilities {
+        +postgres15
+        +postgresDriver
+      }
+      model Product {
+        id Int
+        price Int?
+        @@map("products")
+      }
+      ${setting}`,
+    'update.mjs': `import { defineConfig } from '@prisma/orm-postgres/config'
+      import { createPostgresControlClient } from '@prisma/orm-postgres/control'
+      const client = createPostgresControlClient({ connection: '${url}' })
+      const config = defineConfig({ contract: process.cwd() + '/contract.prisma' })
+      const emitted = await client.emit({ contractConfig: config.contract })
+      const updated = await client.dbUpdate({
+        contract: JSON.parse(emitted.assertOk().contractJson),
+        mode: 'apply',
+        acceptDataLoss: true,
+        migrationsDir: 'migrations',
+        invocation: { cwd: process.cwd(), dbGiven: true },
+        answerQuestions: async () => [],
+      })
+      updated.assertOk()
+      await client.close()`,
+  }
+  await runInProject(t, { files, args: ['update.mjs'], packages: postgresPackages })
+}
+
+interface Project {
+  readonly files: Readonly<Record<string, string>>
+  readonly args: readonly string[]
+  /** The directory that serves as `node_modules`. */
+  readonly packages?: string
+}
+
+/** Runs Node.js in a new project, and returns its output. */
+async function runInProject(t: Test, { files, args, packages = migrationPackages }: Project): Promise<string> {
   const cwd = temporaryDirectory(t)
-  symlinkSync(migrationPackages, join(cwd, 'node_modules'))
+  symlinkSync(packages, join(cwd, 'node_modules'))
   for (const [file, text] of Object.entries(files)) writeFileSync(join(cwd, file), text)
-  // Without these variables, Prisma checks for updates and downloads native engines, which it does not use here.
+  // Without these variables, Prisma reports its use and downloads native engines, which it does not need here.
   const engines = { PRISMA_SCHEMA_ENGINE_BINARY: '/bin/false', PRISMA_QUERY_ENGINE_LIBRARY: '/bin/false' }
-  const env = { HOME: cwd, CHECKPOINT_DISABLE: '1', ...engines }
-  const { stdout } = await promisify(execFile)(process.execPath, [`node_modules/${program}`, ...args], { cwd, env })
+  const env = { HOME: cwd, CHECKPOINT_DISABLE: '1', DO_NOT_TRACK: '1', ...engines }
+  const { stdout } = await promisify(execFile)(process.execPath, args, { cwd, env })
   return stdout
 }

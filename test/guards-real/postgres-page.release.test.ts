@@ -6,7 +6,7 @@ import { guardedTransaction } from '../../src/guard/index.ts'
 import { run } from '../java/java.ts'
 import { root } from '../support/compiled.ts'
 import { replaceIn } from './copied-code.ts'
-import { alembic, drizzleKit, prisma, testExclusion } from './migration-generators.ts'
+import { alembic, drizzleKit, prisma6, prisma8, testExclusion } from './migration-generators.ts'
 import type { MigratedDatabase } from './migration-generators.ts'
 import { startPostgres, untilOneWaits } from './postgres-server.ts'
 import { postgresProgram } from './programs.ts'
@@ -37,7 +37,7 @@ const database: MigratedDatabase = {
   dialect: 'postgresql',
   url: replaceIn(server.url, 'postgres:', 'postgresql:'),
   reset: async () => {
-    await admin.query('DROP SCHEMA public CASCADE; CREATE SCHEMA public')
+    await admin.query('DROP SCHEMA IF EXISTS public, prisma CASCADE; CREATE SCHEMA public')
     await shell(installation)
   },
   install: () => shell(installation),
@@ -52,8 +52,11 @@ async function followInstallation(t: Test): Promise<void> {
   await t.test('the exclusion keeps Drizzle Kit from dropping the tokens', (t) =>
     testExclusion(t, database, { generator: drizzleKit, setting: page.next('tablesFilter') }),
   )
-  await t.test('the exclusion keeps Prisma from dropping the tokens', (t) =>
-    testExclusion(t, database, { generator: prisma, setting: page.next('externalTables') }),
+  await t.test('the exclusion keeps Prisma 6 from dropping the tokens', (t) =>
+    testExclusion(t, database, { generator: prisma6, setting: page.next('externalTables') }),
+  )
+  await t.test('the exclusion keeps Prisma 8 from dropping the tokens', (t) =>
+    testExclusion(t, database, { generator: prisma8, setting: page.next('@@control') }),
   )
 
   await admin.query('ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC')
