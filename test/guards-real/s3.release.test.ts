@@ -42,11 +42,11 @@ t.test('the check fails with the SDK before that, which lets a former holder ove
   await t.rejects(checkConditionalWrites(client, object), /ignores IfMatch/)
 })
 
-t.test('the check fails if If-None-Match is lost, and does not take another error for a rejection', async (t) => {
+t.test('the check fails if the conditions are lost, and does not take another error for a rejection', async (t) => {
   const object = objectAt('proxied')
   const forgetful: S3Objects = {
     ...pausingUploads(s3),
-    putObject: ({ IfNoneMatch: _, ...upload }) => s3.putObject(upload),
+    putObject: ({ Bucket, Key, Body }) => s3.putObject({ Bucket, Key, Body }),
   }
   await t.rejects(checkConditionalWrites(forgetful, object), /ignores IfNoneMatch/)
   let uploads = 0
