@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
 import { clientNames, drawPlan, faults, outageMaxMs } from './plan.ts'
+import { closedConnectionMaxMs } from './resources.ts'
 
 const plans = Array.from({ length: 50 }, (_, seed) => drawPlan(seed))
 
@@ -48,6 +49,16 @@ t.test(
     }
   },
 )
+
+t.test('a history lasts long enough to show what its churn has leaked', async (t) => {
+  const short = plans
+    .flatMap(({ histories }) => histories)
+    .filter(({ phases }) => {
+      const churn = phases.flatMap(({ calls }) => calls).find((call) => call.kind === 'churn')
+      return churn !== undefined && phases.every(({ untilMs }) => untilMs <= churn.untilMs + closedConnectionMaxMs)
+    })
+  t.same(short, [])
+})
 
 t.test('a seed always draws the same plan', async (t) => {
   t.ok(isDeepStrictEqual(drawPlan(7), plans[7]))

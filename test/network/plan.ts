@@ -89,7 +89,7 @@ export function drawPlan(seed: number): Plan {
       const name = `${client}-${index + 1}`
       const startMs = (index * clientNames.length + clientIndex) * staggerMs
       // Each call of the CLI is a process, which cannot leak anything for long.
-      const hasChurn = client !== 'cli' && index % 4 === 0
+      const hasChurn = client !== 'cli' && index === 0
       return drawHistory(random.fork(name), { name, client, startMs, hasChurn, outages })
     }),
   )
@@ -121,8 +121,9 @@ interface Setting {
 }
 
 function drawHistory(random: Random, { name, client, startMs, hasChurn, outages }: Setting): History {
-  const ttlMs = random.pick([10_000, 10_000, 30_000])
-  const phaseCount = ttlMs === 10_000 ? 7 : 3
+  const ttlMs = hasChurn ? 10_000 : random.pick([10_000, 10_000, 30_000])
+  // After its churn, a history must outlast the time for which a client may keep closed connections.
+  const phaseCount = (ttlMs === 10_000 ? 7 : 3) + (hasChurn ? 1 : 0)
   // Each call of the CLI is a process.
   const burstMax = client === 'cli' ? 2 : random.pick([2, 16, 32, 32])
   const waitingPhase = random.whole(1, phaseCount - 2)
@@ -137,7 +138,8 @@ function drawHistory(random: Random, { name, client, startMs, hasChurn, outages 
     const recovering = reliable.filter((node) => phases.at(-1)?.endpoints[node]?.kind !== 'healthy')
     const reachable = random.pick(recovering.length > 0 && random.chance(0.7) ? recovering : reliable)
     const endpoints = nodes.map((node): EndpointState => (node === reachable ? { kind: 'healthy' } : drawState(random)))
-    const calls: Calls[] = drawBursts(random, { fromMs, untilMs, ttlMs, burstMax })
+    // A burst would raise the limit on descriptors above what the churn can leak.
+    const calls: Calls[] = hasChurn ? [] : drawBursts(random, { fromMs, untilMs, ttlMs, burstMax })
     if (index === waitingPhase) {
       calls.push({ kind: 'wait', atMs: random.whole(fromMs, untilMs), waitMs: random.whole(5000, 30_000) })
     }

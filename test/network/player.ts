@@ -7,7 +7,7 @@ import type { Report } from '../conformance/external/protocol.ts'
 import type { Network } from './network.ts'
 import { nodes } from './plan.ts'
 import type { Burst, Calls, Churn, EndpointState, History, Phase, Wait } from './plan.ts'
-import { countResources, resourceLimits } from './resources.ts'
+import { closedConnectionMaxMs, countResources, resourceLimits } from './resources.ts'
 import type { Resources } from './resources.ts'
 import type { Tally } from './tally.ts'
 import { seconds } from './timeline.ts'
@@ -45,6 +45,8 @@ export class Player {
   readonly #failure = new AbortController()
   /** Emits the name of a lock when its expected report arrives. */
   readonly #reports = new EventEmitter()
+  /** When the churn has closed all connections. */
+  readonly #reconnectionsAtMs: number[] = []
   #callCount = 0
   #openCalls = 0
   #openCallsMax = 0
@@ -117,9 +119,11 @@ export class Player {
   }
 
   #checkResources(): void {
-    const { adapter, tally } = this.#stage
+    const { adapter, timeline, tally } = this.#stage
     const used = countResources(adapter.pid)
-    const limits = resourceLimits(this.#initialResources ?? used, this.#openCallsMax)
+    const recent = this.#reconnectionsAtMs.filter((atMs) => timeline.nowMs - atMs < closedConnectionMaxMs)
+    const load = { concurrentCallsMax: this.#openCallsMax, recentReconnections: recent.length }
+    const limits = resourceLimits(this.#initialResources ?? used, load)
     for (const resource of ['descriptors', 'threads'] as const) {
       const limit = limits[resource]
       tally.recordMax(`${resource}, % of limit`, (100 * used[resource]) / limit)
@@ -145,6 +149,7 @@ export class Player {
     timeline.note('single calls begin, each after all connections were closed')
     while (timeline.nowMs < untilMs) {
       network.closeConnections()
+      this.#reconnectionsAtMs.push(timeline.nowMs)
       const call = this.#start(this.#lockName(`single-${++this.#callCount}`))
       await this.#expect(call, 'started')
       await this.#release(call)

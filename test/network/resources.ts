@@ -1,6 +1,9 @@
 // Counts the descriptors and threads of a client, and says how many are too many.
 import { readdirSync, readlinkSync } from 'node:fs'
 
+/** A client may notice that an idle connection was closed only when its idle timeout ends, which is at most 90 s. */
+export const closedConnectionMaxMs = 95_000
+
 export interface Resources {
   readonly descriptors: number
   readonly threads: number
@@ -26,14 +29,17 @@ export function countResources(pid: number): Resources {
   return { descriptors, threads }
 }
 
-/**
- * The limits depend only on what a process used with its first lock, and on the most calls that it has had at once.
- * A call may keep several attempts open, each with a connection and a thread. Neither limit grows with time
- * or with the number of faults.
- */
-export function resourceLimits(initial: Resources, concurrentCallsMax: number): Resources {
+interface Load {
+  /** The most calls that the process has had at once. Each may have several attempts, with a connection and a thread. */
+  readonly concurrentCallsMax: number
+  /** The forced reconnections within `closedConnectionMaxMs`. */
+  readonly recentReconnections: number
+}
+
+/** `initial` is what the process used with its first lock. Neither limit grows with time or with the number of faults. */
+export function resourceLimits(initial: Resources, { concurrentCallsMax, recentReconnections }: Load): Resources {
   return {
-    descriptors: initial.descriptors + 24 + 6 * concurrentCallsMax,
+    descriptors: initial.descriptors + 24 + 6 * concurrentCallsMax + 2 * recentReconnections,
     threads: initial.threads + 16 + 6 * concurrentCallsMax,
   }
 }
