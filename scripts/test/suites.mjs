@@ -453,7 +453,7 @@ export const suites = [
     repeats: {
       prefixes: ['http/', 'tls/', 'node/links/', 'node/host/', 'client/', 'redis/sandbox', 'redis/connection'],
       // These test only our own logic, on top of the transports that the others cover.
-      except: ['http/routes/', 'client/locks/', 'client/shared/option-table'],
+      except: ['http/routes/', 'client/locks/', 'client/features/', 'client/shared/option-table'],
     },
     node: newestNode.path,
     needs: [newestNode],

@@ -1,7 +1,7 @@
 // Pauses through the real client and the real service, on virtual time.
 import t from 'tap'
-import type { Trouble } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { Trouble } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const identities = {
   ops: { operate: ['*'] },

@@ -1,7 +1,7 @@
 // Tests read-write locks and semaphores through the client.
 import t from 'tap'
-import { readingToken } from '../../src/guard/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import { readingToken } from '../../../src/guard/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 t.test('readers share a lock; a writer waits for all of them', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

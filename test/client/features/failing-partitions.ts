@@ -1,6 +1,6 @@
 // Scenarios of failing partitions that have a short variant for CI, and a long one for the release tier.
 import type { Test } from 'tap'
-import type { PartitionOptions, PartitionWork } from '../../src/client/index.ts'
+import type { PartitionOptions, PartitionWork } from '../../../src/client/index.ts'
 import { groupOf, sizesOf } from './group-fixture.ts'
 
 /** A long TTL saves renewals. */

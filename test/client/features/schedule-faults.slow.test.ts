@@ -2,11 +2,11 @@
 // completed or reported, whatever happens to the work, the processes, the network, the leader and the clocks.
 import assert from 'node:assert/strict'
 import t from 'tap'
-import { isHoldfastError } from '../../src/client/index.ts'
-import type { LockClient, RunInfo, ScheduledWork } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import { fc } from '../support/fast-check.ts'
-import { runCount } from '../support/run-count.ts'
+import { isHoldfastError } from '../../../src/client/index.ts'
+import type { LockClient, RunInfo, ScheduledWork } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import { fc } from '../../support/fast-check.ts'
+import { runCount } from '../../support/run-count.ts'
 
 const [periodMs, periods, ttlMs, retryMs, maxHoldMs] = [20_000, 3, 2_000, 1_000, 28_000]
 const epoch = Date.parse('2030-01-01T00:00:00Z')

@@ -2,9 +2,9 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import type { LockClient } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import { gate } from '../support/client/client-world.ts'
+import type { LockClient } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import { gate } from '../../support/client/client-world.ts'
 
 type Work = (held: { readonly signal: AbortSignal }) => Promise<void>
 

@@ -1,8 +1,8 @@
 // Tests maximum hold times, lock delays and broken locks through the client.
 import t from 'tap'
-import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
-import { takenListedMax } from '../../src/lockfsm/rules/taken-grants.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { AcquireOptions, LockClient } from '../../../src/client/index.ts'
+import { takenListedMax } from '../../../src/lockfsm/rules/taken-grants.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())

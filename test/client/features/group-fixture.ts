@@ -7,9 +7,9 @@ import type {
   PartitionWork,
   PartitionWorker,
   Trouble,
-} from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import type { TestClientOptions, TestClusterOptions } from '../../src/testing/index.ts'
+} from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import type { TestClientOptions, TestClusterOptions } from '../../../src/testing/index.ts'
 
 export const untilAborted: PartitionWork = ({ signal }) => once(signal, 'abort')
 

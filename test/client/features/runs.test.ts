@@ -1,8 +1,8 @@
 // Tests run-once jobs through the client. Above all, only completed work may mark a run as done.
 import t from 'tap'
 import { channel } from 'node:diagnostics_channel'
-import type { RunWork } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { RunWork } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())

@@ -2,8 +2,8 @@
 // renewals.
 import { once } from 'node:events'
 import t from 'tap'
-import type { AcquireOptions, LockClient } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { AcquireOptions, LockClient } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())

@@ -2,8 +2,8 @@
 import t from 'tap'
 import type { Test } from 'tap'
 import { once } from 'node:events'
-import type { ScheduledWork, ScheduleOptions } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { ScheduledWork, ScheduleOptions } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 import { jobFixture, missedIn } from './job-fixture.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

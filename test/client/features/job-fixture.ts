@@ -1,8 +1,8 @@
 // Sets up scheduled jobs in a cluster on virtual time, and observes them as an operator would.
 import type { Test } from 'tap'
-import { isHoldfastError } from '../../src/client/index.ts'
-import type { LockClient, ScheduledWork, ScheduleOptions, When } from '../../src/client/index.ts'
-import type { TestCluster } from '../../src/testing/index.ts'
+import { isHoldfastError } from '../../../src/client/index.ts'
+import type { LockClient, ScheduledWork, ScheduleOptions, When } from '../../../src/client/index.ts'
+import type { TestCluster } from '../../../src/testing/index.ts'
 
 interface SchedulerSettings extends ScheduleOptions {
   readonly work?: ScheduledWork

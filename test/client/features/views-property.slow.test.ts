@@ -4,13 +4,13 @@
 import t from 'tap'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import { withheldReasons } from '../../src/base/enums.ts'
-import type { LeaderInfo, LockClient, LockInfo, WatchEvent } from '../../src/client/index.ts'
-import { isInScope, parseScope } from '../../src/lockfsm/state/scopes.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import { Members } from '../../src/testing/members.ts'
-import { fc } from '../support/fast-check.ts'
-import { runCount } from '../support/run-count.ts'
+import { withheldReasons } from '../../../src/base/enums.ts'
+import type { LeaderInfo, LockClient, LockInfo, WatchEvent } from '../../../src/client/index.ts'
+import { isInScope, parseScope } from '../../../src/lockfsm/state/scopes.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import { Members } from '../../../src/testing/members.ts'
+import { fc } from '../../support/fast-check.ts'
+import { runCount } from '../../support/run-count.ts'
 
 t.setTimeout(300_000)
 

@@ -1,7 +1,7 @@
 // Tests multi-locks through the client.
 import { once } from 'node:events'
 import t from 'tap'
-import { TestCluster } from '../../src/testing/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual' })
 t.teardown(() => cluster.stop())

@@ -1,6 +1,6 @@
 // Tests what schedulers do while their job is paused, and after the resume.
 import t from 'tap'
-import { TestCluster } from '../../src/testing/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 import { jobFixture, missedIn } from './job-fixture.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

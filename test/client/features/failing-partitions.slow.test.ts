@@ -1,6 +1,6 @@
 // Tests partition groups whose work fails slowly, or on many workers at once.
 import t from 'tap'
-import type { PartitionWork } from '../../src/client/index.ts'
+import type { PartitionWork } from '../../../src/client/index.ts'
 import { client, testOccasionalFailures, testSharedOutage } from './failing-partitions.ts'
 import { groupOf, untilAborted } from './group-fixture.ts'
 

@@ -1,10 +1,10 @@
 // Tests partition groups through the client. partitions-property.slow.test.ts covers balance and safety under faults.
 import t from 'tap'
 import { once } from 'node:events'
-import { RetryingCall } from '../../src/client/calls/call.ts'
-import type { PartitionList, PartitionWork, PartitionWorker } from '../../src/client/index.ts'
-import { gate } from '../support/client/client-world.ts'
-import { eventBlocker } from '../support/client/event-blocker.ts'
+import { RetryingCall } from '../../../src/client/calls/call.ts'
+import type { PartitionList, PartitionWork, PartitionWorker } from '../../../src/client/index.ts'
+import { gate } from '../../support/client/client-world.ts'
+import { eventBlocker } from '../../support/client/event-blocker.ts'
 import { groupOf, sizesOf, untilAborted } from './group-fixture.ts'
 
 /** Work that returns only when `finish` is called, or at once for the partitions in `quick`. */

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import t from 'tap'
-import type { LockClient } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import { fc } from '../support/fast-check.ts'
+import type { LockClient } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import { fc } from '../../support/fast-check.ts'
 
 t.test('a call takes the latency of its client, and takes effect halfway', async (t) => {
   await using cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })

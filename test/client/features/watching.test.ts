@@ -1,7 +1,7 @@
 // Tests watches and leader values through the client.
 import t from 'tap'
-import type { WatchEvent } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { WatchEvent } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 function collect<Item>(items: AsyncIterable<Item>) {
   const seen: Item[] = []

@@ -4,11 +4,11 @@
 import t from 'tap'
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
-import type { ClientLock, LockClient, PartitionWorker } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
-import { eventBlocker } from '../support/client/event-blocker.ts'
-import { fc } from '../support/fast-check.ts'
-import { runCount } from '../support/run-count.ts'
+import type { ClientLock, LockClient, PartitionWorker } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
+import { eventBlocker } from '../../support/client/event-blocker.ts'
+import { fc } from '../../support/fast-check.ts'
+import { runCount } from '../../support/run-count.ts'
 
 t.setTimeout(300_000)
 

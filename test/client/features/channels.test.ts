@@ -3,8 +3,8 @@ import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel
 import { once } from 'node:events'
 import t from 'tap'
 import type { Test } from 'tap'
-import type { LossMessage } from '../../src/client/index.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import type { LossMessage } from '../../../src/client/index.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 
 /** Starts a cluster, and records each grant, release and loss as one line. */
 async function observe(t: Test) {

@@ -1,10 +1,10 @@
 // Tests schedules across multiple clients whose wall clocks differ and jump.
 import t from 'tap'
-import { Operations } from '../../src/client/calls/operations.ts'
-import { HoldfastError } from '../../src/client/index.ts'
-import type { ScheduledWork } from '../../src/client/index.ts'
-import { RunningSchedule } from '../../src/client/jobs/schedule.ts'
-import { TestCluster } from '../../src/testing/index.ts'
+import { Operations } from '../../../src/client/calls/operations.ts'
+import { HoldfastError } from '../../../src/client/index.ts'
+import type { ScheduledWork } from '../../../src/client/index.ts'
+import { RunningSchedule } from '../../../src/client/jobs/schedule.ts'
+import { TestCluster } from '../../../src/testing/index.ts'
 import { jobFixture, missedIn } from './job-fixture.ts'
 
 const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
