@@ -41,7 +41,7 @@ t.test('a suite that repeats files installs what they need', async (t) => {
 
 t.test('the full counts repeat the files that CI shortens, and not those with a namesake of `runCount`', async (t) => {
   const repeated = groups.find(({ name }) => name === 'full-counts')?.files?.map(sourceOf) ?? []
-  t.ok(repeated.includes('test/lockfsm/eviction-property.slow.test.ts'))
+  t.ok(repeated.includes('test/lockfsm/apply.test.ts'))
   t.notOk(repeated.includes('test/lockfsm/eviction-workloads.slow.test.ts'))
 })
 
