@@ -3,7 +3,6 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import * as fs from 'node:fs'
 import { readFile } from 'node:fs/promises'
-import { constants } from 'node:os'
 import t from 'tap'
 import { guardedRead, guardedReplace } from '../../../src/guard/index.ts'
 import { program } from '../../support/processes/command-line.ts'
@@ -142,7 +141,7 @@ t.test('an existing file is not taken for missing while the export is withdrawn'
   t.equal(String(await withOutage(opensFile, () => guardedRead({ path: file.a, token: 1 }))), 'existing')
 })
 
-t.test("a successor fails if the export is withdrawn while it removes a former holder's attempt", async (t) => {
+t.test('a former holder is fenced off although the export is withdrawn while its attempt is removed', async (t) => {
   const file = sharedFile(version3)
   await increment(file.a, 1)
   const progress = new EventEmitter()
@@ -158,11 +157,11 @@ t.test("a successor fails if the export is withdrawn while it removes a former h
   const holdsContent = (name: string) => fs.readFileSync(`${file.server}.fence/${name}`, 'utf8') === 'former'
   const attempt = `${file.b}.fence/${fenceEntries(file).find(holdsContent)}`
   const removesAttempt = (operation: string, path?: string) => operation === 'unlink' && path === attempt
-  const read = withOutage(removesAttempt, () => guardedRead({ path: file.b, token: 2 }))
-  t.match(await read.catch((error: unknown) => error), { errno: -constants.errno.ESTALE })
+  // A read starts again after ESTALE, and then removes the attempt.
+  t.equal(String(await withOutage(removesAttempt, () => guardedRead({ path: file.b, token: 2 }))), '1')
   progress.emit('resumed')
-  await former
-  t.equal(String(await guardedRead({ path: file.b, token: 2 })), 'former')
+  await t.rejects(former, { code: 'token_stale' })
+  t.equal(stored(file), '1')
 })
 
 t.test('no call failed to publish the file', async (t) => {
