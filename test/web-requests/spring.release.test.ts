@@ -45,6 +45,18 @@ await t.test('it loses no update if open-in-view stays on', { timeout }, async (
   t.same(await depositConcurrently(bank, await start(t, { properties: '' })), correctOutcome)
 })
 
+await t.test('a second deposit in one transaction does not discard the first', { timeout }, async (t) => {
+  const twoDeposits = `@Transactional public int depositTwice(Grant grant, long id, int amount) {
+    deposit(grant, id, amount);
+    return deposit(grant, id, 0);
+  }`
+  const edits: Edits = [
+    ['ledger.deposit(', 'ledger.depositTwice('],
+    ['@Transactional(rollbackFor', `${twoDeposits} @Transactional(rollbackFor`],
+  ]
+  t.same(await depositConcurrently(bank, await start(t, { edits })), correctOutcome)
+})
+
 await t.test('without the refresh, open-in-view loses updates despite the guard', { timeout }, async (t) => {
   const program = await start(t, { edits: withoutRefresh, properties: '' })
   t.same(await depositConcurrently(bank, program), { ...correctOutcome, losesUpdates: true })
