@@ -76,10 +76,10 @@ export interface Plan {
 export const outageMaxMs = 14_000
 /** With `outageMaxMs`, this ensures that no phase overlaps more than two outages, which leaves one node to rely on. */
 const outagePeriodMs = 30_000
-/** Two cores carry about 50 processes and their bursts without delays of their own. */
-const historiesPerClient = 8
+/** These processes need less than one core on average, which leaves two cores enough room for their bursts. */
+const historiesPerClient = 6
 /** The histories start one after another, because the first call of a process can take a second of CPU time. */
-const staggerMs = 500
+const staggerMs = 800
 
 export function drawPlan(seed: number): Plan {
   const random = createRandom(seed)
