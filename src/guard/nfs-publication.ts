@@ -29,15 +29,15 @@ export async function publish(call: Call, start: Progress): Promise<void> {
     const latest = entries.versions.at(-1) ?? known
     const published = await confirmFile(call, { known, entries })
     if (published !== null && compareVersions(published, latest) >= 0) {
-      // Only the version that is the file can make others obsolete. After a failed rename, `known` may not exist.
-      if (published.name === known.name) return await removeOlder(call, { known, entries })
-      known = published
-    } else {
-      await linkFile(call, latest)
-      // Overlapping calls may have published a later version, which this call has just replaced.
-      tries = latest.name === known.name ? tries + 1 : 0
-      known = latest
+      // Only the version that is the file can make others obsolete. After a failed rename, `known` may not exist. A later
+      // version is left to its own call, because a slow call might never catch up with a faster one.
+      if (published.name === known.name) await removeOlder(call, { known, entries })
+      return
     }
+    await linkFile(call, latest)
+    // Overlapping calls may have published a later version, which this call has just replaced.
+    tries = latest.name === known.name ? tries + 1 : 0
+    known = latest
     entries = await call.list()
   }
   throw new Error(`the file was still not linked after ${triesMax} tries`)
@@ -111,21 +111,24 @@ async function removeOlder(call: Call, { known, entries }: Progress): Promise<vo
 export async function inspectFile(call: Call, entries: FenceEntries): Promise<PublishedFile | null> {
   let status = await lookUpFile(call)
   while (status !== null) {
-    const published = (await identify(call, status, entries)) ?? (await identify(call, status, await call.list()))
-    if (published !== null) return published
+    const listed = await findAmong(call, status, entries)
+    if (isPublishedByGuard(listed, entries)) return listed
+    const current = await call.list()
+    const file = await findAmong(call, status, current)
+    if (isPublishedByGuard(file, current)) return file
     // Another call may have published a later version, and removed this one.
     const again = await lookUpFile(call)
     if (again?.fingerprint === status.fingerprint) throw fileConflict(call)
+    // The version looked restored only because of that call's receipt. A slow call might be overtaken at every try.
+    if (file !== null && again !== null && again.inode !== status.inode) return file
     status = again
   }
   return null
 }
 
-/** Returns null if the guard did not put the file there. */
-async function identify(call: Call, status: FileStatus, entries: FenceEntries): Promise<PublishedFile | null> {
-  const file = await findAmong(call, status, entries)
-  if (file === null) return null
-  return isRestored({ version: file.version, fingerprint: status.fingerprint }, entries) ? null : file
+/** Whether the guard has put the file there, and no restore has. */
+function isPublishedByGuard(file: PublishedFile | null, entries: FenceEntries): boolean {
+  return file !== null && !isRestored({ version: file.version, fingerprint: file.status.fingerprint }, entries)
 }
 
 async function findAmong(call: Call, status: FileStatus, entries: FenceEntries): Promise<PublishedFile | null> {

@@ -216,6 +216,16 @@ t.test('a write whose rename fails beside another write with its token leaves a 
   }
 })
 
+t.test('a slow call ends although a faster one keeps writing with its token', async (t) => {
+  for (const kind of ['read', 'write'] as const) {
+    const world = await writtenWorld()
+    const slow = world.start({ kind, machine: 'b', token: 1 })
+    for (let writes = 0; writes < 40 && (await world.runSteps(slow, 5)); writes++)
+      await world.runAlone({ kind: 'write', machine: 'a', token: 1 })
+    t.match(world.history[1], { kind, machine: 'b', result: 'ok' })
+  }
+})
+
 t.test('after the marks are deleted, a token below the latest version is still stale', async (t) => {
   for (const machine of ['b', 'server'] as const) {
     const world = await writtenWorld()
