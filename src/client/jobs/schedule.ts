@@ -17,6 +17,7 @@ import {
 } from '../../scheduling/jobs/decision.ts'
 import type { Decision, MissedRuns, Observation, Progress } from '../../scheduling/jobs/decision.ts'
 import { runsNamedMax } from '../../scheduling/jobs/gaps.ts'
+import { announcedAt } from '../../scheduling/jobs/history.ts'
 import type { History } from '../../scheduling/jobs/history.ts'
 import { describeMissed } from '../../scheduling/jobs/missed-runs.ts'
 import { jitterOf } from '../../scheduling/jobs/periods.ts'
@@ -272,16 +273,24 @@ export class RunningSchedule implements Schedule {
       .catch(() => new Promise((resolve) => setImmediate(resolve)))
   }
 
-  /** Reads the job only if a run is unresolved. The run whose work is in progress here is left to that work. */
+  /** Reads the job only if a run is unresolved or still announced. The run whose work is in progress here is left to that work. */
   async #reportAtStop(): Promise<void> {
     if (this.#attempt !== null && this.#attempt.phase !== 'waiting')
       this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
-    if (open.length === 0 && (this.#plan.timetable(checkedUntil) ?? Infinity) > this.#now()) return
+    const isNextDue = (this.#plan.timetable(checkedUntil) ?? Infinity) <= this.#now()
+    if (open.length === 0 && !isNextDue && !this.#mayBeStillAnnounced()) return
     const history = await this.#read(this.#now() + lastReadMs)
     await this.#precompute(history)
     const { announce } = this.#decide(history)
     if (announce !== undefined) await this.#announce(announce, this.#now() + lastReadMs)
+  }
+
+  /** Whether the cluster may still expect a run that has begun. The last read can predate the job's first due time. */
+  #mayBeStillAnnounced(): boolean {
+    const history = this.#history
+    if (history?.schedule === undefined) return false
+    return (announcedAt(history) ?? -Infinity) <= this.#now()
   }
 
   /** Starts to wait for the run, unless work is in progress. Returns when to try again, if a backoff prevents it. */

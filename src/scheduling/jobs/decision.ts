@@ -133,7 +133,7 @@ export function decide(plan: Plan, before: Progress, observation: Observation): 
   const deadline = isAwaited ? Math.min(next, period.start + plan.startDeadlineMs) : next
   const outlook = { now, period, history, isInheriting, isAwaited }
   const dueTime = dueTimeOf(plan, outlook, announcedAt(stored))
-  const announce = isStopping ? restoredDueTime(plan, outlook) : dueTime.announce
+  const announce = isStopping ? finalDueTime(plan, before, outlook) : dueTime.announce
   const disagreement = trackDisagreement(plan, before.disagreement, { now, history })
   const warnings = [...changedRuns(plan, before, outlook), ...dueTime.warnings]
   if (outlastsRollout(disagreement)) warnings.push({ kind: 'disagreement', own: plan.expression })
@@ -398,14 +398,24 @@ function dueTimeOf(
 }
 
 /**
- * A client that stops while its confirmation is in flight withdraws the grant, perhaps after another has announced the
- * next run. A stopping scheduler therefore restores the time of an open run that has no record.
+ * Decides what a stopping scheduler announces. A client that stops while its confirmation is in flight withdraws the
+ * grant, perhaps after another has announced the next run, so the time of an open run without a record is restored. The
+ * time of a run that can no longer be withdrawn is replaced by the next, or the job would show as overdue.
  */
-function restoredDueTime(plan: Plan, { period, history, isAwaited }: Outlook): number | undefined {
+function finalDueTime(
+  plan: Plan,
+  { open }: Progress,
+  { now, period, history, isAwaited }: Outlook,
+): Decision['announce'] {
   // A run that stands in for the period has the due time of another schedule.
   if (period === null || period.run !== runNameOf(period.planned) || hasOtherExpression(plan, history)) return undefined
-  const isPassed = (announcedAt(history) ?? -Infinity) > period.start
-  return isAwaited && isPassed ? period.start : undefined
+  const dueAt = announcedAt(history) ?? -Infinity
+  if (isAwaited) return dueAt > period.start ? period.start : undefined
+  const run = recordOf(history, period.run)
+  if (run === undefined || dueAt !== period.start || hasUnconfirmedRun(history)) return undefined
+  // A scheduler closes the run whose work it has begun.
+  const mayBeWithdrawn = run.state === 'running' && open.includes(run.name)
+  return mayBeWithdrawn ? undefined : nextStart(plan, history, now)
 }
 
 function hasUnconfirmedRun({ runs }: History): boolean {

@@ -82,9 +82,25 @@ t.test('runs do not pile up behind slow work or an outage', async (t) => {
   t.same(missedIn(errors), ['2026-12-24T23:59:20Z', '2026-12-24T23:59:25Z', '2026-12-24T23:59:30Z'])
 })
 
-t.test('H51 the runs after one whose scheduler stopped before it announced the next are reported', async (t) => {
-  const { errors, start, announced } = jobOf(t)
+t.test('a scheduler that is stopped before it could announce the next run does so at its end', async (t) => {
+  const { start, announced } = jobOf(t)
+  // A signal has the same effect if it arrives during synchronous work.
   const { schedule } = start({ work: () => void schedule.stop() })
+  await cluster.advance(3_000)
+  t.match(await announced(), { dueAt: '2026-12-25T23:59:00.000Z' })
+})
+
+t.test("so does one that is stopped during a new job's catch-up", async (t) => {
+  const { begun, start, announced } = jobOf(t, '58 23 * * *')
+  const { schedule } = start({ catchUpMs: 3_600_000, work: () => void schedule.stop() })
+  await cluster.advance(3_000)
+  t.same(begun, ['2026-12-24T23:58:00Z 1'])
+  t.match(await announced(), { dueAt: '2026-12-25T23:58:00.000Z' })
+})
+
+t.test('H51 the runs after one whose scheduler crashed before it announced the next are reported', async (t) => {
+  const { errors, start, crash, announced } = jobOf(t)
+  const { client } = start({ work: ({ lock }) => lock.release({ outcome: 'done' }).then(() => crash(client)) })
   await cluster.advance(3_000)
   t.match(await announced(), { dueAt: '2026-12-24T23:59:00.000Z' })
   await jumpTo('2026-12-27T12:00Z')

@@ -87,6 +87,26 @@ t.test('a standby that stops just after a run has begun leaves the next run anno
   t.match((await get(app, '/v1/jobs/begun')).body, { schedule: { dueAt: '2020-01-01T02:00:00.000Z' } })
 })
 
+t.test('a scheduler that stops after its run, without a call in between, announces the next', async (t) => {
+  const at = schedulerOf('brief', { cron: '0 * * * *' })
+  const run = '2020-01-01T01:00:00Z'
+  await at('2020-01-01T00:59:00Z')
+  await at(run)
+  await release(app, 'brief', { token: tokenOf(await acquire(app, 'brief', { once: run })) })
+  await at('2020-01-01T01:00:01Z', { stopping: true })
+  t.match((await get(app, '/v1/jobs/brief')).body, { schedule: { dueAt: '2020-01-01T02:00:00.000Z' } })
+})
+
+t.test('a stopping scheduler does not announce past a grant that it may be withdrawing', async (t) => {
+  const at = schedulerOf('withdrawing', { cron: '0 * * * *' })
+  const run = '2020-01-01T01:00:00Z'
+  await at('2020-01-01T00:59:00Z')
+  await at(run)
+  await acquire(app, 'withdrawing', { once: run })
+  await at('2020-01-01T01:00:01Z', { stopping: true })
+  t.match((await get(app, '/v1/jobs/withdrawing')).body, { schedule: { dueAt: '2020-01-01T01:00:00.000Z' } })
+})
+
 t.test('a scheduler that starts during an outage is responsible for the runs since its start', async (t) => {
   const at = schedulerOf('booted', { cron: '0 * * * *' })
   const missed = [{ reason: 'late', runs: ['2020-01-01T01:00:00Z'] }]
