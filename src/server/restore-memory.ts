@@ -7,6 +7,9 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { packageFile } from '../base/package-files.ts'
+import { isReleaseBlock } from '../codec/record.ts'
+import type { RecordBytes } from '../codec/record.ts'
+import { releasesPerBlock } from '../lockfsm/dedup/release-blocks.ts'
 import { heapBytesMax, liveHeapBytes } from '../node/host/process-memory.ts'
 import type { Restorable, RestorePolicy } from '../node/membership/restore.ts'
 import { BackupError } from '../storage/backup-format.ts'
@@ -50,14 +53,15 @@ async function estimateHeapBytes(path: string): Promise<number> {
 
 /** A short command can create a record. */
 function loadedBytesOf(part: BackupPart): number {
-  if (part.kind === 'records') return part.records.reduce((sum, { value }) => sum + recordBytes(value.length), 0)
+  if (part.kind === 'records') return part.records.reduce((sum, record) => sum + loadedRecordBytes(record), 0)
   if (part.kind === 'entries') return part.entries.reduce((sum, { payload }) => sum + 8 * payload.length, 0)
   return 0
 }
 
-/** A record becomes objects and strings of up to two bytes per character, or a block of hundreds of tombstones. */
-function recordBytes(storedBytes: number): number {
-  return Math.max(700 + 2 * storedBytes, 8 * storedBytes)
+/** A record becomes objects and strings of up to two bytes per character. A block of releases becomes many objects. */
+function loadedRecordBytes(record: RecordBytes): number {
+  const objectBytes = isReleaseBlock(record) ? 200 * releasesPerBlock : 700
+  return objectBytes + 2 * record.value.length
 }
 
 /** After any other failure of the child process, this process finds the cause by reading the backup itself. */
