@@ -34,6 +34,7 @@ export interface Stage {
 /** One call of `withLock` in the process. */
 interface Call {
   readonly lock: string
+  readonly startedAtMs: number
   /** The only report that is correct now. Any other fails the history. */
   expected: Report['report'] | 'anything' | null
   expectedSinceMs: number
@@ -169,6 +170,7 @@ export class Player {
     await sleep(holdMs, undefined, { signal: this.#failure.signal })
     timeline.note(`the burst of ${size} releases its locks, which it acquired in ${seconds(acquireMs)}`)
     await Promise.all(calls.map((call) => this.#release(call)))
+    await Promise.all(calls.slice(-1).map((call) => this.#checkFree(call)))
     timeline.note(`the burst of ${size} has ended`)
     tally.add('bursts')
     tally.add('calls in bursts', size)
@@ -206,8 +208,8 @@ export class Player {
   }
 
   #start(lock: string): Call {
-    const { adapter, history } = this.#stage
-    const call: Call = { lock, expected: null, expectedSinceMs: 0 }
+    const { adapter, history, timeline } = this.#stage
+    const call: Call = { lock, startedAtMs: timeline.nowMs, expected: null, expectedSinceMs: 0 }
     const channel = adapter.channel(lock)
     channel.listen((report) => this.#receive(call, report))
     const { ttlMs } = history
@@ -222,6 +224,20 @@ export class Player {
     this.#stage.adapter.channel(call.lock).send({ command: 'return' })
     await this.#expect(call, 'settled')
     this.#openCalls--
+  }
+
+  /** A client may abandon a release once the lease has ended by its own clock, which is before the cluster frees the lock. */
+  async #checkFree(call: Call): Promise<void> {
+    if (this.#canHaveExpired(call)) return
+    const { holders } = await this.#stage.rival.inspect(call.lock)
+    if (holders.length > 0) throw new Error(`${call.lock} is still held after its release`)
+    this.#stage.tally.add('verified releases')
+  }
+
+  /** The last quarter of the TTL covers the safety margin of every client. */
+  #canHaveExpired({ startedAtMs }: Call): boolean {
+    const { history, timeline } = this.#stage
+    return timeline.nowMs - startedAtMs > 0.75 * history.ttlMs
   }
 
   #receive(call: Call, report: Report): void {
@@ -240,12 +256,15 @@ export class Player {
   }
 
   /** Unlike the other clients, the Node.js client reports a loss if the lease ends while its release is failing over. */
-  #hasExpiredDuringRelease({ expected, expectedSinceMs }: Call, report: Report): boolean {
+  #hasExpiredDuringRelease(call: Call, report: Report): boolean {
+    const { expected, expectedSinceMs } = call
     const { history, timeline } = this.#stage
     const isNodeClient = history.client === 'node' || history.client === 'cli'
     const wasSlow = expected === 'settled' && timeline.nowMs - expectedSinceMs > history.ttlMs / 4
     const message = report.report === 'settled' ? (report.message ?? '') : ''
-    return isNodeClient && wasSlow && message.includes('it had ended before it was released')
+    return (
+      isNodeClient && wasSlow && this.#canHaveExpired(call) && message.includes('it had ended before it was released')
+    )
   }
 
   async #expect(call: Call, report: keyof typeof actions, withinMs = callMaxMs): Promise<void> {

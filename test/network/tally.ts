@@ -7,6 +7,7 @@ const counts = [
   'failed histories',
   'bursts',
   'calls in bursts',
+  'verified releases',
   'waiting acquires',
   'forced reconnections',
   'losses after a cut-off',
