@@ -32,6 +32,9 @@ export const deploymentGuide = 'docs/guides/deploying.md'
 /** test/drill runs the transactions of this page as the work of those recipes. */
 export const transactionGuide = 'docs/guides/transactions.md'
 
+/** test/web-requests runs the servers of this page. */
+const webGuide = 'docs/guides/web-requests.md'
+
 /** test/install/debian runs the commands of this page on several hosts. */
 export const productionGuide = 'docs/operations/production.md'
 
@@ -50,7 +53,7 @@ export function developerBlocks(): readonly Block[] {
       .map((file) => `${directory}/${file}`)
   const pages = ['README.md', 'docs/getting-started.md', ...pagesIn('docs/concepts'), ...pagesIn('docs/guides')]
   const blocks = [...pages, ...fencingPages, ...developerReference]
-    .filter((page) => ![redisGuide, deploymentGuide, transactionGuide].includes(page))
+    .filter((page) => ![redisGuide, deploymentGuide, transactionGuide, webGuide].includes(page))
     .flatMap(blocksOf)
   // test/generators runs the commands that generate clients.
   return blocks.filter(({ text }) => !text.includes('openapi.json'))
