@@ -162,7 +162,8 @@ t.test('a run is done although its background child is stopped, unless the scrip
   await run('abandoned', '(sleep 600; touch uploaded) &')
   t.notOk(existsSync(join(cwd, 'uploaded')))
   t.match(await cluster.client().runs('abandoned'), [{ state: 'done' }])
-  await t.rejects(run('awaited', '(touch uploaded; exit 3) & wait $!'), { code: 3 })
+  const uploads = '(touch uploaded; exit 3) & first=$!; true & for pid in $first $!; do wait "$pid" || exit; done'
+  await t.rejects(run('awaited', uploads), { code: 3 })
   t.ok(existsSync(join(cwd, 'uploaded')))
   t.match(await cluster.client().runs('awaited'), [{ state: 'failed' }])
 })
