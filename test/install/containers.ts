@@ -1,67 +1,45 @@
-// Simulates a container engine. Each container runs the image's program with the Dockerfile's user and environment, as
-// PID 1 in its own namespaces, and can write only to its volumes. All share an isolated network, so they use their real
-// ports and host names.
+// Simulates a container engine for Compose. Each container runs the image's program with the Dockerfile's user and
+// environment, as PID 1 in its own namespaces, and can write only to its volumes. All share an isolated network, so they
+// use their real ports and host names.
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { appendFileSync, closeSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import type { Test } from 'tap'
-import { root } from '../support/compiled.ts'
 import { spawnForTest } from '../support/processes/end-with-test.ts'
 import { until } from '../support/processes/process-cluster.ts'
+import { imageSettings } from './dockerfile.ts'
 import { childOf, cleanEnvironment, hostShell, installed, shellThrough } from './shell.ts'
 import { temporaryDirectory } from '../support/temporary-directory.ts'
 import type { Shell } from './shell.ts'
 
-const dockerfile = readFileSync(join(root, 'Dockerfile'), 'utf8')
-const instructions = (name: string): string[] => dockerfile.match(new RegExp(`(?<=^${name} ).*`, 'gm')) ?? []
-const [user, group] = instructions('USER').join().split(':')
-const entrypoint = [...instructions('ENTRYPOINT'), ...instructions('CMD')].flatMap((list) => JSON.parse(list))
+const [user, group] = imageSettings.User.split(':')
 
 export interface ContainerOptions {
   /** The container's host name. */
   readonly host: string
-  /** Gives the container a new IP address, while its host name keeps resolving to the old one. */
-  readonly hasMoved?: boolean
-  /** Replaces the image's entry point and command. */
-  readonly command?: readonly string[] | undefined
   readonly variables: Readonly<Record<string, string>>
   /** `source` is relative to the network's directory, and is created if it is missing. */
-  readonly mounts: readonly { readonly source: string; readonly target: string; readonly readOnly?: boolean }[]
+  readonly mounts: readonly { readonly source: string; readonly target: string }[]
 }
 
 export interface Container {
-  readonly ip: string
-  /** Runs the words that follow it in the container, from the network's shell. */
-  readonly enter: readonly string[]
   readonly shell: Shell
-  /** Resolves to the exit code. */
-  readonly exited: Promise<unknown>
-  /** Returns what the container has written to stdout. */
-  log(): string
   /** Returns the exit code. */
   stop(signal: 'SIGTERM' | 'SIGKILL'): Promise<unknown>
 }
 
 export class ContainerNetwork {
   readonly directory: string
-  /** A shell on the containers' network, with `holdfast` and the Kubernetes and Compose tools in its PATH. */
+  /** A shell on the containers' network, with `holdfast` and Compose in its PATH. */
   readonly shell: Shell
   readonly #t: Test
   readonly #enter: readonly string[]
   /** The IP address of each host, which also names its network namespace. */
   readonly #ips = new Map<string, string>()
-  #ports = 0
 
   private constructor(t: Test, directory: string, pid: number | undefined) {
-    const path = [
-      `${directory}/bin`,
-      `${installed.tools}/bin`,
-      `${installed.helm}/bin`,
-      dirname(process.execPath),
-      '/usr/sbin',
-      '/usr/bin',
-    ]
+    const path = [`${directory}/bin`, `${installed.compose}/bin`, dirname(process.execPath), '/usr/sbin', '/usr/bin']
     const environment = ['env', '-i', `--chdir=${directory}`, `HOME=${directory}`, `PATH=${path.join(':')}`]
     this.directory = directory
     this.#t = t
@@ -83,12 +61,8 @@ export class ContainerNetwork {
   }
 
   /** Runs a server on the containers' network until the test ends. */
-  serve(
-    command: readonly string[],
-    errors: 'ignore' | 'inherit' = 'ignore',
-    output: 'ignore' | number = 'ignore',
-  ): ChildProcess {
-    const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', output, errors] })
+  serve(command: readonly string[], errors: 'ignore' | 'inherit' = 'ignore'): ChildProcess {
+    const child = spawnForTest('env', [...this.#enter, ...command], { stdio: ['ignore', 'ignore', errors] })
     const ended = once(child, 'exit')
     this.#t.teardown(async () => {
       child.kill('SIGKILL')
@@ -98,21 +72,14 @@ export class ContainerNetwork {
   }
 
   async start(setup: ContainerOptions): Promise<Container> {
-    const ip = (setup.hasMoved ? undefined : this.#ips.get(setup.host)) ?? (await this.#connect(setup.host))
+    const ip = this.#ips.get(setup.host) ?? (await this.#connect(setup.host))
     for (const { source } of setup.mounts) await this.shell(`install -d -o ${user} -g ${group} '${source}'`)
     const inside = commandToEnter(ip, setup)
-    const logFile = join(this.directory, `${setup.host}.log`)
-    const output = openSync(logFile, 'w')
-    const child = this.serve([...inside, ...(setup.command ?? entrypoint)], 'inherit', output)
-    closeSync(output)
+    const child = this.serve([...inside, ...imageSettings.Entrypoint, ...imageSettings.Cmd], 'inherit')
     const exited = once(child, 'exit').then(([code]) => code)
     const firstProcess = await childOf(await childOf(child.pid, /^bwrap$/), /./)
     return {
-      ip,
-      enter: inside,
       shell: shellThrough(...this.#enter, ...inside),
-      exited,
-      log: () => readFileSync(logFile, 'utf8'),
       stop: (signal) => {
         if (child.exitCode === null) process.kill(firstProcess, signal)
         return exited
@@ -121,9 +88,9 @@ export class ContainerNetwork {
   }
 
   async #connect(host: string): Promise<string> {
-    const number = ++this.#ports
+    const number = this.#ips.size + 1
     const ip = `192.0.2.${number}`
-    if (!this.#ips.has(host)) appendFileSync(join(this.directory, 'hosts'), `${ip} ${host}\n`)
+    appendFileSync(join(this.directory, 'hosts'), `${ip} ${host}\n`)
     this.#ips.set(host, ip)
     await this.shell(`flock netns.lock ip netns add ${ip}
       ip link add port${number} up master switch type veth peer name eth0 netns /run/netns/${ip}
@@ -145,8 +112,8 @@ function commandToEnter(ip: string, { variables, mounts }: ContainerOptions): re
     ...[...above, ...system, '--proc', '/proc', '--dev', '/dev', '--ro-bind', 'program', '/opt/holdfast'],
     ...['--tmpfs', '/usr/local/bin', '--ro-bind', process.execPath, '/usr/local/bin/node'],
     ...['--symlink', '/opt/holdfast/build/bundled/cli/main.js', '/usr/local/bin/holdfast'],
-    ...mounts.flatMap(({ source, target, readOnly }) => [readOnly ? '--ro-bind' : '--bind', source, target]),
+    ...mounts.flatMap(({ source, target }) => ['--bind', source, target]),
     ...['--remount-ro', '/', 'setpriv', `--reuid=${user}`, `--regid=${group}`, '--clear-groups'],
-    ...[...cleanEnvironment, ...instructions('ENV'), ...Object.entries(variables).map((pair) => pair.join('='))],
+    ...[...cleanEnvironment, ...imageSettings.Env, ...Object.entries(variables).map((pair) => pair.join('='))],
   ]
 }

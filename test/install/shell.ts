@@ -7,10 +7,12 @@ import { until } from '../support/processes/process-cluster.ts'
 
 /** The tools that the `debian` and `deploy` suites install. */
 export const installed = {
+  compose: join(root, 'node_modules/.cache/holdfast-deploy'),
+  containerd: join(root, 'node_modules/.cache/holdfast-containerd'),
   debian: join(root, 'node_modules/.cache/holdfast-debian'),
   helm: join(root, 'node_modules/.cache/holdfast-helm'),
+  kubernetes: join(root, 'node_modules/.cache/holdfast-kubernetes'),
   node: join(root, 'node_modules/.cache/holdfast-node/24'),
-  tools: join(root, 'node_modules/.cache/holdfast-deploy'),
 }
 
 /** Runs commands and returns what they print. Rejects at the first that fails. */

@@ -2,22 +2,17 @@
 // pods run the current build throughout, because test/released covers the upgrade of the nodes themselves. Each test
 // depends on the state that the previous one left.
 import t from 'tap'
-import { commandsBelow } from '../support/docs/pages.ts'
-import { root } from '../support/compiled.ts'
-import { until } from '../support/processes/process-cluster.ts'
-import { ContainerNetwork } from './containers.ts'
+import { commandsBelow } from '../../support/docs/pages.ts'
+import { root } from '../../support/compiled.ts'
+import { KubernetesCluster } from './cluster.ts'
+import { eventually } from './eventually.ts'
 import { holdLock } from './holder.ts'
-import { Kubelet } from './kubelet.ts'
-import { startControlPlane } from './kubernetes.ts'
-import { hostShell } from './shell.ts'
+import { holdfastImage } from './images.ts'
 
 t.setTimeout(1_800_000)
 
-const network = await ContainerNetwork.create(t)
-const kubelet = new Kubelet(network, await startControlPlane(network))
-t.teardown(() => kubelet.stop())
-
-const run = network.shell
+const cluster = await KubernetesCluster.start(t, { aliases: [holdfastImage('0.4.0')] })
+const run = cluster.shell
 const endpoints = [0, 1, 2].map((n) => `https://holdfast-${n}.nodes.holdfast.svc:7100`).join()
 const as = (key: string): string =>
   `export HOLDFAST_KEY_FILE=${key}.key HOLDFAST_CA_FILE=ca.pem HOLDFAST_ENDPOINTS=${endpoints}`
@@ -28,7 +23,7 @@ const upgrade = (flags: string): Promise<string> =>
 const addKey = (name: string): Promise<string> =>
   run(`holdfast key add ${name} --file access.json --hold '*' >${name}.key`)
 
-await hostShell(`git -C '${root}' archive --prefix=former/ 1054e690:deploy/helm | tar -x -C '${network.directory}'`)
+await run(`git -C '${root}' archive --prefix=former/ 1054e690:deploy/helm | tar -x`)
 await addKey('billing')
 await run(
   commandsBelow('docs/operations/install/helm.md', 'Install').replace(
@@ -48,12 +43,19 @@ t.test('an upgrade keeps the access file in force, and leaves sidecars allowed',
 
 t.test('after opting in, the cluster has the identities, and the chart rejects a changed file', async (t) => {
   await follow('Identities')
-  await until('the identities are replicated', () => run(`${as('admin')}; holdfast identity add reports --hold r/`))
+  await eventually('the identities are replicated', () =>
+    run(`${as('admin')}; holdfast identity add reports --hold r/`),
+  )
   await addKey('late')
   await t.rejects(upgrade('--set-file access.file=access.json'), /would have no effect/)
   await t.rejects(upgrade('--set access.replicated=false'), /cannot be turned off/)
   await upgrade('--set access.file=')
-  await kubelet.deliverSecrets()
+  await eventually('the pods have the current file', () =>
+    run(`for pod in holdfast-{0,1,2}; do
+      [ "$(kubectl -n holdfast exec $pod -- cat /etc/holdfast/access/access.json | base64 -w0)" = \\
+        "$(kubectl -n holdfast get secret holdfast-access -o 'jsonpath={.data.access\\.json}')" ]
+    done`),
+  )
   t.match(await run(`${as('search')}; holdfast whoami`), 'search')
   await t.resolves(run(`${as('admin')}; holdfast status`))
 })
@@ -76,6 +78,6 @@ t.test('a rotation replaces both CAs, and adds the new host name', async (t) => 
 })
 
 t.test('a lock was held throughout', async (t) => {
-  t.equal(kubelet.fewestRunning, 2)
+  t.equal(cluster.pods.fewestRunning(), 2)
   t.equal(await releaseLock(), 'held throughout')
 })
