@@ -86,6 +86,8 @@ export class RunningSchedule implements Schedule {
   readonly #precomputed = new Map<number, number>()
   #progress: Progress
   #history: History | null = null
+  /** The earliest due time that the cluster may have for the job, as far as this scheduler knows. */
+  #announcedAt = Infinity
   /** Aborts when the first read of the job has succeeded or failed. */
   readonly #firstRead = new AbortController()
   /** The warnings of the last decision that knew the job's history. */
@@ -278,19 +280,12 @@ export class RunningSchedule implements Schedule {
     if (this.#attempt !== null && this.#attempt.phase !== 'waiting')
       this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
-    const isNextDue = (this.#plan.timetable(checkedUntil) ?? Infinity) <= this.#now()
-    if (open.length === 0 && !isNextDue && !this.#mayBeStillAnnounced()) return
+    const next = this.#plan.timetable(checkedUntil) ?? Infinity
+    if (open.length === 0 && Math.min(next, this.#announcedAt) > this.#now()) return
     const history = await this.#read(this.#now() + lastReadMs)
     await this.#precompute(history)
     const { announce } = this.#decide(history)
     if (announce !== undefined) await this.#announce(announce, this.#now() + lastReadMs)
-  }
-
-  /** Whether the cluster may still expect a run that has begun. The last read can predate the job's first due time. */
-  #mayBeStillAnnounced(): boolean {
-    const history = this.#history
-    if (history?.schedule === undefined) return false
-    return (announcedAt(history) ?? -Infinity) <= this.#now()
   }
 
   /** Starts to wait for the run, unless work is in progress. Returns when to try again, if a backoff prevents it. */
@@ -399,6 +394,7 @@ export class RunningSchedule implements Schedule {
     const read = (limit: number) => this.#call(until, (options) => operations.job(this.name, { limit, ...options }))
     try {
       this.#history = await readHistory(read, this.#history)
+      this.#announcedAt = announcedAt(this.#history) ?? Infinity
       this.#rejected.delete('read')
       return this.#history
     } catch (error) {
@@ -416,8 +412,11 @@ export class RunningSchedule implements Schedule {
     // A stored schedule without the field shows that the cluster would reject an expression.
     const stored = this.#history?.schedule
     const expression = stored === null || stored?.expression !== undefined ? this.#plan.expression : null
+    // A call that fails may have taken effect.
+    this.#announcedAt = Math.min(this.#announcedAt, dueAt ?? Infinity)
     try {
       await this.#call(until, (options) => operations.announceSchedule(this.name, { dueAt, expression, ...options }))
+      this.#announcedAt = dueAt ?? Infinity
       this.#rejected.delete('announce')
     } catch (error) {
       if (!this.#isStopped() && categoryOf(error) !== 'outage') this.#reportOnce('announce', error)

@@ -98,6 +98,21 @@ t.test("so does one that is stopped during a new job's catch-up", async (t) => {
   t.match(await announced(), { dueAt: '2026-12-25T23:58:00.000Z' })
 })
 
+t.test('a scheduler that has announced its next run stops without a call', async (t) => {
+  for (const afterMs of [100, 2_000]) {
+    await t.test(`after ${afterMs} ms`, async (t) => {
+      const { client, schedule } = jobOf(t).start({ work: () => {} })
+      await cluster.advance(afterMs)
+      const partition = cluster.partition([client])
+      let hasStopped = false
+      void schedule.stop().then(() => (hasStopped = true))
+      await cluster.advance(1)
+      t.ok(hasStopped)
+      await partition.heal()
+    })
+  }
+})
+
 t.test('H51 the runs after one whose scheduler crashed before it announced the next are reported', async (t) => {
   const { errors, start, crash, announced } = jobOf(t)
   const { client } = start({ work: ({ lock }) => lock.release({ outcome: 'done' }).then(() => crash(client)) })
