@@ -21,7 +21,7 @@ interface Image {
 }
 
 /** The chart, the manual and the tests run these in pods. */
-const commands = ['sh', 'env', 'tini', 'cat', 'date', 'dirname', 'head', 'mv', 'rm', 'sleep', 'xargs']
+const commands = ['sh', 'bash', 'env', 'tini', 'cat', 'date', 'dirname', 'head', 'mv', 'rm', 'sleep', 'xargs']
 
 export function holdfastImage(tag: string): string {
   return `registry.example/holdfast:${tag}`
