@@ -385,15 +385,15 @@ export const suites = [
   },
   {
     name: 'deploy',
-    about: 'the Helm chart and the Kubernetes manifests, also under real controllers, and the Compose file',
+    about: 'the Helm chart and the manifests, also on a real Kubernetes cluster, and the Compose file',
     part: 'install',
     directory: 'install/',
     needs: [helm, debian('jq')],
     releaseNeeds: [
       root,
-      releases,
+      latestRelease,
       debian('prometheus', 'promtool'),
-      conda('holdfast-deploy', 'kube-apiserver', ['kubernetes-server', 'kubernetes-client', 'etcd', 'docker-compose']),
+      conda('holdfast-deploy', 'docker-compose', ['docker-compose']),
       conda('holdfast-kubernetes', 'kubelet', ['kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd', 'coredns']),
       unpackedDebian('holdfast-containerd', ['containerd', 'runc', 'containernetworking-plugins']),
       ...[debian('nftables', 'nft'), debian('python3'), go, javaClient],
