@@ -20,7 +20,7 @@ interface BreakFlags extends ConnectionFlags {
 
 export function addRevoke(program: Command): void {
   const command = withExamples(program.command('revoke'), "holdfast revoke deploy --token 41 --reason 'build-7 hangs'")
-    .summary('take a lock from its holders safely, without overlapping grants')
+    .summary('take a lock from its holders, without overlapping grants')
     .description(
       'Tell the holders of a lock to stop, and reject their renewals. The next waiter gets the lock when they release it or their leases expire, at most one TTL from now. This command returns without waiting. A session opened by an older client cannot give up a single lock, so it is revoked with all its locks.',
     )
