@@ -7,7 +7,7 @@ import { parts, suites } from './suites.mjs'
 /**
  * @typedef {object} Kind
  * @property {'quick' | 'long' | 'release'} tier
- * @property {'in-process' | 'processes' | 'deadlines'} phase See runner.mjs.
+ * @property {'in-process' | 'processes' | 'leases' | 'deadlines'} phase See runner.mjs.
  */
 
 /** @type {Record<string, Kind>} The kinds of test files, by the suffix in `NAME.SUFFIX.test.ts`. See test/README.md. */
@@ -17,6 +17,7 @@ const kinds = {
   process: { tier: 'long', phase: 'processes' },
   deadline: { tier: 'long', phase: 'deadlines' },
   release: { tier: 'release', phase: 'processes' },
+  'lease.release': { tier: 'release', phase: 'leases' },
   'deadline.release': { tier: 'release', phase: 'deadlines' },
 }
 

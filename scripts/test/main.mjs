@@ -25,7 +25,7 @@ const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
   --resume                   with release: run only what has not passed yet
   --coverage                 print a coverage report
   --jobs N                   run N jobs at once; the default is one more than the number of cores
-  --stall SEED               stop each job's processes for 3 s at seeded moments, except in tests of deadlines (Linux)
+  --stall SEED               stop each job's processes for 3 s at seeded moments, except in deadline and lease tests (Linux)
   --stall-every SECONDS      the average time between stalls; the default is 20
   --grep TEXT                with a path: run only the tests that have this text or /pattern/ in their titles
   --inspect, --inspect-brk   with a path: start the debugger

@@ -1,8 +1,9 @@
 // Runs suites. Test files run in plain Node.js processes, several in each (batch.mjs). Tap's own runner would add module
 // loaders to every process that a test starts, which doubles the start time of a node.
 //
-// A run has two stages. The phases `in-process` and `processes` share the machine, because their tests tolerate any
-// delay. Then the jobs of the phase `deadlines` run one at a time.
+// A run has three stages. The phases `in-process` and `processes` share the machine, because their tests tolerate any
+// delay. The jobs of the phase `leases` have real deadlines but mostly wait, so they run side by side, with a core for
+// each. Then the jobs of the phase `deadlines` run one at a time.
 import { spawn } from 'node:child_process'
 import { randomUUID } from 'node:crypto'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
@@ -72,16 +73,23 @@ export async function runSuites(selected, { required, coverage, journal, jobs: j
   const isDone = (suite, name) => results.some((result) => result.suite === suite.name && result.name === name)
   const jobs = jobsOf(runnable, isDone)
   const context = { scratch, coverage, report, stalls }
-  const isAlone = ({ suite }) => suite.phase === 'deadlines'
-  const sharing = jobs.filter((job) => !isAlone(job))
-  const work = async () => {
-    while (sharing.length > 0) await runJob(sharing.shift(), context)
-  }
-  await Promise.all(Array.from({ length: jobsMax }, work))
-  for (const job of jobs.filter(isAlone)) await runJob(job, { ...context, stalls: undefined })
+  const withoutStalls = { ...context, stalls: undefined }
+  const jobsIn = (...phases) => jobs.filter(({ suite }) => phases.includes(suite.phase))
+  await runStage(jobsIn('in-process', 'processes'), jobsMax, context)
+  await runStage(jobsIn('leases'), Math.min(jobsMax, availableParallelism()), withoutStalls)
+  await runStage(jobsIn('deadlines'), 1, withoutStalls)
   if (isInterrupted) return 130
   printSummary(results)
   return results.some(({ failed }) => failed > 0) ? 1 : 0
+}
+
+/** Starts the jobs in their order, and runs at most `concurrency` of them at once. */
+async function runStage(jobs, concurrency, context) {
+  const waiting = [...jobs]
+  const work = async () => {
+    while (waiting.length > 0) await runJob(waiting.shift(), context)
+  }
+  await Promise.all(Array.from({ length: concurrency }, work))
 }
 
 function failure(suite, name, output) {

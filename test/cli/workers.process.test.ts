@@ -1,4 +1,4 @@
-// Tests `holdfast schedule` and `holdfast work` with real commands. test/released/workers.deadline.release.test.ts has the faults
+// Tests `holdfast schedule` and `holdfast work` with real commands. test/released/workers.lease.release.test.ts has the faults
 // and the mixed groups.
 import t from 'tap'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

@@ -53,7 +53,7 @@ t.test('every alert is documented and has a test', async (t) => {
 
 t.test('an end-to-end test injects the failure of every alert, except the one that only a bug can raise', async (t) => {
   const alerts = readFileSync(join(directory, 'alerts.yml'), 'utf8').match(/(?<=- alert: )\w+/g) ?? []
-  const tests = ['alerts.deadline.release', 'slow-failures.release']
+  const tests = ['alerts.lease.release', 'slow-failures.release']
     .map((name) => readFileSync(join(root, `test/monitoring/end-to-end/${name}.test.ts`), 'utf8'))
     .join()
   t.same(

@@ -9,7 +9,7 @@ interface Need {
 
 export interface Group {
   readonly tier: 'quick' | 'long' | 'release'
-  readonly phase: 'in-process' | 'processes' | 'deadlines'
+  readonly phase: 'in-process' | 'processes' | 'leases' | 'deadlines'
   readonly needs: readonly Need[]
   /** Builds what the file tests, such as the tarballs. */
   readonly before?: () => Promise<void>
@@ -24,8 +24,9 @@ export function groupOf(file: string): Group {
 
 /** Sorts files by their cost: the quick tier first, and the release tier last. */
 export function cheapestFirst(files: readonly string[]): readonly string[] {
+  const phases = ['in-process', 'processes', 'leases', 'deadlines']
   const rankOf = ({ tier, phase }: Group): number =>
-    ['quick', 'long', 'release'].indexOf(tier) * 3 + ['in-process', 'processes', 'deadlines'].indexOf(phase)
+    ['quick', 'long', 'release'].indexOf(tier) * phases.length + phases.indexOf(phase)
   return files.toSorted((a, b) => rankOf(groupOf(a)) - rankOf(groupOf(b)))
 }
 

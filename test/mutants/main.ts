@@ -68,7 +68,7 @@ async function runTests(): Promise<readonly string[]> {
   // Load can make a test of a real deadline fail, which would count as a catch.
   const alone = chosen.filter(({ name }) => {
     const recorded = catchers.get(name)
-    return recorded !== undefined && groupOf(recorded.file).phase === 'deadlines'
+    return recorded !== undefined && ['leases', 'deadlines'].includes(groupOf(recorded.file).phase)
   })
   const queue = chosen.filter((mutant) => !alone.includes(mutant))
   await Promise.all(Array.from({ length: Math.min(jobs, queue.length) }, () => work(queue)))

@@ -1,5 +1,5 @@
 // Runs the Node.js programs of the Redis guide against a node whose Redis port ignores stalls.
-// libraries.deadline.release.test.ts adds the other languages, and failovers.
+// libraries.lease.release.test.ts adds the other languages, and failovers.
 import t from 'tap'
 import { until } from '../support/processes/process-cluster.ts'
 import { startRedis } from './in-process.ts'

@@ -3,6 +3,7 @@ import t from 'tap'
 import type { Test } from 'tap'
 import { execFile, spawn } from 'node:child_process'
 import { readFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { root } from '../support/compiled.ts'
@@ -28,6 +29,7 @@ t.test('the name of a file decides its tier and phase, and its directory decides
   t.strictSame(placeOf('redis/lua.process'), [['redis', 'long', 'processes']])
   t.strictSame(placeOf('cli/flock/loss.deadline'), [['flock', 'long', 'deadlines']])
   t.strictSame(placeOf('released/upgrade-0.1.0.release'), [['released', 'release', 'processes']])
+  t.strictSame(placeOf('new/loss.lease.release'), [['system', 'release', 'leases']])
   t.strictSame(placeOf('new/loss.deadline.release'), [['system', 'release', 'deadlines']])
   for (const file of ['sim/smoke', 'sim/seeds.slow', 'sim/seeds.release']) t.equal(placeOf(file)[0][0], 'sim')
   t.throws(() => placeOf('cli/run.proces'), { message: /unknown suffix "proces"/ })
@@ -78,5 +80,32 @@ t.test('tests of deadlines run after all others, one at a time and without stall
     ['processes', 'deadlines', 'deadlines'].flatMap((phase) => [`start ${phase}`, `end ${phase}`]),
   )
   t.match(output, /^3 passed, 1 failed$/m)
+  t.notMatch(output, /With --stall/)
+})
+
+t.test('tests of leases run side by side, but beside no other test and without stalls', async (t) => {
+  const log = join(t.testdirName, 'log')
+  const job = (phase: string, work = '') => ({
+    phase,
+    body: `
+      const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
+      const started = () => fs.readFileSync(${JSON.stringify(log)}, 'utf8').split('start leases').length - 1
+      fs.appendFileSync(${JSON.stringify(log)}, 'start ${phase}\\n')
+      ${work}
+      fs.appendFileSync(${JSON.stringify(log)}, 'end ${phase}\\n')
+      t.pass()`,
+  })
+  // Each job waits until all have started, and then outlasts the longest possible time between two stalls.
+  const count = Math.min(availableParallelism(), 2)
+  const meet = `while (started() < ${count}) await pause(20); await pause(4000); t.fail('to see the report')`
+  const leases = Array.from({ length: count }, () => job('leases', meet))
+  const output = await runStalled(t, [job('deadlines'), ...leases, job('processes')])
+  t.strictSame(readFileSync(log, 'utf8').trim().split('\n'), [
+    ...['start processes', 'end processes'],
+    ...leases.map(() => 'start leases'),
+    ...leases.map(() => 'end leases'),
+    ...['start deadlines', 'end deadlines'],
+  ])
+  t.match(output, /to see the report/)
   t.notMatch(output, /With --stall/)
 })

@@ -1,5 +1,5 @@
 // Runs each event and each fault with one recipe. All these cells run at the same time, so
-// they take little longer than one lease. clients.deadline.release.test.ts runs the whole matrix.
+// they take little longer than one lease. clients.lease.release.test.ts runs the whole matrix.
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 // This program takes a lock in a loop from two goroutines, and records each
-// critical section in the file LEDGER. ../contention.deadline.release.test.ts runs it.
+// critical section in the file LEDGER. ../contention.lease.release.test.ts runs it.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// The failures that take too long for alerts.deadline.release.test.ts: they need a minute of real time, several elections or
+// The failures that take too long for alerts.lease.release.test.ts: they need a minute of real time, several elections or
 // thousands of requests. The tests share one cluster, and run in order.
 import t from 'tap'
 import type { ClusterNode } from '../../support/processes/process-cluster.ts'

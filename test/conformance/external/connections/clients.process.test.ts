@@ -1,4 +1,4 @@
-// Runs a few connection cases. clients.deadline.release.test.ts runs the whole table.
+// Runs a few connection cases. clients.lease.release.test.ts runs the whole table.
 import t from 'tap'
 import { startTestbed } from '../driver.ts'
 import { runConnectionCases, shortSelection } from './driver.ts'
