@@ -113,6 +113,24 @@ t.test('a scheduler that has announced its next run stops without a call', async
   }
 })
 
+t.test('a scheduler of an overdue job that has requested no run stops without a call', async (t) => {
+  const { start, announced } = jobOf(t)
+  const first = start()
+  await cluster.advance(100)
+  await first.schedule.stop()
+  await jumpTo('2026-12-25T09:00:00Z')
+  const { client, schedule } = start()
+  await cluster.advance(300)
+  t.match(await announced(), { dueAt: '2026-12-24T23:59:00.000Z' })
+
+  const partition = cluster.partition([client])
+  let hasStopped = false
+  void schedule.stop().then(() => (hasStopped = true))
+  await cluster.advance(1)
+  t.ok(hasStopped)
+  await partition.heal()
+})
+
 t.test('H51 the runs after one whose scheduler crashed before it announced the next are reported', async (t) => {
   const { errors, start, crash, announced } = jobOf(t)
   const { client } = start({ work: ({ lock }) => lock.release({ outcome: 'done' }).then(() => crash(client)) })
