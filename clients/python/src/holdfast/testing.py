@@ -25,7 +25,10 @@ def holdfast_url(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
     """The URL of a temporary node. Override this fixture to use a node that you start yourself."""
     program = shutil.which("holdfast")
     if program is None:
-        pytest.fail("the holdfast command is not in PATH: install it, or override the fixture holdfast_url")
+        pytest.fail(
+            "the holdfast command is not in PATH: install Node.js and the full holdfast package, "
+            "or override the fixture holdfast_url"
+        )
     with socket.create_server(("127.0.0.1", 0)) as unused:
         port = unused.getsockname()[1]
     command = [program, "dev", "--port", str(port), "--data", str(tmp_path_factory.mktemp("holdfast"))]
