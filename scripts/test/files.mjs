@@ -1,7 +1,7 @@
 // Finds the test files, and assigns each to a tier, a phase and a suite by its name and its directory. Paths are relative
 // to the root of the repository.
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { readdirSync } from 'node:fs'
+import { join } from 'node:path'
 import { parts, suites } from './suites.mjs'
 
 /**
@@ -56,6 +56,17 @@ export function allGroups() {
 }
 
 /**
+ * The groups in these tiers, or in all tiers if none is given. A run of the release tier uses the full run counts in
+ * every tier.
+ * @param {string[]} tiers
+ * @returns {Group[]}
+ */
+export function groupsInTiers(tiers) {
+  const groups = allGroups().filter(({ tier }) => tiers.length === 0 || tiers.includes(tier))
+  return tiers.includes('release') ? groups.map((group) => ({ ...group, env: {} })) : groups
+}
+
+/**
  * Groups these files by suite and kind.
  * @param {string[]} sources
  * @returns {Group[]}
@@ -105,24 +116,9 @@ function repeatingGroup(suite, sources) {
   return { tier: 'release', phase: 'in-process', ...suite, needs: [...needs], files: repeated.map(compiledOf) }
 }
 
-function repeatedBy({ name, repeats: { prefixes = [''], except = [], importing } }, sources) {
+function repeatedBy({ name, repeats: { prefixes, except = [] } }, sources) {
   const startsWith = (source) => (prefix) => source.startsWith(`test/${prefix}`)
   const unused = prefixes.find((prefix) => !sources.some((source) => startsWith(source)(prefix)))
   if (unused !== undefined) throw new Error(`The suite ${name} repeats test/${unused}, but there is no such test file.`)
-  return sources
-    .filter((source) => prefixes.some(startsWith(source)) && !except.some(startsWith(source)))
-    .filter((source) => importing === undefined || importsOf(source).has(importing))
-}
-
-/** The test code that a file imports, directly or indirectly, and the file itself. */
-function importsOf(source) {
-  const files = new Set([source])
-  for (const file of files) {
-    const text = readFileSync(file, 'utf8')
-    for (const [, specifier] of text.matchAll(/ from '(\.[^']+)'$/gm)) {
-      const imported = join(dirname(file), specifier)
-      if (imported.startsWith('test/') && existsSync(imported)) files.add(imported)
-    }
-  }
-  return files
+  return sources.filter((source) => prefixes.some(startsWith(source)) && !except.some(startsWith(source)))
 }

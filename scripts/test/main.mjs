@@ -5,7 +5,7 @@ import { relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { withCoverage } from './coverage.mjs'
-import { allGroups, groupsOf, sourceOf, testsIn } from './files.mjs'
+import { groupsInTiers, groupsOf, sourceOf, testsIn } from './files.mjs'
 import { openJournal } from './results.mjs'
 import { run, runSuites } from './runner.mjs'
 import { runSingleFiles } from './single-files.mjs'
@@ -16,7 +16,7 @@ const usage = `usage: npm test -- [TIER | SUITE ... | PATH ...] [FLAG ...]
   npm test                   the quick tier, under three minutes
   npm test -- long           the long tier, which CI runs after the quick tier
   npm test -- all            both tiers, with a coverage report
-  npm test -- release        all three tiers
+  npm test -- release        all three tiers, with the full run counts of property tests
   npm test -- SUITE ...      these suites, in all tiers or in a named one; a suite that is a program takes flags, such as --help
   npm test -- DIRECTORY      every test file in this directory, of all tiers
   npm test -- FILE           this file with its full output, from source (.ts) or compiled (.js)
@@ -113,8 +113,7 @@ function runNamed(words, flags) {
   if (needsFullOutput(flags)) rejectUsage('--grep, --inspect and --watch need a test file or directory.')
   const tiers = words.flatMap((word) => tiersOf[word] ?? [])
   const names = words.filter((word) => !Object.hasOwn(tiersOf, word))
-  const selected = allGroups()
-    .filter(({ tier }) => tiers.length === 0 || tiers.includes(tier))
+  const selected = groupsInTiers(tiers)
     .filter(({ name }) => names.length === 0 || names.includes(name))
     .filter(({ part }) => flags.part === undefined || part === flags.part)
   if (selected.length === 0) rejectUsage(`There is no test of ${names.join(' or ')} in that tier.`)

@@ -43,9 +43,9 @@ export const parts = [
  * @property {string} [part] One of `parts`. Only a program that is in no tier has none.
  * @property {string} [directory] It owns the test files in this directory below `test/`.
  * @property {string[]} [suffixes] It owns only the files with these suffixes. By default, it owns those with real processes.
- * @property {{ prefixes?: string[], except?: string[], importing?: string }} [repeats] It runs files of other suites again
- * in the release tier: those with these prefixes, which import this module directly or through other test code.
- * @property {Record<string, string>} [env] Environment variables for its files in the quick and the long tier.
+ * @property {{ prefixes: string[], except?: string[] }} [repeats] It runs the files of other suites that have these
+ * prefixes again, in the release tier.
+ * @property {Record<string, string>} [env] Environment variables for its files, except in a run of the release tier.
  * @property {string} [program] A program of the release tier, instead of test files. It passes if it exits with 0.
  * @property {string} [search] A program that runs instead of its test files if `--minutes` or `--seed` follows its name.
  * @property {string[]} [args] The flags of the program when it runs as part of the release tier.
@@ -438,13 +438,6 @@ export const suites = [
     directory: '',
     suffixes: ['slow'],
     env: reducedCounts,
-  },
-  {
-    name: 'full-counts',
-    about: 'the property tests that CI shortens, with their full run counts',
-    part: 'core',
-    repeats: { importing: 'test/support/run-count.ts' },
-    coverage: false,
   },
   {
     name: 'newest-node',

@@ -9,9 +9,10 @@ interface Group {
   readonly part?: string
   readonly files?: readonly string[]
   readonly needs?: readonly object[]
+  readonly env?: Readonly<Record<string, string>>
 }
 
-const { allGroups, groupsOf, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
+const { allGroups, groupsInTiers, groupsOf, sourceOf, testsIn } = await import(join(root, 'scripts/test/files.mjs'))
 const { parts, suites } = await import(join(root, 'scripts/test/suites.mjs'))
 const groups: readonly Group[] = allGroups().filter(({ part }: Group) => part !== undefined)
 
@@ -39,11 +40,17 @@ t.test('a suite that repeats files installs what they need', async (t) => {
   )
 })
 
-t.test('the full counts repeat the files that CI shortens, and not those with a namesake of `runCount`', async (t) => {
-  const repeated = groups.find(({ name }) => name === 'full-counts')?.files?.map(sourceOf) ?? []
-  t.ok(repeated.includes('test/lockfsm/apply.test.ts'))
-  t.notOk(repeated.includes('test/lockfsm/eviction-workloads.slow.test.ts'))
-})
+t.test(
+  'the release tier runs a property test once, with the full counts, and CI runs it with reduced ones',
+  async (t) => {
+    const environmentsIn = (tiers: readonly string[]) =>
+      (groupsInTiers(tiers) as readonly Group[])
+        .filter(({ files = [] }) => files.map(sourceOf).includes('test/lockfsm/apply.test.ts'))
+        .map(({ env }) => env)
+    t.strictSame(environmentsIn(['quick', 'long', 'release']), [{}])
+    t.strictSame(environmentsIn(['quick', 'long']), [{ TEST_RUNS: 'reduced' }])
+  },
+)
 
 t.test('the workflow runs every part', async (t) => {
   const [, listed = ''] = /^ +part: \[(.*)\]$/m.exec(read('.github/workflows/ci.yml')) ?? []

@@ -1,5 +1,4 @@
-// Lets CI run a part of an expensive test. The `full-counts` suite of the release tier repeats every file that calls
-// `runCount`, and the hunt also uses the full counts.
+// Lets CI run a part of an expensive test. The release tier and the hunt use the full counts.
 
 /** Returns a fifth of `full`, rounded up, in the in-process suites of CI, and `full` everywhere else. */
 export function runCount(full: number): number {
