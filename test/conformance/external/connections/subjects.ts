@@ -28,13 +28,15 @@ const runtimes = {
   newest: { node: join(root, 'node_modules/.cache/holdfast-node/26/bin/node'), trustStores: newestNodeStores },
 }
 
-export function subjectsOn(age: keyof typeof runtimes): readonly ConnectionSubject[] {
+type SubjectName = 'node' | 'cli' | 'blocking' | 'asyncio'
+
+export function subjectsOn(age: keyof typeof runtimes): Readonly<Record<SubjectName, ConnectionSubject>> {
   const { node, trustStores } = runtimes[age]
   const adapter = (name: string): string => compiled(`test/conformance/external/connections/${name}-adapter.js`)
-  return [
-    { name: 'Node.js', command: [node, adapter('node'), compiled('src/client/index.js')], trustStores },
-    { name: 'the CLI', command: [node, adapter('cli'), program], trustStores, sharesClient: false },
-    { name: 'blocking Python', command: pythonAdapter('blocking', pythonSources.blocking, pythons[age]) },
-    { name: 'asyncio', command: pythonAdapter('asyncio', pythonSources.asyncio, pythons[age]) },
-  ]
+  return {
+    node: { name: 'Node.js', command: [node, adapter('node'), compiled('src/client/index.js')], trustStores },
+    cli: { name: 'the CLI', command: [node, adapter('cli'), program], trustStores, sharesClient: false },
+    blocking: { name: 'blocking Python', command: pythonAdapter('blocking', pythonSources.blocking, pythons[age]) },
+    asyncio: { name: 'asyncio', command: pythonAdapter('asyncio', pythonSources.asyncio, pythons[age]) },
+  }
 }
