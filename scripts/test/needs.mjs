@@ -147,11 +147,18 @@ export const releases = {
   install: () => run(process.execPath, 'build/test/released/compile.js'),
 }
 
-/** @type {Need} */
-export const latestRelease = {
-  obstacle: releases.obstacle,
-  install: () => run(process.execPath, 'build/test/released/compile.js', '--latest'),
+/**
+ * @param {string} version A version, or `--latest`.
+ * @returns {Need}
+ */
+export function release(version) {
+  return {
+    obstacle: releases.obstacle,
+    install: () => run(process.execPath, 'build/test/released/compile.js', version),
+  }
 }
+
+export const latestRelease = release('--latest')
 
 /**
  * The npm packages of a manifest, in a directory of the cache. They are too large to install for every contributor.

@@ -18,6 +18,7 @@ import {
   optional,
   postgresql,
   pythonPackages,
+  release,
   releases,
   root,
   unpackedDebian,
@@ -97,7 +98,8 @@ export const suites = [
       debian('redis-tools', 'redis-cli'),
       ...namespaces,
     ],
-    releaseNeeds: [debian('curl')],
+    // The copy in which a mutant runs cannot compile a release.
+    releaseNeeds: [debian('curl'), optional(release('1.1.0'))],
   },
   {
     name: 'flock',

@@ -1,4 +1,6 @@
-// A script that compiles the releases before any test needs them: all of them, or with `--latest` only the latest.
-import { latestRelease, releases } from './builds.ts'
+// A script that compiles releases before any test needs them: all of them, those whose versions it is given, or with
+// `--latest` only the latest.
+import { latestRelease, releaseOf, releases } from './builds.ts'
 
-for (const release of process.argv.includes('--latest') ? [latestRelease] : releases) void release.directory
+const named = process.argv.slice(2).map((word) => (word === '--latest' ? latestRelease : releaseOf(word)))
+for (const release of named.length > 0 ? named : releases) void release.directory
