@@ -1,4 +1,5 @@
 // Runs the tests in clients/python/tests, and reports each of their modules as one test.
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -25,10 +26,12 @@ interface Report {
 
 /** The runner's limits for a file. The first module waits for the whole run of pytest. */
 const timeouts = { long: 900_000, release: 1_800_000 }
+/** The tests of the release tier mostly wait, so several processes share them. */
+const shardCounts = { long: 1, release: 3 }
 const directory = join(packageDirectory, 'tests')
 
 /**
- * All modules share one run of pytest for each Python, and so one node. If tests are selected by title, as by `--grep`
+ * All modules share the same runs of pytest, and so their nodes. If tests are selected by title, as by `--grep`
  * and by the mutants harness, only the selected modules run.
  */
 export function testWithPytest(t: Test, tier: Tier): void {
@@ -37,7 +40,7 @@ export function testWithPytest(t: Test, tier: Tier): void {
   t.setTimeout(timeout)
   const modules = readdirSync(directory).filter((name) => /^test_.*\.py$/.test(name) && hasTestsIn(tier, name))
   for (const version of ['newest', 'oldest'] as const) {
-    const sharedRun = process.env['TAP_GREP'] ? null : runPytest(t, { version, tier, modules })
+    const sharedRun = process.env['TAP_GREP'] ? null : runShards(t, { version, tier, modules })
     for (const module of modules)
       void t.test(`${module} passes on the ${version} Python`, { timeout }, async (t) => {
         const report = await (sharedRun ?? runPytest(t, { version, tier, modules: [module] }))
@@ -66,8 +69,19 @@ function hasTestsIn(tier: Tier, module: string): boolean {
   return tier === 'release' ? source.includes('mark.release') : !/^pytestmark = .*mark\.release/m.test(source)
 }
 
-function runPytest(t: Test, { version, tier, modules }: Selection): Promise<Report> {
-  const command = [...coverageArgs(version, tier), '-m', 'pytest', '-m', tier === 'release' ? 'release' : 'not release']
+async function runShards(t: Test, selection: Selection): Promise<Report> {
+  const count = shardCounts[selection.tier]
+  const shards = Array.from({ length: count }, (_, at) => `${at + 1}/${count}`)
+  const reports = await Promise.all(shards.map((shard) => runPytest(t, selection, shard)))
+  return {
+    hasPassed: reports.every(({ hasPassed }) => hasPassed),
+    output: reports.map(({ output }) => output).join('\n'),
+  }
+}
+
+function runPytest(t: Test, { version, tier, modules }: Selection, shard = '1/1'): Promise<Report> {
+  const marker = tier === 'release' ? 'release' : 'not release'
+  const command = [...coverageArgs(version), '-m', 'pytest', '-m', marker, `--shard=${shard}`]
   return runModules(t, pythons[version], command, modules)
 }
 
@@ -92,10 +106,10 @@ async function runModules(
 }
 
 /** scripts/test/coverage.mjs prints the result. On the oldest Python, recording would slow down every line. */
-function coverageArgs(version: Version, tier: Tier): string[] {
+function coverageArgs(version: Version): string[] {
   const coverage = process.env['TEST_COVERAGE']
   if (coverage === undefined || version !== 'newest') return []
-  return ['-m', 'coverage', 'run', '--data-file', join(coverage, 'python', `.coverage.${tier}`)]
+  return ['-m', 'coverage', 'run', '--data-file', join(coverage, 'python', `.coverage.${randomUUID()}`)]
 }
 
 function checkModule(t: Test, module: string, { hasPassed, output }: Report): void {

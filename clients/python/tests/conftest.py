@@ -28,6 +28,16 @@ from support.waiting import TIMEOUT, in_thread, wait_for_collections
 collect_ignore = ["libraries"]
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shard", default="1/1", metavar="I/N", help="run only the Ith of every N selected tests")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    number, count = map(int, config.getoption("shard").split("/"))
+    items[:] = items[number - 1 :: count]
+
+
 @pytest.fixture(scope="session", autouse=True)
 def _clean_environment() -> Iterator[None]:
     """Keeps the developer's own cluster and keys out of the tests."""
