@@ -174,7 +174,11 @@ class Scene:
 
     @functools.cached_property
     def multiprocessing_pool(self):
-        return self._cleanup.enter_context(multiprocessing.get_context("spawn").Pool(1))
+        pool = multiprocessing.get_context("spawn").Pool(1)
+        # `terminate` would hang if it killed the worker while that holds the lock of the result queue.
+        self._cleanup.callback(pool.join)
+        self._cleanup.callback(pool.close)
+        return pool
 
     async def aclose(self):
         self.blocker.let_end()
