@@ -7,7 +7,7 @@
 //   --searches     run no tests, but only the searches, and report the CPU time that each safety mutant takes
 //   --seconds N    with --searches, the CPU time for each mutant; the default is 300
 //   --from S       with --searches, the first seed; the default is 1
-//   --jobs N       try N mutants at once; the default is one per core
+//   --jobs N       try N mutants at once; the default is one per core with --searches, and otherwise one more
 //
 // The exit code is 1 if a mutant survives, or if CI misses too many past fixes (test/mutants/README.md).
 import { availableParallelism } from 'node:os'
@@ -34,10 +34,11 @@ const { values } = readFlags(import.meta.url, {
     searches: { type: 'boolean', default: false },
     seconds: { type: 'string', default: '300' },
     from: { type: 'string', default: '1' },
-    jobs: { type: 'string', default: `${availableParallelism()}` },
+    jobs: { type: 'string' },
   },
 })
-const jobs = Number(values.jobs)
+// Tests often wait for a process, or hang with their mutant, so one job for each core would leave the machine partly idle.
+const jobs = Number(values.jobs ?? availableParallelism() + (values.searches ? 0 : 1))
 checkFlag(Number.isInteger(jobs) && jobs >= 1, '--jobs needs a number of mutants to try at once')
 const seconds = Number(values.seconds)
 checkFlag(seconds > 0 && seconds <= 86_400, '--seconds needs a positive number of at most a day')
