@@ -88,7 +88,8 @@ export class RunningSchedule implements Schedule {
   #history: History | null = null
   /** The earliest due time that the cluster may have for the job, as far as this scheduler knows. */
   #announcedAt = Infinity
-  #hasRequestedRun = false
+  /** When this scheduler last requested a run. */
+  #requestedAt = -Infinity
   /** Aborts when the first read of the job has succeeded or failed. */
   readonly #firstRead = new AbortController()
   /** The warnings of the last decision that knew the job's history. */
@@ -282,9 +283,9 @@ export class RunningSchedule implements Schedule {
       this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
     const next = this.#plan.timetable(checkedUntil) ?? Infinity
-    // Before its first request, a scheduler cannot be the cause of an outdated due time.
-    const announced = this.#hasRequestedRun ? this.#announcedAt : Infinity
-    if (open.length === 0 && Math.min(next, announced) > this.#now()) return
+    // A due time after the last request belongs to a run that this scheduler has not begun.
+    const isStillAnnounced = this.#announcedAt <= Math.min(this.#requestedAt, this.#now())
+    if (open.length === 0 && next > this.#now() && !isStillAnnounced) return
     const history = await this.#read(this.#now() + lastReadMs)
     await this.#precompute(history)
     const { announce } = this.#decide(history)
@@ -297,7 +298,7 @@ export class RunningSchedule implements Schedule {
     if (this.#retry?.run === request.run && this.#retry.notBefore > this.#now()) return this.#retry.notBefore
     const attempt: Attempt = { run: request.run, waiting: new AbortController(), phase: 'waiting' }
     this.#attempt = attempt
-    this.#hasRequestedRun = true
+    this.#requestedAt = this.#now()
     this.#attemptEnded = this.#execute(attempt, Math.max(0, request.until - this.#now())).then(() => {
       this.#attempt = null
       this.#wakeUp.stop()

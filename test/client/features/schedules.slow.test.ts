@@ -131,6 +131,21 @@ t.test('a scheduler of an overdue job that has requested no run stops without a 
   await partition.heal()
 })
 
+t.test('so does one that has completed a run, and missed the next in an outage', async (t) => {
+  const { begun, errors, start } = jobOf(t, '* * * * *')
+  const { client, schedule } = start({ startDeadlineMs: 5_000 })
+  await cluster.advance(3_000)
+  const partition = cluster.partition([client])
+  await cluster.advance(70_000)
+  t.same([begun, missedIn(errors)], [['2026-12-24T23:59:00Z 1'], ['2026-12-25T00:00:00Z']])
+
+  let hasStopped = false
+  void schedule.stop().then(() => (hasStopped = true))
+  await cluster.advance(1)
+  t.ok(hasStopped)
+  await partition.heal()
+})
+
 t.test('H51 the runs after one whose scheduler crashed before it announced the next are reported', async (t) => {
   const { errors, start, crash, announced } = jobOf(t)
   const { client } = start({ work: ({ lock }) => lock.release({ outcome: 'done' }).then(() => crash(client)) })
