@@ -1,4 +1,4 @@
-// Checks that the Java client keeps its locks in a process that is short of everything, and leaves a frozen node.
+// Checks that the Java client keeps its waiters and locks if it is short of memory or threads, and leaves a frozen node.
 import t from 'tap'
 import { setTimeout } from 'node:timers/promises'
 import { root } from '../support/compiled.ts'
