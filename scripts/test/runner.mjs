@@ -74,10 +74,12 @@ export async function runSuites(selected, { required, coverage, journal, jobs: j
   const jobs = jobsOf(runnable, isDone)
   const context = { scratch, coverage, report, stalls }
   const withoutStalls = { ...context, stalls: undefined }
-  const jobsIn = (...phases) => jobs.filter(({ suite }) => phases.includes(suite.phase))
-  await runStage(jobsIn('in-process', 'processes'), jobsMax, context)
-  await runStage(jobsIn('leases'), Math.min(jobsMax, availableParallelism()), withoutStalls)
-  await runStage(jobsIn('deadlines'), 1, withoutStalls)
+  const leases = jobs.filter(({ suite }) => suite.phase === 'leases')
+  const deadlines = jobs.filter(({ suite }) => suite.phase === 'deadlines')
+  const others = jobs.filter((job) => !leases.includes(job) && !deadlines.includes(job))
+  await runStage(others, jobsMax, context)
+  await runStage(leases, Math.min(jobsMax, availableParallelism()), withoutStalls)
+  await runStage(deadlines, 1, withoutStalls)
   if (isInterrupted) return 130
   printSummary(results)
   return results.some(({ failed }) => failed > 0) ? 1 : 0
