@@ -52,6 +52,8 @@ export class Database {
     return {
       DATABASE_URL: this.url,
       PGAPPNAME: replica,
+      // The server has no TLS. By default, pgx tries TLS first, and adds that error to the one of a canceled connection attempt.
+      PGSSLMODE: 'disable',
       SPRING_DATASOURCE_URL: `jdbc:postgresql://${host}${pathname}?user=${username}&ApplicationName=${replica}`,
     }
   }
