@@ -132,6 +132,7 @@ export const clientMutants: readonly ClientMutant[] = [
     'own waiters behind a connection limit',
     ['_connections.py', 'if reserved:', 'if True:'],
     ['_connections.py', 'if self._urgent_queue.offer(', 'if not connection.was_idle and self._urgent_queue.offer('],
+    ['_connections.py', 'if not self._urgent_queue.offer(connection):', 'if True:'],
     ['_connections.py', 'return self._idle.take(', 'return None if reserved else self._idle.take('],
   ),
   mutant('ignores Retry-After', 'own waiters behind a rate limit', [transport, 'in (429, 503)', 'in ()']),
