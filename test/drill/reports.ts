@@ -16,7 +16,7 @@ const routine = [
   /^holdfast: (scheduled|next runs|joining the group|draining:) /,
   /^holdfast: .*: (started with token \d+|done)$/,
   /^holdfast: .*: stopped, because (holdfast is shutting down|.* moves to another worker)/,
-  /^holdfast: the access key is valid again/,
+  /^holdfast: (the access key is valid|the cluster accepts the key) again/,
   // The work's own shell prints this when a signal ends its child.
   /^Terminated$/,
   /^(\s|$|Traceback |\(Use `node --trace-warnings)/,
