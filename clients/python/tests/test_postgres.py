@@ -15,6 +15,7 @@ from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 import holdfast
 from holdfast.postgres import guard_errors, guard_sql, guard_transaction, guard_transaction_async
+from support.waiting import TIMEOUT, in_thread, until
 
 
 @pytest.fixture(autouse=True)
@@ -181,6 +182,102 @@ def test_an_explicit_token_replaces_only_that_of_the_first_lock(client, connecti
     with client.lock_all([first, second]) as lock:
         assert recorded_by(connection, lock, token=2**40) == [(second, lock.tokens[second]), (first, 2**40)]
         assert lock.tokens[first] == lock.token
+
+
+@pytest.fixture
+def multi_lock(client, name):
+    """A held multi-lock, in which `name` is not the first lock."""
+    with client.lock_all([f"{name}/first", name]) as lock:
+        yield lock
+
+
+def guard_and_commit(connection, lock=None, **options):
+    with connection.transaction():
+        guard_transaction(connection, lock, **options)
+
+
+@pytest.mark.parametrize("passes_lock", [False, True])
+def test_the_first_token_of_a_multi_lock_is_accepted_for_its_other_locks(connection, multi_lock, name, passes_lock):
+    lock = multi_lock if passes_lock else None
+    with connection.transaction():
+        guard_transaction(connection, multi_lock)
+        guard_transaction(connection, lock, resource=name, token=multi_lock.token)
+    assert recorded_by(connection, lock, resource=name, token=multi_lock.token) == [(name, multi_lock.tokens[name])]
+
+
+async def test_the_first_token_of_an_asyncio_multi_lock_is_accepted_too(async_client, postgres, connection, name):
+    async with asyncpg.create_pool(postgres.url, min_size=1, max_size=1) as pool, pool.acquire() as pooled:
+        async with async_client.lock_all([f"{name}/first", name]) as lock, pooled.transaction():
+            await guard_transaction_async(pooled, lock)
+            await guard_transaction_async(pooled, resource=name, token=lock.token)
+        recorded = await pooled.fetchval("SELECT fencing_token FROM holdfast_tokens WHERE resource = $1", name)
+    assert recorded == lock.tokens[name]
+
+
+def test_the_first_token_is_recorded_until_the_resource_has_seen_its_own(connection, multi_lock, name):
+    for _ in range(2):
+        assert recorded_by(connection, None, resource=name, token=multi_lock.token) == [(name, multi_lock.token)]
+        guard_and_commit(connection, resource=name, token=multi_lock.token)
+
+
+def test_the_first_token_never_yields_to_a_lower_one(connection, name):
+    lock = mock_multi_lock(name)
+    guard_and_commit(connection, lock)
+    assert recorded_by(connection, lock, resource=name, token=lock.token) == [(name, lock.token)]
+
+
+def test_the_first_token_is_accepted_after_waiting_for_a_parallel_transaction(postgres, connection, multi_lock, name):
+    guard_and_commit(connection, resource=name, token=multi_lock.token)
+    with psycopg.connect(postgres.url, autocommit=True) as parallel:
+        is_blocked = f"SELECT pg_blocking_pids({parallel.info.backend_pid}) <> '{{}}'"
+        with connection.transaction():
+            guard_transaction(connection, multi_lock, idle_timeout=None)
+            guarded = in_thread(guard_and_commit, parallel, resource=name, token=multi_lock.token)
+            until(lambda: connection.execute(is_blocked).fetchone()[0])
+        assert guarded.exception(TIMEOUT) is None
+
+
+@pytest.mark.parametrize("is_reader", [False, True])
+def test_the_first_token_is_stale_once_the_other_lock_has_a_new_holder(client, connection, name, is_reader):
+    with client.lock_all([f"{name}/first", name]) as former:
+        guard_and_commit(connection, former)
+    with client.lock(name, shared=is_reader) as successor:
+        guard_and_commit(connection, successor, token=successor.reading_token if is_reader else None)
+    with pytest.raises(holdfast.StaleToken, match=f"token {former.token} is stale"):
+        guard_and_commit(connection, former, resource=name, token=former.token)
+
+
+def test_a_former_holder_is_stale_while_its_process_holds_the_locks_again(client, connection, name):
+    names = [f"{name}/first", name]
+    with client.lock_all(names) as former:
+        guard_and_commit(connection, former)
+    with client.lock_all(names) as successor:
+        guard_and_commit(connection, successor)
+        for lock in (None, former, successor):
+            with pytest.raises(holdfast.StaleToken):
+                guard_and_commit(connection, lock, resource=name, token=former.token)
+
+
+def test_the_first_token_needs_only_the_documented_privileges(connection, multi_lock, name):
+    guard_and_commit(connection, multi_lock)
+    with connection.transaction(force_rollback=True):
+        connection.execute("CREATE ROLE app")
+        connection.execute("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA public FROM PUBLIC")
+        connection.execute("GRANT SELECT, INSERT, UPDATE ON holdfast_tokens TO app")
+        connection.execute("GRANT EXECUTE ON FUNCTION holdfast_guard, holdfast_guard_transaction TO app")
+        connection.execute("SET LOCAL ROLE app")
+        guard_transaction(connection, resource=name, token=multi_lock.token)
+        assert connection.execute("SELECT current_user").fetchone() == ("app",)
+
+
+@pytest.mark.parametrize("names_resource", [False, True])
+def test_a_call_without_a_token_searches_neither_the_held_locks_nor_the_table(multi_lock, name, names_resource):
+    driver = mock.Mock(spec=["cursor"])
+    with mock.patch("holdfast.postgres.open_requests") as open_requests:
+        guard_transaction(driver, multi_lock, resource=name if names_resource else None)
+    open_requests.assert_not_called()
+    [statement] = driver.cursor().execute.call_args.args
+    assert "holdfast_tokens" not in statement
 
 
 class FakeLock(holdfast.Lock):

@@ -15,6 +15,7 @@ from typing import Any
 from ._clock import Duration, seconds
 from ._core import BaseLock
 from ._errors import GuardRequired, HoldfastError, StaleToken
+from ._request import open_requests
 
 __all__ = ["guard_errors", "guard_sql", "guard_transaction", "guard_transaction_async"]
 
@@ -47,7 +48,8 @@ def guard_transaction(
         lock: An exclusive lock, whose token is checked under its name. For a multi-lock, every lock is checked, in the
             order of their names.
         resource: The only resource to check. If it names a lock of the multi-lock, that lock's own token is used.
-        token: The token for `resource`, or else for `lock.name`, instead of the lock's own.
+        token: The token for `resource`, or else for `lock.name`, instead of the lock's own. While this process holds a
+            multi-lock, its `lock.token` is valid for each of its locks.
         idle_timeout: The server ends a session that is idle or unreachable in this transaction for this long, because a
             paused holder would block the next one. A pause inside `executemany`, `COPY` or a statement of several
             megabytes is not detected. None keeps the server's settings.
@@ -104,6 +106,10 @@ def _guard_statement(lock: BaseLock | None, resource: str | None, token: int | N
     fences = [(resource, token)] if lock is None else _fences_of(lock, resource, token)
     # The server makes the calls from left to right.
     calls = [_guard_call(*fence) for fence in fences]
+    if resource is not None and token is not None:
+        own_token = _find_own_token(lock, resource, token)
+        if own_token is not None:
+            calls = [_first_token_call(resource, first_token=token, own_token=own_token)]
     if idle is not None:
         calls = _stall_limits(math.ceil(seconds("idle_timeout", idle) * 1000)) + calls
     return f"SELECT {', '.join(calls)} WHERE current_setting('holdfast.in_transaction', true) = 'yes'"
@@ -137,8 +143,31 @@ def _guard_call(resource: str | None, token: int | None) -> str:
         raise ValueError(f"resource must be the name of the lock, not {resource!r}")
     if type(token) is not int or not 0 < token < 2**53:
         raise ValueError(f"token must be an integer from 1 to 2**53 - 1, not {token!r}")
-    # Every driver has its own placeholders, so the values are written as digits, which need no quoting.
-    return f"holdfast_guard(convert_from(decode('{resource.encode().hex()}', 'hex'), 'UTF8'), {token})"
+    return f"holdfast_guard({_text_literal(resource)}, {token})"
+
+
+def _find_own_token(lock: BaseLock | None, resource: str, token: int) -> int | None:
+    """Returns the resource's own, higher token if `token` is the first of a multi-lock that includes the resource."""
+    grants = [(request.name, request.tokens()) for request in open_requests() if resource in request.names]
+    if lock is not None and (tokens := _multi_lock_tokens(lock)):
+        grants.append((lock.name, tokens))
+    for first_name, tokens in grants:
+        if tokens.get(first_name) == token and tokens.get(resource, token) > token:
+            return tokens[resource]
+    return None
+
+
+def _first_token_call(resource: str, *, first_token: int, own_token: int) -> str:
+    """Checks the first token of a multi-lock, unless the same grant has already recorded the resource's own token."""
+    name = _text_literal(resource)
+    # The row lock makes this wait for a parallel transaction of the same holder, and read what that one has recorded.
+    recorded = f"SELECT fencing_token FROM holdfast_tokens WHERE resource = {name} FOR NO KEY UPDATE"
+    return f"holdfast_guard({name}, CASE ({recorded}) WHEN {own_token} THEN {own_token} ELSE {first_token} END)"
+
+
+def _text_literal(text: str) -> str:
+    # Every driver has its own placeholders, so the text is written as digits, which need no quoting.
+    return f"convert_from(decode('{text.encode().hex()}', 'hex'), 'UTF8')"
 
 
 def _stall_limits(timeout_ms: int) -> list[str]:
