@@ -68,7 +68,7 @@ class ThreadCache:
         thread = threading.current_thread()
         self._idle[thread] = inbox
         try:
-            return inbox.get(block=not self._is_closed, timeout=_IDLE_LIMIT)
+            return inbox.get(timeout=0 if self._is_closed else _IDLE_LIMIT)
         except queue.Empty:
             was_claimed = self._idle.pop(thread, None) is None
             return inbox.get() if was_claimed else None
