@@ -56,3 +56,11 @@ export function missedIn(errors: readonly unknown[]): readonly string[] {
   )
   return [...new Set(runs)].sort()
 }
+
+export const untilAborted: ScheduledWork = ({ signal }) => new Promise((end) => signal.addEventListener('abort', end))
+
+export function slowWork() {
+  let finish = (): void => {}
+  const finished = new Promise<void>((resolve) => (finish = resolve))
+  return { work: () => finished, finish }
+}
