@@ -88,8 +88,8 @@ export class RunningSchedule implements Schedule {
   #history: History | null = null
   /** The earliest due time that the cluster may have for the job, as far as this scheduler knows. */
   #announcedAt = Infinity
-  /** When this scheduler last requested a run. */
-  #requestedAt = -Infinity
+  /** The run that this scheduler last requested, and when. Null once that run has been reported as missed. */
+  #lastRequest: { readonly run: string; readonly at: number } | null = null
   /** Aborts when the first read of the job has succeeded or failed. */
   readonly #firstRead = new AbortController()
   /** The warnings of the last decision that knew the job's history. */
@@ -242,7 +242,10 @@ export class RunningSchedule implements Schedule {
     const decision = decide(this.#plan, this.#progress, { now: this.#now(), history, isStopping: this.#isStopped() })
     this.#progress = decision.progress
     this.#precomputed.clear()
-    for (const missed of decision.missed) this.#report(missedError(this.name, missed))
+    for (const missed of decision.missed) {
+      if (this.#lastRequest !== null && missed.runs.includes(this.#lastRequest.run)) this.#lastRequest = null
+      this.#report(missedError(this.name, missed))
+    }
     if (typeof history !== 'string') this.#logNewWarnings(decision)
     return decision
   }
@@ -283,8 +286,9 @@ export class RunningSchedule implements Schedule {
       this.#progress = closeRun(this.#progress, this.#attempt.run)
     const { open, checkedUntil } = this.#progress
     const next = this.#plan.timetable(checkedUntil) ?? Infinity
-    // A due time after the last request belongs to a run that this scheduler has not begun.
-    const isStillAnnounced = this.#announcedAt <= Math.min(this.#requestedAt, this.#now())
+    // The due time of a missed run stays announced, and so does one after the last request, whose run has not begun here.
+    const requestedAt = this.#lastRequest?.at ?? -Infinity
+    const isStillAnnounced = this.#announcedAt <= Math.min(requestedAt, this.#now())
     if (open.length === 0 && next > this.#now() && !isStillAnnounced) return
     const history = await this.#read(this.#now() + lastReadMs)
     await this.#precompute(history)
@@ -298,7 +302,7 @@ export class RunningSchedule implements Schedule {
     if (this.#retry?.run === request.run && this.#retry.notBefore > this.#now()) return this.#retry.notBefore
     const attempt: Attempt = { run: request.run, waiting: new AbortController(), phase: 'waiting' }
     this.#attempt = attempt
-    this.#requestedAt = this.#now()
+    this.#lastRequest = { run: request.run, at: this.#now() }
     this.#attemptEnded = this.#execute(attempt, Math.max(0, request.until - this.#now())).then(() => {
       this.#attempt = null
       this.#wakeUp.stop()

@@ -1,6 +1,6 @@
 // Tests what a scheduler waits for, reports and announces when it stops.
 import t from 'tap'
-import type { ScheduledWork } from '../../../src/client/index.ts'
+import type { LockClient, Schedule, ScheduledWork } from '../../../src/client/index.ts'
 import { TestCluster } from '../../../src/testing/index.ts'
 import { jobFixture, missedIn, slowWork, untilAborted } from './job-fixture.ts'
 
@@ -8,6 +8,21 @@ const cluster = await TestCluster.start({ time: 'virtual', nodes: 1 })
 t.teardown(() => cluster.stop())
 
 const { jobOf, jumpTo } = jobFixture(cluster)
+
+/** Whether the stop ends before a call with latency could have returned. */
+async function stopsAtOnce(schedule: Schedule): Promise<boolean> {
+  let hasStopped = false
+  void schedule.stop().then(() => (hasStopped = true))
+  await cluster.advance(1)
+  return hasStopped
+}
+
+async function stopsWithoutCall({ client, schedule }: { client: LockClient; schedule: Schedule }): Promise<boolean> {
+  const partition = cluster.partition([client])
+  const hasStopped = await stopsAtOnce(schedule)
+  await partition.heal()
+  return hasStopped
+}
 
 t.test('a scheduler that is stopped before it could announce the next run does so at its end', async (t) => {
   const { start, announced } = jobOf(t)
@@ -30,12 +45,7 @@ t.test('a scheduler that has announced its next run stops without a call', async
     await t.test(`after ${afterMs} ms`, async (t) => {
       const { client, schedule } = jobOf(t).start({ work: () => {} })
       await cluster.advance(afterMs)
-      const partition = cluster.partition([client])
-      let hasStopped = false
-      void schedule.stop().then(() => (hasStopped = true))
-      await cluster.advance(1)
-      t.ok(hasStopped)
-      await partition.heal()
+      t.ok(await stopsWithoutCall({ client, schedule }))
     })
   }
 })
@@ -50,12 +60,7 @@ t.test('a scheduler of an overdue job that has requested no run stops without a 
   await cluster.advance(300)
   t.match(await announced(), { dueAt: '2026-12-24T23:59:00.000Z' })
 
-  const partition = cluster.partition([client])
-  let hasStopped = false
-  void schedule.stop().then(() => (hasStopped = true))
-  await cluster.advance(1)
-  t.ok(hasStopped)
-  await partition.heal()
+  t.ok(await stopsWithoutCall({ client, schedule }))
 })
 
 t.test('so does one that has completed a run, and missed the next in an outage', async (t) => {
@@ -66,11 +71,29 @@ t.test('so does one that has completed a run, and missed the next in an outage',
   await cluster.advance(70_000)
   t.same([begun, missedIn(errors)], [['2026-12-24T23:59:00Z 1'], ['2026-12-25T00:00:00Z']])
 
-  let hasStopped = false
-  void schedule.stop().then(() => (hasStopped = true))
-  await cluster.advance(1)
-  t.ok(hasStopped)
+  t.ok(await stopsAtOnce(schedule))
   await partition.heal()
+})
+
+t.test('so does one whose run has missed its deadline behind another holder', async (t) => {
+  const { errors, start, announced } = jobOf(t)
+  const lock = await cluster.client().acquire(t.name)
+  const { schedule } = start({ startDeadlineMs: 5_000, latencyMs: 20 })
+  await cluster.advance(10_000)
+  t.same(missedIn(errors), ['2026-12-24T23:59:00Z'])
+
+  t.ok(await stopsAtOnce(schedule))
+  t.match(await announced(), { dueAt: '2026-12-24T23:59:00.000Z' })
+  await lock.release()
+})
+
+t.test('so does one that was cut off as its run began, and has reported that run', async (t) => {
+  const { errors, start } = jobOf(t)
+  const { client, schedule } = start({ startDeadlineMs: 5_000, work: () => void cluster.partition([client]) })
+  await cluster.advance(20_000)
+  t.same(missedIn(errors), ['2026-12-24T23:59:00Z'])
+
+  t.ok(await stopsAtOnce(schedule))
 })
 
 t.test('H51 a run is executed or reported, if all its schedulers end just as it is granted', async (t) => {
