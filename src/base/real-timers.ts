@@ -12,7 +12,7 @@ export const queueMicrotask = unfaked(globalThis, 'queueMicrotask')
 export const nextTick = unfaked(process, 'nextTick')
 const hrtime = unfaked(process, 'hrtime')
 
-/** CLOCK_MONOTONIC in milliseconds. It is the same for all threads and processes of a machine. */
+/** CLOCK_MONOTONIC in milliseconds. On Node.js, it is the same for all threads and processes of a machine. */
 export function monotonicMs(): number {
   const time = hrtime()
   return time[0] * 1e3 + time[1] / 1e6

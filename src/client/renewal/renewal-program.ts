@@ -12,8 +12,10 @@ import type { ToRenewer } from './messages.ts'
 import type { WorkerData } from './renewal-thread.ts'
 import { renewingProcess, useNetworkSettings } from './process-bindings.ts'
 import { Renewer } from './renewer.ts'
+import { ClockTranslator, localClocks } from './thread-clocks.ts'
 
-const { port, progress, slotMemory, network, credentials, ...options }: WorkerData = workerData
+const { port, progress, slotMemory, network, origin, credentials, ...options }: WorkerData = workerData
+const translator = origin === null ? null : new ClockTranslator(origin, localClocks)
 useNetworkSettings(network)
 const slots = new HoldSlots(slotMemory)
 /** Messages that have left the port or their slot, and that the renewer has not read yet. */
@@ -33,7 +35,7 @@ const renewer = new Renewer(options, {
       },
     }),
   receive,
-  post: (message) => port.postMessage(message),
+  post: (message) => port.postMessage(translator?.outgoing(message) ?? message),
 })
 
 parentPort?.postMessage('began')
@@ -52,7 +54,8 @@ function receive(): ToRenewer | undefined {
     if (received === undefined) break
     arrived.push(...read(received.message))
   }
-  return arrived.shift()
+  const message = arrived.shift()
+  return message === undefined || translator === null ? message : translator.incoming(message)
 }
 
 /** Counts the message, which shows the user's thread that this one is alive. */
@@ -61,7 +64,7 @@ function read(text: string): readonly ToRenewer[] {
   const collectAtMs = announcedTime(text)
   if (collectAtMs === null) return slots.decode(text)
   // A thread that starts slowly or is starved reads the announcement late, when a renewal or a kill may be due.
-  const delayMs = collectAtMs - monotonicMs()
+  const delayMs = (translator?.toLocalMs(collectAtMs) ?? collectAtMs) - monotonicMs()
   if (delayMs <= 0) return slots.collect()
   setTimeout(() => deliver(slots.collect()), delayMs)
   return []

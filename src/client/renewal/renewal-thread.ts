@@ -7,7 +7,7 @@ import { MessageChannel, receiveMessageOnPort, Worker } from 'node:worker_thread
 import type { MessagePort } from 'node:worker_threads'
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts'
 import { prepareThreadSource } from '../../base/thread-source.ts'
-import { setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
+import { isBunOrDeno, setBackgroundTimer, systemClock, systemTimers } from '../shared/clock.ts'
 import { monitorLiveness } from '../shared/liveness.ts'
 import { warn } from '../shared/report.ts'
 import { Transports, systemTransportDeps } from '../calls/transport.ts'
@@ -18,6 +18,8 @@ import { RenewingLeaseManager } from './lease-manager.ts'
 import type { LeaseManager, RenewalOptions, LinkEvents, RenewerLink } from './lease-manager.ts'
 import { endProcess, networkSettings, renewingProcess } from './process-bindings.ts'
 import type { NetworkSettings } from './process-bindings.ts'
+import { localClocks, readOrigin, refineMessage } from './thread-clocks.ts'
+import type { Origin } from './thread-clocks.ts'
 import { workerText } from './worker-text.ts'
 import { Credentials } from '../shared/credentials.ts'
 import type { CredentialSources } from '../shared/credentials.ts'
@@ -34,6 +36,8 @@ export interface WorkerData extends RenewalOptions {
   readonly progress: Int32Array
   readonly slotMemory: SharedArrayBuffer
   readonly network: NetworkSettings
+  /** Null if the threads share their clock. */
+  readonly origin: Origin | null
 }
 
 export function workerLeaseManager(renewal: RenewalOptions, credentials = new Credentials()): LeaseManager {
@@ -133,6 +137,10 @@ function startThread(source: URL | string, workerData: WorkerData): Worker {
   return worker
 }
 
+function inLocalTime(message: FromRenewer): FromRenewer {
+  return isBunOrDeno ? refineMessage(message, localClocks) : message
+}
+
 function connectToThread(
   { source, replacements }: { readonly source: URL | string; readonly replacements: number },
   options: ThreadOptions,
@@ -151,6 +159,7 @@ function connectToThread(
     progress,
     slotMemory: slots.memory,
     network,
+    origin: isBunOrDeno ? readOrigin(localClocks) : null,
   })
   const post = (message: ToRenewer): void => {
     const text = slots.encode(message, systemClock.now())
@@ -192,13 +201,13 @@ function connectToThread(
     hasStarted ? replace(`ended (${error.message})`) : broke(() => events.failedToStart(error)),
   )
   worker.on('exit', (code) => replace(`ended (exit code ${code})`))
-  port1.on('message', (message: FromRenewer) => events.received(message))
+  port1.on('message', (message: FromRenewer) => events.received(inLocalTime(message)))
   port1.unref()
   return {
     post,
     receive: () => {
       const received: { readonly message: FromRenewer } | undefined = receiveMessageOnPort(port1)
-      return received?.message
+      return received === undefined ? undefined : inLocalTime(received.message)
     },
     close: () => (isOver ? Promise.resolve() : stop()),
   }

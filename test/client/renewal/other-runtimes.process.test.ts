@@ -1,0 +1,139 @@
+// The renewal thread on Node.js with the clocks of Bun and Deno. test/conformance/runtimes runs the real ones.
+import t from 'tap'
+import type { Test } from 'tap'
+import { execFile } from 'node:child_process'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { compiled } from '../../support/compiled.ts'
+
+const dayS = 86_400
+
+interface Imitation {
+  /** The key in `process.versions`. */
+  readonly runtime: string
+  /** What `process.hrtime` reads when each thread starts. */
+  readonly userStartS?: number
+  readonly renewalStartS?: number
+}
+
+/** A module that every thread preloads. It also slows the start of the renewal thread. */
+function preloadOf({ runtime, userStartS = 0, renewalStartS = 0 }: Imitation): string {
+  return `
+    const os = require('node:os')
+    const threads = require('node:worker_threads')
+    const { hrtime } = process
+    const { uptime } = os
+    const originS = hrtime()[0] - (threads.isMainThread ? ${userStartS} : ${renewalStartS})
+    process.versions.${runtime} ??= '1.0.0'
+    process.hrtime = () => hrtime([originS, 0])
+    os.uptime = () => Math.ceil(uptime())
+    threads.Worker = class extends threads.Worker {
+      constructor(code, options) {
+        super(code, { ...options, execArgv: ['--require', __filename] })
+      }
+    }
+    require('node:module').syncBuiltinESMExports()
+    if (!threads.isMainThread) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 200)`
+}
+
+/** Runs the program, and returns the JSON that it prints. */
+async function run(t: Test, imitation: Imitation, program: string): Promise<Record<string, unknown>> {
+  const imports = `
+    import { systemClock } from '${compiled('src/client/shared/clock.js')}'
+    import { workerLeaseManager } from '${compiled('src/client/renewal/renewal-thread.js')}'`
+  const directory = t.testdir({ 'preload.cjs': preloadOf(imitation), 'main.mjs': imports + program })
+  const args = ['--require', join(directory, 'preload.cjs'), join(directory, 'main.mjs')]
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
+  t.equal(stderr, '', 'the client gives no warning')
+  return JSON.parse(stdout)
+}
+
+const server = createServer((request, response) => {
+  // Behave like a node that does not support multiplexed connections.
+  if (request.url === '/v1/calls') return void response.writeHead(404).end()
+  const renewed = [{ session: 's', validForMs: 290_000 }]
+  response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify({ renewed, gone: [] }))
+})
+await once(server.listen(0, '127.0.0.1'), 'listening')
+t.teardown(() => server.close().closeAllConnections())
+const { port } = server.address() as AddressInfo
+
+/** Holds a lease that is due, and prints what its renewal or loss means to the user's thread. */
+function holder({ isBlocked }: { isBlocked: boolean }): string {
+  return `
+    const leases = workerLeaseManager({ endpoints: ['http://127.0.0.1:${port}'], followLeader: false })
+    const start = systemClock.now()
+    const sentAt = { monotonicMs: start.monotonicMs - 150_000, sinceBootMs: start.sinceBootMs - 150_000 }
+    let outcome = null
+    const lease = leases.hold({
+      what: { kind: 'session', session: 's' },
+      ttlMs: 300_000,
+      sentAt,
+      validForMs: 290_000,
+      onLost: 'abort',
+      lost: () => (outcome = 'lost'),
+      renewed: () => (outcome = 'renewed'),
+    })
+    while (outcome === null) {
+      if (${isBlocked}) lease.remainingMs()
+      if (${isBlocked}) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 10)
+      else await new Promise((resolve) => setTimeout(resolve, 10))
+    }
+    // Both clocks of the renewal's instant should have advanced equally since the start.
+    const { from } = lease.valid()
+    const earlyMs = from.sinceBootMs - start.sinceBootMs - (from.monotonicMs - start.monotonicMs)
+    console.log(JSON.stringify({ outcome, earlyMs }))
+    await leases.close()`
+}
+
+const cases = [
+  { title: 'in an old process', runtime: 'bun', userStartS: dayS, isBlocked: false },
+  { title: 'in an old process with a blocked event loop', runtime: 'deno', userStartS: dayS, isBlocked: true },
+  { title: 'by a thread whose clock is ahead', runtime: 'bun', renewalStartS: dayS, isBlocked: false },
+]
+for (const { title, isBlocked, ...imitation } of cases)
+  t.test(`a lease is renewed ${title}, and the slow start of the thread does not shorten it`, async (t) => {
+    const { outcome, earlyMs } = await run(t, imitation, holder({ isBlocked }))
+    t.equal(outcome, 'renewed')
+    // The translation may cost two steps of 10 ms, and this comparison is exact to one more.
+    t.ok(Number(earlyMs) > -12 && Number(earlyMs) < 35, `the renewal counts from ${String(earlyMs)} ms earlier`)
+  })
+
+/** Prints an instant while `os.uptime` returns 42 ms. */
+const readsUptime = `
+  import { syncBuiltinESMExports } from 'node:module'
+  import os from 'node:os'
+  os.uptime = () => 0.042
+  syncBuiltinESMExports()
+  console.log(JSON.stringify(systemClock.now()))`
+
+t.test('only Node.js takes the time since boot from os.uptime', async (t) => {
+  t.equal((await run(t, { runtime: 'node' }, readsUptime))['sinceBootMs'], 42)
+  t.not((await run(t, { runtime: 'bun' }, readsUptime))['sinceBootMs'], 42)
+})
+
+t.test('the clock keeps running, and notices a suspension, if /proc/uptime can no longer be opened', async (t) => {
+  const program = `
+    import fs from 'node:fs'
+    import { syncBuiltinESMExports } from 'node:module'
+    import os from 'node:os'
+    const start = systemClock.now()
+    fs.readFileSync = () => { throw new Error('EMFILE: too many open files') }
+    function afterSuspension(seconds) {
+      const { uptime } = os
+      const { now } = Date
+      os.uptime = () => uptime() + seconds
+      // A step of the wall clock makes the clock read the time since boot again.
+      Date.now = () => now() + 60_000
+      syncBuiltinESMExports()
+      const { monotonicMs, sinceBootMs } = systemClock.now()
+      return sinceBootMs - start.sinceBootMs - (monotonicMs - start.monotonicMs)
+    }
+    console.log(JSON.stringify({ awakeMs: afterSuspension(0), suspendedMs: afterSuspension(3600) }))`
+  const { awakeMs, suspendedMs } = await run(t, { runtime: 'deno' }, program)
+  t.ok(Math.abs(Number(awakeMs)) < 12, `${String(awakeMs)} ms without a suspension`)
+  t.ok(Number(suspendedMs) > 3_598_000, `${String(suspendedMs)} ms after an hour`)
+})
