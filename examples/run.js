@@ -17,7 +17,8 @@ if (name === '' || start === undefined) {
 const environment = { ...process.env }
 /** Cleanup functions for the temporary cluster and database. They run in reverse order. */
 const stops = []
-if (name !== 'redis-failover') environment.HOLDFAST_ENDPOINTS ??= await startCluster()
+const startsItsOwnNodes = ['redis-failover', 'split-brain'].includes(name)
+if (!startsItsOwnNodes) environment.HOLDFAST_ENDPOINTS ??= await startCluster()
 if (['guarded-row', 'java-workers'].includes(name)) environment.DATABASE_URL ??= await startDatabase()
 const program = start.endsWith('.js') ? process.execPath : 'bash'
 const child = spawn(program, [start], { stdio: 'inherit', env: environment })

@@ -1,4 +1,4 @@
-// Runs the examples whose holders must keep a lock with a TTL of two or three seconds.
+// Runs the examples whose holders must keep a lock with a TTL of a few seconds.
 import t from 'tap'
 import { ProcessCluster } from '../support/processes/process-cluster.ts'
 import { testExample } from './run-example.ts'
@@ -9,3 +9,4 @@ t.jobs = 2
 
 testExample(t, 'leader-election', 'nobody leads any more, and there was never more than one leader', shared)
 testExample(t, 'nightly-job', 'the job ran once', shared)
+testExample(t, 'split-brain', 'Only the majority granted a lock, and there were never two holders.')
