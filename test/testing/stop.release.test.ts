@@ -15,6 +15,7 @@ for (const time of ['real', 'virtual'] as const) {
       await client.acquire('held')
       await client.session()
       client.acquire('held').catch(({ code }) => console.log('waiting:', code))
+      cluster.sleep(3_600_000)
       await fetch(cluster.endpoints[1] + '/healthz')
       cluster.partition([client])
       await cluster.pauseHolder('held')
