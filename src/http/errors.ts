@@ -39,6 +39,12 @@ const methodHints: Readonly<Record<string, string>> = {
   DELETE: howToRelease,
 }
 
+function hintForLockPath({ method, url }: FastifyRequest): string | undefined {
+  // In `/v1/locks/build#7/acquire`, the path ends in the middle of the name.
+  const isCutOff = /^[^?#]*[?#][^/=]*\//.test(url)
+  return isCutOff ? 'percent-encode the lock name: "?" as %3F, and "#" as %23' : methodHints[method]
+}
+
 function whyNotFound(url: string): string {
   return `this path does not exist; ${pathHints.find(([path]) => path.test(url))?.[1] ?? '/docs lists all paths'}`
 }
@@ -64,8 +70,8 @@ export function rejectOtherMethods(
     // A lock can be named `acquire` or `release`, and is then read at the path of that multi-lock operation.
     if (/^\/v1\/locks\/\w+$/.test(url)) for (const one of methodsOf.get('/v1/locks/:lock') ?? []) methods.add(one)
     const allow = [...methods].sort()
-    const reject = ({ method }: FastifyRequest, reply: FastifyReply): void => {
-      const hint = url === '/v1/locks/:lock' ? methodHints[method] : undefined
+    const reject = (request: FastifyRequest, reply: FastifyReply): void => {
+      const hint = url === '/v1/locks/:lock' ? hintForLockPath(request) : undefined
       const detail = `this path accepts only ${allow.join(', ')}${hint === undefined ? '' : `; ${hint}`}`
       sendProblem(reply, { code: 'method_not_allowed', detail, allow })
     }
@@ -119,14 +125,20 @@ export function internalError(
   }
 }
 
+/** The error of Node.js's event `clientError`. If the parser failed, it has the last packet and the offset of the fault. */
+interface ClientError {
+  readonly code?: string
+  readonly rawPacket?: unknown
+  readonly bytesParsed?: number
+}
+
 /** For bytes that are not an HTTP request. There is no reply object, only the connection. */
-export function rejectConnection(service: Service, error: Error, socket: Duplex): void {
+export function rejectConnection(service: Service, error: ClientError, socket: Duplex): void {
   // The client has sent nothing, and would take an error for the response to its first request.
   if (socket instanceof Socket && socket.bytesRead === 0) return void socket.destroy()
-  const code = 'code' in error ? error.code : undefined
   // Do not write into the middle of another response, or in its place.
-  if (code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesResponse(socket)) {
-    socket.write(rawResponse(service, problemOfConnection(code)))
+  if (error.code !== 'ECONNRESET' && socket.writable && socket.writableLength === 0 && !owesResponse(socket)) {
+    socket.write(rawResponse(service, problemOfConnection(error)))
   }
   socket.end(() => socket.destroy())
 }
@@ -140,12 +152,31 @@ function owesResponse(socket: Duplex): boolean {
   return response !== null && response.req.complete && !response.writableEnded
 }
 
-function problemOfConnection(code: unknown): ProblemDetails {
+function problemOfConnection(error: ClientError): ProblemDetails {
+  const { code } = error
   if (code === 'HPE_HEADER_OVERFLOW') return { code: 'too_large', detail: 'the headers of the request are too large' }
   // Clients recognize this detail, and retry the request.
   if (code === 'ERR_HTTP_REQUEST_TIMEOUT')
     return { code: 'invalid_request', detail: 'the request took too long to arrive' }
+  if (hasUnencodedTarget(error)) {
+    const detail = 'the path or query is not percent-encoded UTF-8; encode a space as %20, for example'
+    return { code: 'invalid_request', detail }
+  }
   return { code: 'invalid_request', detail: 'this is not HTTP/1.1' }
+}
+
+/** A space ends the target for the parser, which then reports the rest of the target as an invalid protocol or version. */
+const requestLineErrors = ['HPE_INVALID_URL', 'HPE_INVALID_CONSTANT', 'HPE_INVALID_VERSION']
+
+/** Whether the parser failed because the path or query has a space, a control character or a byte beyond ASCII. */
+function hasUnencodedTarget({ code = '', rawPacket, bytesParsed = 0 }: ClientError): boolean {
+  if (!requestLineErrors.includes(code) || !Buffer.isBuffer(rawPacket)) return false
+  const packet = rawPacket.toString('latin1')
+  // This byte is enough, even if the rest of its line is in another packet.
+  if (code === 'HPE_INVALID_URL' && packet.charCodeAt(bytesParsed) > 0x7f) return true
+  const lineStart = packet.slice(0, bytesParsed).lastIndexOf('\n') + 1
+  const target = /^\S+ (.*) HTTP\/1\.[01]\r\n/.exec(packet.slice(lineStart))?.[1] ?? ''
+  return /[^!-~]/.test(target)
 }
 
 function rawResponse(service: Service, problem: ProblemDetails): string {

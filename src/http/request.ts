@@ -23,11 +23,14 @@ export function readJsonBodies(app: FastifyInstance): void {
       done()
     })
   })
-  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
+  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, ({ headers }, body, done) => {
+    const bytes = Buffer.isBuffer(body) ? body : Buffer.from(body)
     try {
-      done(null, parse(Buffer.isBuffer(body) ? body : Buffer.from(body)))
+      done(null, parse(bytes))
     } catch (error) {
-      done(error instanceof InvalidRequest ? error : new InvalidRequest('body', 'is not valid JSON'))
+      if (isCompressed(bytes, headers))
+        done(new InvalidRequest('body', 'is compressed; send it uncompressed, without Content-Encoding'))
+      else done(error instanceof InvalidRequest ? error : new InvalidRequest('body', 'is not valid JSON'))
     }
   })
 }
@@ -49,6 +52,16 @@ function parse(bytes: Buffer): unknown {
   if (typeof body !== 'object' || body === null || Array.isArray(body))
     throw new InvalidRequest('body', 'is not a JSON object')
   return body
+}
+
+const gzipSignature = Buffer.from([0x1f, 0x8b])
+
+/** The header alone proves nothing: some clients omit it, and others send it with a body that they did not compress. */
+function isCompressed(bytes: Buffer, headers: IncomingHttpHeaders): boolean {
+  if (bytes.subarray(0, gzipSignature.length).equals(gzipSignature)) return true
+  if (!/\b(gzip|deflate|br|zstd|compress)\b/i.test(headers['content-encoding'] ?? '')) return false
+  const isText = isUtf8(bytes) && !/[^\P{Cc}\t\r\n]/u.test(bytes.toString())
+  return !isText
 }
 
 type Parts = Pick<Input, 'params' | 'query' | 'body' | 'cluster'>
@@ -80,9 +93,15 @@ export function identify({ authorizer }: Service, request: IncomingMessage, done
 function checkQueryEncoding(url: string): void {
   const start = url.indexOf('?')
   if (start === -1 || !url.includes('%', start)) return
+  if (!isPercentEncoded(url.slice(start))) throw new InvalidRequest('query', 'is not percent-encoded UTF-8')
+}
+
+/** Whether all percent signs in the text begin escapes that decode to UTF-8. */
+export function isPercentEncoded(text: string): boolean {
   try {
-    decodeURIComponent(url.slice(start))
+    decodeURIComponent(text)
+    return true
   } catch {
-    throw new InvalidRequest('query', 'is not percent-encoded UTF-8')
+    return false
   }
 }

@@ -22,7 +22,7 @@ import { waitedTooLong } from '../../service/core/time-slice.ts'
 import { isRelease, treatmentOf } from '../../service/core/roles.ts'
 import type { Service } from '../../service/service.ts'
 import { internalError } from '../errors.ts'
-import { inputOf } from '../request.ts'
+import { inputOf, isPercentEncoded } from '../request.ts'
 import { muxPath } from '../routes.ts'
 import { serialize } from '../serializers.ts'
 import { MuxResponder } from './responder.ts'
@@ -292,7 +292,7 @@ export class MuxConnection implements ResponseChannel, HintedConnection {
     this.#activeBytes += bytes
     const service = this.#service
     try {
-      if (found === null) throw new ProblemError(notMultiplexed)
+      if (found === null) throw new ProblemError(isPercentEncoded(line.path) ? notMultiplexed : notEncoded)
       const { route, params, query } = found
       if (this.#turn === 'overdue' && !treatmentOf(route.operation).isUrgent) throw new ProblemError(waitedTooLong)
       if (text.length > (route.bodyBytesMax ?? limits.bodyBytesMax) + envelopeBytes) throw new ProblemError(tooLarge)
@@ -371,6 +371,7 @@ const notMultiplexed: ProblemDetails = {
   code: 'not_found',
   detail: 'this call is not available on a multiplexed connection; send it as a separate HTTP request',
 }
+const notEncoded: ProblemDetails = { code: 'not_found', detail: 'the path is not percent-encoded UTF-8' }
 const tooLarge: ProblemDetails = { code: 'too_large', detail: 'the body is larger than this call accepts' }
 
 /** A call, or the id of a call that the client cancels. Throws ProtocolError. */

@@ -97,6 +97,12 @@ t.test('a call that cannot be multiplexed gets not_found', async (t) => {
     t.match(await client.answer(id), { status: 404, body: { code: 'not_found' } })
 })
 
+t.test('the error for a path that cannot be decoded names percent-encoding', async (t) => {
+  const client = await LineClient.to(t, app)
+  client.send({ id: 1, method: 'POST', path: '/v1/locks/100%/acquire' })
+  t.match(await client.answer(1), { status: 404, body: { code: 'not_found', detail: /not percent-encoded/ } })
+})
+
 t.test('H14 a canceled call leaves neither a queued request nor a lock', async (t) => {
   const [holder, client] = [await LineClient.to(t, app), await LineClient.to(t, app)]
   holder.send(acquire(1, 'given up'))
