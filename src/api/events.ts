@@ -1,6 +1,7 @@
 // Schemas for the event stream and for the recent events of a lock.
 import { holderEvents, waiterEvents } from '../base/enums.ts'
 import { AppliedIndex, EndedBy, Mode, NameInPath, Permits, ReadQuery, Sequence, SessionId } from './fields.ts'
+import { lockNameLimits } from './formats.ts'
 import { Holder } from './holders.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
@@ -9,7 +10,11 @@ export const EventsQuery = Type.Object(
     prefix: Type.Optional(
       formatted('lock-name-prefix', { description: 'only locks whose names start with this prefix' }),
     ),
-    lock: Type.Optional(formatted('lock-name', { description: 'only this lock; cannot be combined with `prefix`' })),
+    lock: Type.Optional(
+      formatted('lock-name', {
+        description: `only this lock; cannot be combined with \`prefix\`. A name has ${lockNameLimits}`,
+      }),
+    ),
     after: Type.Optional(
       Type.String({ description: 'resume after the event with this id; the `Last-Event-ID` header takes precedence' }),
     ),

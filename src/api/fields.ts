@@ -1,12 +1,15 @@
 // Fields, query parameters and responses that several parts of the API share.
 import { holderModes, modes, endedByValues } from '../base/enums.ts'
-import { formatRule } from './formats.ts'
+import { formatRule, lockNameLimits } from './formats.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 const idPattern = '^[A-Za-z0-9._:-]{1,128}$'
+/** The pattern in words. Generated clients show a description, but seldom a pattern. */
+export const idRule = '1 to 128 letters, digits or `._:-`, all in ASCII'
 
 export const LockName = formatted('lock-name', { description: formatRule('lock-name') })
+export const LockNameInBody = formatted('lock-name', { description: `${lockNameLimits}; not percent-encoded` })
 /** It is optional, so that a generated client also accepts the response of a node before 1.0.0. */
 export const NameInPath = Type.Optional(
   Type.String({ description: 'the name in the path, as the node decoded it; compare it with the requested name' }),
@@ -18,9 +21,9 @@ export const SessionId = Type.String({
 export const RequestId = Type.String({
   pattern: idPattern,
   description:
-    'idempotency key: a retry with the same id has no additional effect. Without a session it must have at least ' +
-    `${limits.requestIdAloneMin} characters. Use a random value, because two callers with the same identity and ` +
-    'the same id are treated as one',
+    `idempotency key: a retry with the same id has no additional effect. It has ${idRule}, and at least ` +
+    `${limits.requestIdAloneMin} without a session. Use a random value, because two callers with the same identity ` +
+    'and the same id are treated as one',
 })
 export const Token = Type.Integer({
   minimum: 1,

@@ -5,7 +5,12 @@ import { limits } from './limits.ts'
 
 const bytesMax = 512
 
-const lockNameRule = `must be 1 to ${bytesMax} bytes of UTF-8 without control characters or byte order marks, percent-encoded (a slash as %2F), and not "." or ".."`
+const lockNameBytes = `1 to ${bytesMax} bytes of UTF-8 without control characters or byte order marks`
+
+/** For the descriptions of names outside a path, which do not need its encoding. */
+export const lockNameLimits = `${lockNameBytes}, other than "." and ".."`
+
+const lockNameRule = `must be ${lockNameBytes}, percent-encoded (a slash as %2F), and not "." or ".."`
 
 /** Lock names are compared byte by byte, without Unicode normalization. */
 export function isLockName(text: string): boolean {

@@ -10,6 +10,7 @@ import {
   EndedBy,
   Label,
   LockName,
+  LockNameInBody,
   LocksQuery,
   Metadata,
   Mode,
@@ -357,7 +358,7 @@ const { session, ttlMs, waitMs, pollMs, minHoldMs, maxHoldMs, lockDelayMs, reque
 
 export const AcquireAllBody = Type.Object(
   {
-    locks: Type.Array(LockName, {
+    locks: Type.Array(LockNameInBody, {
       ...listed,
       description: 'distinct lock names, not percent-encoded. Use the first name to read or cancel the request',
     }),
@@ -376,7 +377,7 @@ export const AcquireAllBody = Type.Object(
 )
 export const ReleaseAllBody = Type.Object(
   {
-    locks: Type.Array(Type.Object({ lock: LockName, token: Token }, closed), {
+    locks: Type.Array(Type.Object({ lock: LockNameInBody, token: Token }, closed), {
       ...listed,
       description: 'the `lock` and `token` of each grant',
     }),

@@ -2,11 +2,14 @@
 import { withheldReasons } from '../base/enums.ts'
 import { pausesMax } from '../lockfsm/views/pauses.ts'
 import { AppliedIndex, Label } from './fields.ts'
+import { lockNameLimits } from './formats.ts'
 import { limits } from './limits.ts'
 import { closed, count, formatted, oneOf, orNull, Type } from './schema.ts'
 
 const Scope = formatted('lock-name', {
-  description: 'a lock name, a prefix that ends in `/`, or any prefix followed by `*`. `*` alone is all locks',
+  description:
+    'a lock name, a prefix that ends in `/`, or any prefix followed by `*`. `*` alone is all locks. A scope has ' +
+    lockNameLimits,
 })
 
 export const PauseBody = Type.Object(

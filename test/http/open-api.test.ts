@@ -278,6 +278,33 @@ t.test('the header Holdfast-Api is documented where values can be masked', (t) =
   t.end()
 })
 
+/** The descriptions of all parameters and schemas in the document that `isWanted` selects. */
+function descriptionsOf(isWanted: (part: Record<string, unknown>) => boolean, part: unknown = document): string[] {
+  if (typeof part !== 'object' || part === null) return []
+  if (isWanted(Object(part))) return [String(Object(part).description)]
+  return Object.values(part).flatMap((child) => descriptionsOf(isWanted, child))
+}
+
+t.test('the description of every lock name states its limits', async (t) => {
+  const descriptions = descriptionsOf((part) => Object(part['schema'] ?? part).format === 'lock-name')
+  t.ok(descriptions.length > 0)
+  for (const description of new Set(descriptions)) t.match(description, /1 to 512 bytes of UTF-8 without control/)
+})
+
+t.test('the description of an idempotency key states its limits, and the header has no pattern', async (t) => {
+  const limits = /1 to 128 letters, digits or `\._:-`.* at least 16 without a session/
+  const headers = operations.flatMap(({ operation }) => operation.parameters ?? [])
+  const keys = headers.filter(({ name }) => name === 'Idempotency-Key')
+  t.equal(keys.length, 3)
+  for (const key of keys) {
+    t.match(key, { description: limits })
+    t.strictSame(Object(key).schema, { type: 'string' })
+  }
+  t.match(schemaOf(document.paths['/v1/locks/{lock}/acquire']?.['post']?.requestBody).properties.requestId, {
+    description: limits,
+  })
+})
+
 t.test('the limit of a page is documented as an integer', (t) => {
   const { parameters = [] } = document.paths['/v1/locks']?.['get'] ?? {}
   const limit = parameters.find(({ name }) => name === 'limit')

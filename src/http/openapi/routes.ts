@@ -3,7 +3,7 @@ import type { FastifySchema } from 'fastify'
 import type { TSchema } from 'typebox'
 import { errorRows } from '../../api/errors.ts'
 import type { ErrorCode } from '../../api/errors.ts'
-import { NoQuery } from '../../api/fields.ts'
+import { idRule, NoQuery } from '../../api/fields.ts'
 import { limits } from '../../api/limits.ts'
 import { problemId } from '../../api/problem.ts'
 import { responseSchemas } from '../routes.ts'
@@ -61,7 +61,9 @@ const idempotencyHeader = {
   properties: {
     'Idempotency-Key': {
       type: 'string',
-      description: 'the `requestId`, if the body has none; if both are given, they must be equal',
+      description:
+        'the `requestId`, if the body has none; if both are given, they must be equal. Apart from optional quotes, it ' +
+        `has ${idRule}, and at least ${limits.requestIdAloneMin} without a session`,
     },
   },
 }
