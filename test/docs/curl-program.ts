@@ -1,0 +1,42 @@
+// Runs the shell blocks of the HTTP guide. A test replaces only their addresses, and the steps of the complete program.
+import { once } from 'node:events'
+import type { Test } from 'tap'
+import { withSettings } from '../drill/recipes.ts'
+import { printedCode } from '../support/docs/printed.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { until } from '../support/processes/process-cluster.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+
+export const page = 'docs/guides/http.md'
+
+/** Returns the block below a heading. If there are fewer endpoints than printed nodes, they are used again. */
+export function blockBelow(heading: string, endpoints: readonly string[]): string {
+  const endpointOf = (_: string, node: string): string => endpoints[(Number(node) - 1) % endpoints.length] ?? ''
+  return printedCode({ page, heading, language: 'sh' }).replaceAll(/http:\/\/127\.0\.0\.1:710(\d)/g, endpointOf)
+}
+
+/** Returns the complete program, with these commands as its steps instead of the printed ones. */
+export function programWith(endpoints: readonly string[], steps: readonly string[]): string {
+  const program = blockBelow('A complete program', endpoints)
+  const printedSteps = program.slice(program.indexOf('\nstep echo'))
+  return withSettings(program, { [printedSteps]: steps.map((step) => `\nstep ${step}`).join('') })
+}
+
+/** A step that prints `started`, and runs until the test calls `endStep`. */
+export const openStep = `sh -c 'echo started; read -r _'`
+
+export function startScript(t: Test, script: string, env: Readonly<Record<string, string>> = {}) {
+  const child = spawnForTest('bash', ['-c', script], { cwd: temporaryDirectory(t), env: { ...process.env, ...env } })
+  t.teardown(() => void child.kill('SIGKILL'))
+  const output = { out: '', err: '' }
+  child.stdout.on('data', (text: Buffer) => (output.out += text.toString()))
+  child.stderr.on('data', (text: Buffer) => (output.err += text.toString()))
+  return {
+    child,
+    /** Resolves when the script and all the processes that it started have ended. */
+    ended: once(child, 'close').then(() => ({ code: child.exitCode, ...output })),
+    output,
+    stepStarted: () => until('a step has started', async () => output.out.includes('started')),
+    endStep: (): void => void child.stdin.write('\n'),
+  }
+}
