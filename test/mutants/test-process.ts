@@ -1,6 +1,7 @@
 // Runs one test file, or one of its tests, in a process of its own, and ends it at the first failure.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import type { TestSelection } from './catchers.ts'
 import { groupOf } from './groups.ts'
@@ -20,18 +21,19 @@ export interface TestResult {
   readonly silenceMs: number
 }
 
-/** The process is killed once `isHung` accepts the time for which it has printed nothing. */
+/** The process is killed once `isHung` accepts the time for which it has printed nothing. `env` adds variables. */
 export async function runTest(
   directory: string,
   test: TestSelection,
   isHung: (silentMs: number) => boolean,
+  env: NodeJS.ProcessEnv = {},
 ): Promise<TestResult> {
   const child = spawn(
     process.execPath,
     [...v8Flags, '--import=./scripts/test/exact-patterns.mjs', compiledPath(test.file)],
     {
       cwd: directory,
-      env: environmentFor(test),
+      env: { ...environmentFor(test), ...env },
       stdio: ['ignore', 'pipe', 'ignore'],
     },
   )
@@ -42,8 +44,9 @@ export async function runTest(
   }
   process.once('exit', kill)
   const state = { hasFailed: false, hasHung: false, title: null as string | null, silentMs: 0, silenceMs: 0 }
+  const measureTick = tickMeter(child.pid)
   const timer = setInterval(() => {
-    state.silentMs += tickMs
+    state.silentMs += measureTick()
     state.silenceMs = Math.max(state.silenceMs, state.silentMs)
     state.hasHung ||= isHung(state.silentMs)
     if (state.hasHung) kill()
@@ -67,6 +70,33 @@ export async function runTest(
   if (signal === 'SIGKILL' && !child.killed) throw new Error(`${test.file} was killed from outside`)
   if (hasHung && !hasFailed) return { kind: 'hung', title, silenceMs }
   return { kind: code === 0 && !hasFailed ? 'passed' : 'failed', title, silenceMs }
+}
+
+/**
+ * Returns a function that measures each tick of a process. While the process is runnable, only its CPU time counts, so
+ * that waiting for a core on a busy machine does not look like a hang. Without `/proc`, every tick counts in full.
+ */
+function tickMeter(pid: number | undefined): () => number {
+  let previousCpuMs = 0
+  return () => {
+    const usage = usageOf(pid)
+    if (usage === null) return tickMs
+    const usedMs = usage.cpuMs - previousCpuMs
+    previousCpuMs = usage.cpuMs
+    return usage.isRunnable ? Math.min(usedMs, tickMs) : tickMs
+  }
+}
+
+/** Returns null if the process has ended, or if the system has no `/proc`. See proc_pid_stat(5) for the fields. */
+function usageOf(pid: number | undefined): { isRunnable: boolean; cpuMs: number } | null {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    const hundredths = Number(fields[11]) + Number(fields[12])
+    return { isRunnable: fields[0] === 'R', cpuMs: hundredths * 10 }
+  } catch {
+    return null
+  }
 }
 
 /** Tap prints the title of a test before its assertions, or with its result if tests run concurrently. */

@@ -56,7 +56,7 @@ async function tryTest(test: TestSelection, { copy, baselines }: TrialOptions): 
   let limitMs = Infinity
   const { kind, title } = await runTest(copy.root, test, (silentMs) => {
     // The limit depends on the machine, so it is measured when a process first appears to hang.
-    if (silentMs === hangMinMs)
+    if (silentMs >= hangMinMs)
       void baselines.resultOf(test).then(({ silenceMs }) => (limitMs = Math.max(hangMinMs, silenceMs * hangFactor)))
     return silentMs >= limitMs
   })
