@@ -10,6 +10,13 @@
 //   --jobs N       try N mutants at once; the default is one per core with --searches, and otherwise one more
 //
 // The exit code is 1 if a mutant survives, or if CI misses too many past fixes (test/mutants/README.md).
+//
+// `--random N` instead measures the tests with N mechanical mutants. A survivor does not fail that run.
+//
+//   --modules A,B  the directories or files in src to mutate, such as lockfsm or node,storage
+//   --seed S       the seed of the sample; the default is 1
+//   --tests A,B    the directories or files in test to run; the default is every in-process test of CI
+//   --only A,B     only the mutants of the sample with these ids
 import { availableParallelism } from 'node:os'
 import { checkFlag, readFlags } from '../support/commands/flags.ts'
 import { whenInterrupted } from '../support/commands/interrupted.ts'
@@ -20,6 +27,7 @@ import { mutants } from './catalog.ts'
 import { readCatchers, saveCatcher } from './catchers.ts'
 import { groupOf } from './groups.ts'
 import type { Mutant } from './mutant.ts'
+import { measureRandomMutants } from './random/command.ts'
 import { head, problems, row, summary } from './table.ts'
 import type { TrialResult } from './table.ts'
 import { tryMutant } from './trial.ts'
@@ -35,6 +43,10 @@ const { values } = readFlags(import.meta.url, {
     seconds: { type: 'string', default: '300' },
     from: { type: 'string', default: '1' },
     jobs: { type: 'string' },
+    random: { type: 'string' },
+    modules: { type: 'string' },
+    seed: { type: 'string' },
+    tests: { type: 'string' },
   },
 })
 // Tests often wait for a process, or hang with their mutant, so one job for each core would leave the machine partly idle.
@@ -49,7 +61,6 @@ const chosen = mutants
   .filter(({ name, number, breaks }) => name.includes(values.only) || [`${number}`, breaks].includes(values.only))
   .filter(({ name, isPastFix = false }) => (isPastFix || !values.fixes) && !(values.unrecorded && catchers.has(name)))
   .filter(({ measuresSearches = false }) => measuresSearches || !values.searches)
-checkFlag(chosen.length > 0, 'no mutant matches these flags')
 
 // Exiting also removes the copies and kills the children.
 whenInterrupted(() => process.exit(1))
@@ -59,9 +70,30 @@ process.chdir(root)
 const baselines = new Baselines()
 const results: TrialResult[] = []
 let outdated = 0
-const failures = values.searches ? await measureSearches(chosen, { from, seconds, jobs }) : await runTests()
-for (const failure of failures) console.log(failure)
-process.exitCode = Math.sign(failures.length)
+await (values.random === undefined ? tryCatalog() : tryRandomSample())
+
+async function tryCatalog(): Promise<void> {
+  for (const flag of ['modules', 'seed', 'tests'] as const)
+    checkFlag(values[flag] === undefined, `--${flag} needs --random`)
+  checkFlag(chosen.length > 0, 'no mutant matches these flags')
+  const failures = values.searches ? await measureSearches(chosen, { from, seconds, jobs }) : await runTests()
+  for (const failure of failures) console.log(failure)
+  process.exitCode = Math.sign(failures.length)
+}
+
+async function tryRandomSample(): Promise<void> {
+  for (const flag of ['fixes', 'unrecorded', 'update', 'searches'] as const)
+    checkFlag(!values[flag], `--${flag} cannot be combined with --random`)
+  const count = Number(values.random)
+  checkFlag(Number.isSafeInteger(count) && count >= 1, '--random needs a number of mutants')
+  const seed = Number(values.seed ?? 1)
+  checkFlag(Number.isSafeInteger(seed) && seed >= 0, '--seed needs a whole number')
+  const listOf = (text = ''): readonly string[] => text.split(/[,\s]+/).filter(Boolean)
+  const modules = listOf(values.modules)
+  checkFlag(modules.length > 0, '--random needs the code to mutate, such as --modules lockfsm')
+  const tests = listOf(values.tests ?? 'test')
+  await measureRandomMutants({ count, seed, modules, tests, ids: listOf(values.only), jobs })
+}
 
 /** Looks for a test that catches each mutant. Returns the reasons for which the run fails. */
 async function runTests(): Promise<readonly string[]> {
