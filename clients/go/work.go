@@ -13,6 +13,10 @@ import (
 // caller's. Work must return soon after that context ends, and only after the
 // goroutines that it started under the lock have stopped.
 //
+// Pass the context only to calls that are safe to abandon. A canceled call whose
+// effect has already happened, such as a payment, loses its result. Give such a
+// call [context.WithoutCancel] with a timeout below [Config.Timeout].
+//
 // The lock is renewed until the work returns, even if the caller's context has
 // ended. It is then released, also after a panic.
 type Work func(ctx context.Context, lock *Lock) error

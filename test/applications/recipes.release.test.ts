@@ -56,7 +56,7 @@ t.test('NestJS runs a job on one replica, which finishes the run when it shuts d
 
 t.test('a bundled serverless handler survives a freeze, reports a busy lock or an outage, and exits', async (t) => {
   const application = await compileRecipe(t, 'docs/guides/serverless.md', {
-    'ship.ts': `export function ship(_: { order: string; token: number; signal: AbortSignal }): void {}`,
+    'ship.ts': `export function ship(_: { order: string; token: number }): void {}`,
   })
   const { cluster, client, variables } = await application.startCluster(t)
   await client.acquire('orders/busy', { ttlMs: 600_000 })
