@@ -94,12 +94,12 @@ export const suites = [
     directory: '',
     needs: [
       linux,
-      ...['tini', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
+      ...['tini', 'curl', 'jq', 'python3', 'openssl'].map((name) => debian(name)),
       debian('redis-tools', 'redis-cli'),
       ...namespaces,
     ],
     // The copy in which a mutant runs cannot compile a release.
-    releaseNeeds: [debian('curl'), optional(release('1.1.0'))],
+    releaseNeeds: [optional(release('1.1.0'))],
   },
   {
     name: 'flock',
