@@ -17,3 +17,13 @@ t.test('no file names a package registry or a directory of a particular machine'
     .filter((file) => statSync(join(root, file)).isFile() && words.some((word) => word.test(read(file))))
   t.same(offenders, [])
 })
+
+t.test('core.autocrlf changes the line endings of no file', { skip }, async (t) => {
+  const git = (args: string[]) => execFileSync('git', args, { cwd: root, encoding: 'utf8' })
+  const converted = git(['ls-files', '--eol'])
+    .split('\n')
+    .filter((line) => line !== '' && !line.includes('attr/-text'))
+  t.same(converted, [])
+  const checkedOut = git(['-c', 'core.autocrlf=true', 'cat-file', '--filters', ':cluster.sh'])
+  t.notMatch(checkedOut, /\r/)
+})
