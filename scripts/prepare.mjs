@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { bundlePrograms, cliDirectory } from './pack/program-bundles.mjs'
 import { makeCommonJs } from './pack/commonjs.mjs'
+import { exitCodeOf } from './programs.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
 const compiler = 'node_modules/typescript/bin/tsc'
@@ -13,8 +14,8 @@ const compiler = 'node_modules/typescript/bin/tsc'
 // that other processes are loading.
 const isOnlyRun = process.env.npm_command === 'exec' && existsSync(join(cliDirectory, 'main.js'))
 if (existsSync(compiler) && !isOnlyRun) {
-  const { status } = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
-  if (status !== 0) process.exit(status ?? 1)
+  const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.package.json'], { stdio: ['ignore', 2, 2] })
+  if (result.status !== 0) process.exit(exitCodeOf('tsc', result))
   await makeCommonJs()
   await bundlePrograms()
 }

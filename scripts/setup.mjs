@@ -1,73 +1,71 @@
 // Builds the checkout: installs packages if the lock file has changed, then compiles what has changed. Concurrent runs
-// wait for each other. With --no-compile it only installs.
+// wait for each other. With --no-compile it only installs. A build that is up to date is not written to, so it may be
+// read-only.
 import { spawnSync } from 'node:child_process'
-import { createHash } from 'node:crypto'
-import { existsSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isInstalled } from './installed.mjs'
 import { bundlePrograms } from './pack/program-bundles.mjs'
+import { exitCodeOf } from './programs.mjs'
+import { acquireSetupLock } from './setup-lock.mjs'
+import { isWritable } from './writable.mjs'
+
+const compilerState = 'build/tsconfig.tsbuildinfo'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '..'))
+const isReadOnly = !isWritable(existsSync('build') ? 'build' : '.')
+if (isReadOnly) process.on('exit', explainReadOnlyFailure)
 
 await acquireSetupLock()
-if (!isInstalled()) {
+// These handlers run only after the current program has ended, so the lock is not released while that still writes.
+for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
+if (!isInstalled()) install()
+if (!process.argv.includes('--no-compile')) await compile()
+
+function install() {
   say('installing packages (only the first time; this can take minutes)')
-  run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error'])
+  // npm compiles too (prepare.mjs). If it is killed, the next build must not trust the compiled files.
+  rmSync(compilerState, { force: true })
+  // These flags override NODE_ENV=production and npm's `omit`. The compiler's binary is an optional package.
+  const everything = ['--include=dev', '--include=optional', '--include=peer']
+  run('npm', ['ci', ...everything, '--no-audit', '--no-fund', '--loglevel=error'])
 }
-if (!process.argv.includes('--no-compile')) {
+
+async function compile() {
   if (!existsSync('build/src/cli/main.js')) say('compiling')
-  run('node_modules/.bin/tsc', ['-p', '.'])
+  // `npm ci` builds everything but the tests, which cannot be added to a read-only build.
+  const project = isReadOnly && !existsSync(compilerState) ? 'tsconfig.package.json' : '.'
+  run(process.execPath, ['node_modules/typescript/bin/tsc', '-p', project], 'tsc')
   // Remove stale output after compiling, because incremental tsc does not rewrite a file that it believes exists.
   for (const directory of ['src', 'test', 'bench']) removeStaleOutput(directory)
   await bundlePrograms()
 }
 
-/** Acquires a lock file that excludes other setup runs in this clone until this process exits. */
-async function acquireSetupLock() {
-  const clone = createHash('sha256').update(process.cwd()).digest('hex').slice(0, 16)
-  const lock = join(tmpdir(), `holdfast-setup-${clone}`)
-  for (let attempt = 0; ; attempt++) {
-    try {
-      const file = openSync(lock, 'wx')
-      writeSync(file, String(process.pid))
-      process.on('exit', () => rmSync(lock, { force: true }))
-      for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1))
-      return
-    } catch (error) {
-      if (error.code !== 'EEXIST') throw error
-    }
-    if (attempt === 20) process.stderr.write('waiting for another build in this directory to finish\n')
-    // An empty lock file is still being written; one whose process has ended is stale.
-    if (attempt > 5 && !isAlive(readLock(lock))) rmSync(lock, { force: true })
-    await new Promise((resolve) => setTimeout(resolve, 100))
-  }
+/** @param {number} exitCode */
+function explainReadOnlyFailure(exitCode) {
+  if (exitCode === 0) return
+  say(`${process.cwd()} is read-only, and its build is missing or outdated. Run npm run build with write access.`)
 }
 
-function readLock(lock) {
-  return existsSync(lock) ? Number(readFileSync(lock, 'utf8')) : 0
-}
-
-function isAlive(pid) {
-  if (pid === 0) return false
-  try {
-    process.kill(pid, 0)
-    return true
-  } catch (error) {
-    return error.code === 'EPERM'
-  }
-}
-
-/** Prints a progress message, because npm and tsc are silent without a terminal. */
+/**
+ * Prints a progress message, because npm and tsc are silent without a terminal.
+ * @param {string} line
+ */
 function say(line) {
   process.stderr.write(`${line}\n`)
 }
 
-function run(command, args) {
+/**
+ * Runs a program, and exits if it fails.
+ * @param {string} program
+ * @param {string[]} args
+ * @param {string} name The program's name in messages.
+ */
+function run(program, args, name = program) {
   // Output goes to stderr, so that a script reading our stdout sees only its own results.
-  const { status } = spawnSync(command, args, { stdio: ['ignore', 2, 2] })
-  if (status !== 0) process.exit(status ?? 1)
+  const exitCode = exitCodeOf(name, spawnSync(program, args, { stdio: ['ignore', 2, 2] }))
+  if (exitCode !== 0) process.exit(exitCode)
 }
 
 /** Deletes compiled files and directories whose source is gone, so that deleted tests do not run. */

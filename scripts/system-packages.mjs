@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { accessSync, constants, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { describeStartFailure } from './programs.mjs'
 
 /** Holds the conda environments. `npm ci` deletes it. */
 export const cache = fileURLToPath(new URL('../node_modules/.cache', import.meta.url))
@@ -56,7 +57,9 @@ export async function run(program, ...args) {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'], env })
   let output = ''
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk))
-  const [status] = await once(child, 'close')
+  const [status] = await once(child, 'close').catch((cause) => {
+    throw new Error(describeStartFailure(program, cause), { cause })
+  })
   if (status !== 0) throw new Error(`${program} ${args.join(' ')} exited with ${status}:\n${output}`)
 }
 

@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { exitCodeOf } from '../programs.mjs'
 import { bundleClient } from './client-bundle.mjs'
 
 process.chdir(join(dirname(fileURLToPath(import.meta.url)), '../..'))
@@ -16,10 +17,10 @@ cpSync('guards', join(directory, 'guards'), { recursive: true })
 cpSync('LICENSE', join(directory, 'LICENSE'))
 cpSync('scripts/pack/client-readme.md', join(directory, 'README.md'))
 writeFileSync(join(directory, 'package.json'), `${JSON.stringify(manifest(), null, 2)}\n`)
-const { status } = spawnSync('npm', ['pack', `./${directory}`, '--loglevel=warn', ...process.argv.slice(2)], {
+const result = spawnSync('npm', ['pack', `./${directory}`, '--loglevel=warn', ...process.argv.slice(2)], {
   stdio: ['ignore', 'inherit', 'inherit'],
 })
-process.exit(status ?? 1)
+process.exit(exitCodeOf('npm', result))
 
 function manifest() {
   // This package bundles the libraries in its own way, and has their entry points beside their types.

@@ -7,7 +7,8 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
-import { gzipSync } from 'node:zlib'
+import { gunzipSync, gzipSync } from 'node:zlib'
+import { isWritable } from '../writable.mjs'
 import { asCommonJs, libraries } from './commonjs.mjs'
 import { licensesOf } from './licenses.mjs'
 import { workerTextModule, workerTextOf } from './worker-text.mjs'
@@ -38,7 +39,8 @@ export const bundling = {
 
 export async function bundlePrograms() {
   await Promise.all([bundleNode(), bundleCronWorker(), bundleCli(), bundleLibraries(), bundleConsolePackages()])
-  writeCodeCaches('.')
+  // The caches only save time, and a read-only build may have those of another Node.js or another path.
+  if (isWritable(cliDirectory)) writeCodeCaches('.')
   copySwaggerUi()
   copyLua()
 }
@@ -58,8 +60,13 @@ export async function bundleCli() {
   // A checkout that has built release 0.7.0 still has this bundle, which must not be packed.
   rmSync(join(cliDirectory, 'renewal-worker.js'), { force: true })
   // npm makes only the installed command executable, and only once. Scripts also start the compiled one.
-  for (const directory of [cliDirectory, 'build/src/cli']) chmodSync(join(directory, 'main.js'), 0o755)
+  for (const directory of [cliDirectory, 'build/src/cli']) makeExecutable(join(directory, 'main.js'))
   return inputs
+}
+
+/** @param {string} file Left alone if it is executable, because it may be read-only or belong to another user. */
+function makeExecutable(file) {
+  if ((statSync(file).mode & 0o100) === 0) chmodSync(file, 0o755)
 }
 
 /** Writes the CLI's code caches in the package at `root`, for the Node.js binary `node`. */
@@ -141,10 +148,19 @@ function copySwaggerUi() {
   for (const name of [...files, 'LICENSES.txt']) compress(join(outdir, name))
 }
 
-/** Writes `file.gz`, unless it is newer than the file. */
+/** Writes `file.gz`, unless it has the file's content. Its time would not show that a killed build has truncated it. */
 function compress(file) {
-  const compressedAt = statSync(`${file}.gz`, { throwIfNoEntry: false })?.mtimeMs ?? 0
-  if (compressedAt <= statSync(file).mtimeMs) writeFileSync(`${file}.gz`, gzipSync(readFileSync(file)))
+  const content = readFileSync(file)
+  if (decompress(`${file}.gz`)?.equals(content) !== true) writeFileSync(`${file}.gz`, gzipSync(content))
+}
+
+/** @param {string} file Returns null if it is missing or damaged. */
+function decompress(file) {
+  try {
+    return gunzipSync(readFileSync(file))
+  } catch {
+    return null
+  }
 }
 
 function copyLua() {

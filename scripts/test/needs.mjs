@@ -165,7 +165,14 @@ export const latestRelease = release('--latest')
  * @returns {Need}
  */
 export function npmPackages(name, manifest) {
-  const flags = ['--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund']
+  const flags = [
+    '--include=dev',
+    '--include=optional',
+    '--ignore-scripts',
+    '--prefer-offline',
+    '--no-audit',
+    '--no-fund',
+  ]
   const install = () =>
     installManifest(name, manifest, async (directory) => {
       cpSync(manifest, join(directory, 'package.json'))

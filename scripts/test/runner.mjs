@@ -10,6 +10,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { describeStartFailure } from '../programs.mjs'
 import { sourceOf } from './files.mjs'
 import { cpuSeconds, excerpt, printResult, printSummary, splitOutput } from './results.mjs'
 import { jobVariable, stallRepeatedly } from './stalls.mjs'
@@ -233,10 +234,15 @@ export function run(args, { node = process.execPath, env = {}, stdio = 'inherit'
   const directories = process.env.PATH.split(delimiter)
   const PATH = (directories.includes(dirname(node)) ? directories : [dirname(node), ...directories]).join(delimiter)
   const child = spawn(node, args, { stdio, env: { ...process.env, PATH, ...env } })
+  child.once('error', (error) => console.error(describeStartFailure(node, error)))
   children.add(child)
   return { child, status: exitOf(child).finally(() => children.delete(child)) }
 }
 
 function exitOf(child) {
-  return new Promise((resolve) => child.once('exit', (code) => resolve(code ?? 1)))
+  return new Promise((resolve) => {
+    child.once('exit', (code) => resolve(code ?? 1))
+    // A program that cannot start has no exit event.
+    child.once('error', () => resolve(1))
+  })
 }

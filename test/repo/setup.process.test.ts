@@ -1,0 +1,88 @@
+// Tests how scripts/setup.mjs installs packages and excludes other builds, in a checkout with one local package.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { RunningProcess } from '../support/processes/command-line.ts'
+import { spawnForTest } from '../support/processes/end-with-test.ts'
+import { temporaryDirectory } from '../support/temporary-directory.ts'
+import { node } from './run-node.ts'
+
+function createCheckout(t: Test) {
+  const cwd = temporaryDirectory(t)
+  // This path is too long for a Unix socket.
+  const TMPDIR = join(cwd, 'temporary'.repeat(15))
+  mkdirSync(TMPDIR)
+  cpSync(join(root, 'scripts'), join(cwd, 'scripts'), { recursive: true, dereference: true })
+  const env = { PATH: process.env['PATH'], HOME: cwd, TMPDIR, npm_config_offline: 'true' }
+  const setUp = (variables = {}) =>
+    spawnSync(process.execPath, ['scripts/setup.mjs', '--no-compile'], {
+      cwd,
+      env: { ...env, ...variables },
+      encoding: 'utf8',
+    })
+  function startWithLock(code: string): RunningProcess {
+    const program = `await (await import('./scripts/setup-lock.mjs')).acquireSetupLock(); ${code}`
+    const child = spawnForTest(process.execPath, ['--input-type=module', '-e', program], { cwd, env })
+    t.teardown(() => child.kill('SIGKILL'))
+    return new RunningProcess(child)
+  }
+  return { cwd, env, setUp, startWithLock }
+}
+
+t.test('development and optional packages are installed although npm is told to omit them', async (t) => {
+  const { cwd, env, setUp } = createCheckout(t)
+  for (const name of ['compiler', 'binary']) {
+    mkdirSync(join(cwd, name))
+    writeFileSync(join(cwd, name, 'package.json'), JSON.stringify({ name, version: '1.0.0' }))
+  }
+  const manifest = { devDependencies: { compiler: 'file:compiler' }, optionalDependencies: { binary: 'file:binary' } }
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify(manifest))
+  execFileSync('npm', ['install', '--package-lock-only', '--no-audit'], { cwd, env })
+  writeFileSync(join(cwd, '.npmrc'), 'omit[]=dev\nomit[]=optional\n')
+  mkdirSync(join(cwd, 'build'))
+  writeFileSync(join(cwd, 'build/tsconfig.tsbuildinfo'), '')
+  t.match(setUp({ NODE_ENV: 'production' }), { status: 0 })
+  t.same(readdirSync(join(cwd, 'node_modules')), ['.package-lock.json', 'binary', 'compiler'])
+  t.notOk(existsSync(join(cwd, 'build/tsconfig.tsbuildinfo')), 'the next build compiles everything')
+})
+
+t.test('the setup names npm if it is missing, cannot be executed, or is killed', async (t) => {
+  const { cwd, setUp } = createCheckout(t)
+  t.match(setUp({ PATH: cwd }), { status: 1, stderr: /cannot run npm: it is not installed, or not in PATH/ })
+  writeFileSync(join(cwd, 'npm'), '#!/bin/sh\nkill -KILL $$\n')
+  t.match(setUp({ PATH: cwd }), { status: 1, stderr: /cannot run npm: .*EACCES/ })
+  execFileSync('chmod', ['+x', join(cwd, 'npm')])
+  t.match(setUp({ PATH: cwd }), { status: 1, stderr: /npm was killed by SIGKILL/ })
+})
+
+t.test('the runner names a program that cannot start, and goes on', async (t) => {
+  const program = `
+    import { runSuites } from './scripts/test/runner.mjs'
+    import { run } from './scripts/system-packages.mjs'
+    const needs = [{ obstacle: () => null, install: () => run('missing-installer') }]
+    const suites = [{ name: 'a', program: 'a.js', node: '/missing/node' }, { name: 'b', program: 'b.js', needs }]
+    process.exitCode = await runSuites(suites, { required: [], coverage: null })`
+  const { status, stdout, stderr } = node('--input-type=module', '-e', program)
+  t.equal(status, 1)
+  t.match(stderr, /cannot run \/missing\/node: it does not exist/)
+  t.match(stdout, /cannot run missing-installer: it is not installed/)
+  t.match(stdout, /0 passed, 2 failed/)
+})
+
+t.test('builds wait for a running build, and run one at a time once it is killed', async (t) => {
+  const { env, startWithLock } = createCheckout(t)
+  const block = (ms: number) => `Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${ms})`
+  const first = startWithLock(`console.log('building'); ${block(Infinity)}`)
+  await first.waitForOutput('building')
+  // `mkdirSync` fails if another build is between these calls.
+  const build = `const fs = await import('node:fs'); fs.mkdirSync('busy'); ${block(50)}; fs.rmdirSync('busy')`
+  const others = Array.from({ length: 4 }, () => startWithLock(build))
+  for (const other of others) await other.waitForError('waiting for another build')
+  t.notOk(others.some(({ hasEnded }) => hasEnded))
+  first.signal('SIGKILL')
+  for (const other of others) t.match(await other.ended, { code: 0 })
+  t.same(readdirSync(env.TMPDIR), [])
+})
