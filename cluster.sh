@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Manages a local development cluster. Node N is member nN, with HTTP port 7100+N, peer port 7200+N, and its data in
-# .holdfast/nN. Commands are idempotent, and commands for different nodes can run concurrently. Process IDs can be
-# reused, so a process is signaled only if its command line shows that it is the right node.
+# .holdfast/nN. Commands are idempotent, and commands for different nodes can run concurrently.
+#
+# The script acts only on the nodes of its own data directory. Process IDs are reused, and the port of a stopped node can
+# belong to another cluster, so neither of them identifies a node.
 #
 # The script must work with Bash 3.2, which macOS ships. There, `set -u` rejects the expansion of an empty array.
 set -euo pipefail
@@ -52,7 +54,7 @@ TEXT
 say() { printf '%s\n' "$*"; }
 fail() { printf 'cluster.sh: %s\n' "$*" >&2; exit 1; }
 
-# Prints the canonical path, because nodes are identified by the paths in their command lines.
+# Prints the absolute path without symbolic links.
 canonical_path() {
   if [[ -d $1 ]]; then (cd "$1" && pwd -P)
   else say "$(cd "$(dirname "$1")" 2>/dev/null && pwd -P || dirname "$1")/$(basename "$1")"; fi
@@ -80,11 +82,13 @@ dir=$(canonical_path "$dir")
 # The cluster's size (0 if there is none) and base ports. They are saved when the cluster is created, so that later
 # commands do not depend on the environment.
 size=0 http_base=${HOLDFAST_HTTP_BASE:-7100} peer_base=${HOLDFAST_PEER_BASE:-7200}
-if [[ -f $dir/cluster ]]; then
-  read -r size http_base peer_base <"$dir/cluster"
+[[ ! -f $dir/cluster ]] || read -r size http_base peer_base <"$dir/cluster"
+
+need_saved_ports() {
   [[ ${HOLDFAST_HTTP_BASE:-$http_base} == "$http_base" && ${HOLDFAST_PEER_BASE:-$peer_base} == "$peer_base" ]] ||
-    fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE"
-fi
+    fail "the cluster in $dir uses base ports $http_base and $peer_base. Unset HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE.
+To use other ports, first run ./cluster.sh wipe, which deletes the cluster's data"
+}
 
 # The base ports for Redis and Sentinel, which `up --redis` saves. They are empty while these ports are off.
 redis_base= sentinel_base=
@@ -100,6 +104,14 @@ read_nodes() {
 read_nodes
 
 is_member() { [[ $nodes == *$1* ]]; }
+
+# Prints the members, and any node that an interrupted or failed `add` has left behind.
+known_nodes() {
+  local n
+  for n in {1..9}; do
+    if is_member "$n" || [[ -f $dir/n$n.pid ]]; then say "$n"; fi
+  done
+}
 
 members() {
   local n list=()
@@ -120,8 +132,15 @@ endpoints() {
   (IFS=,; say "${list[*]}")
 }
 
-# Runs the CLI against this cluster.
-holdfast() { HOLDFAST_ENDPOINTS=$(endpoints) node "$root/build/src/cli/main.js" "$@"; }
+cli() { node "$root/build/src/cli/main.js" "$@"; }
+
+# Runs the CLI against the running nodes. Omitting the others would not be enough, because the CLI learns their addresses
+# from the cluster.
+holdfast() {
+  local n stopped=
+  for n in $nodes; do is_running "$n" || stopped+=${stopped:+,}$(url "$n"); done
+  HOLDFAST_ENDPOINTS=$(endpoints) HOLDFAST_STOPPED_ENDPOINTS=$stopped cli "$@"
+}
 
 # ---- TLS and keys
 
@@ -141,11 +160,11 @@ read_security
 
 make_secure() {
   local output
-  [[ -f $dir/tls/ca.pem ]] || holdfast tls ca --dir "$dir/tls" >/dev/null
+  [[ -f $dir/tls/ca.pem ]] || cli tls ca --dir "$dir/tls" >/dev/null
   output=$(
     umask 077
-    holdfast key add admin --administer --file "$dir/access.json" 2>&1 >"$dir/admin.key" &&
-      holdfast key add demo --hold demo/ --file "$dir/access.json" 2>&1 >"$dir/demo.key"
+    cli key add admin --administer --file "$dir/access.json" 2>&1 >"$dir/admin.key" &&
+      cli key add demo --hold demo/ --file "$dir/access.json" 2>&1 >"$dir/demo.key"
   ) || fail "$output"
   write_env
   read_security
@@ -159,7 +178,7 @@ write_env() {
 # Exports the TLS and access settings for starting node N, and creates its certificate if needed.
 use_certificate() {
   local own=$dir/tls/n$1
-  [[ -f $own.pem ]] || holdfast tls cert "n$1" --dir "$dir/tls" >/dev/null
+  [[ -f $own.pem ]] || cli tls cert "n$1" --dir "$dir/tls" >/dev/null
   export HOLDFAST_{HTTP,PEER}_CERT="$own.pem" HOLDFAST_{HTTP,PEER}_KEY="$own.key" HOLDFAST_PEER_CA="$dir/tls/ca.pem"
   export HOLDFAST_ACCESS_FILE=$dir/access.json HOLDFAST_AUDIT_FILE=$dir/audit.log
 }
@@ -172,15 +191,62 @@ command_of() {
   else ps -o args= -p "$1" 2>/dev/null || true; fi
 }
 
-# Prints the process id of node N if it runs.
+# Prints the data directory whose Raft log a process has open, under its current name. Prints nothing if that is unknown.
+open_directory_of() {
+  if [[ -d /proc/self ]]; then QUOTING_STYLE=literal ls -l "/proc/$1/fd" 2>/dev/null | sed -n 's|.* -> \(/.*\)/log/LOCK$|\1|p' || true
+  else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*\)/log/LOCK$|\1|p' || true; fi
+}
+
+# Prints the IDs of the processes whose command lines contain the text.
+processes_with() {
+  if [[ -d /proc/self ]]; then grep -lF "$1" /proc/[0-9]*/cmdline 2>/dev/null | cut -d / -f 3 || true
+  else pgrep -f "$1" 2>/dev/null || true; fi
+}
+
+# Whether process PID is node N of this directory, whichever checkout has started it.
+is_node() {
+  local pid=$1 n=$2 command opened
+  command=$(command_of "$pid")
+  [[ $command == *"/build/src/main.js --id n$n "*" --data "* ]] || return 1
+  # The open files follow a directory that is renamed, and tell it from a copy.
+  opened=$(open_directory_of "$pid")
+  if [[ -d $opened ]]; then
+    [[ $opened -ef $dir/n$n ]]
+    return
+  fi
+  # The node is starting or stopping, belongs to another user, or has lost its data.
+  local data=${command##* --data }
+  data=${data%/n$n*}
+  [[ $data -ef $dir ]] && return
+  # A move to another file system deletes the directory that the node was started in.
+  [[ ! -e $data && $pid == "$(recorded_pid "$n")" && $command == *" --http 127.0.0.1:$((http_base + n)) "* ]]
+}
+
+recorded_pid() { cat "$dir/n$1.pid" 2>/dev/null || true; }
+
+# Prints the process ID of node N if it runs. The PID file can be stale or missing.
 pid_of() {
-  local pid
-  pid=$(cat "$dir/n$1.pid" 2>/dev/null) || return 1
-  [[ -n $pid && "$(command_of "$pid") " == *" $main --id n$1 "*" --data $dir/n$1 "* ]] || return 1
-  say "$pid"
+  local n=$1 pid
+  pid=$(recorded_pid "$n")
+  if [[ -n $pid ]] && is_node "$pid" "$n"; then
+    say "$pid"
+    return
+  fi
+  for pid in $(processes_with "$(url "$n")"); do
+    is_node "$pid" "$n" || continue
+    say "$pid"
+    return
+  done
+  return 1
 }
 
 is_running() { pid_of "$1" >/dev/null; }
+
+# A node holds a lock on its log file for as long as it runs. This also reveals a node whose process is not visible, such
+# as one in a container that shares the directory.
+is_log_locked() {
+  [[ -f $dir/n$1.log ]] && command -v flock >/dev/null && ! flock -n 1 >>"$dir/n$1.log"
+}
 
 # Prints the status code of GET PATH at PORT, or nothing if there is no response. Bash cannot speak TLS, and starting
 # Node.js is slow, so a secure port is first probed without TLS.
@@ -199,6 +265,54 @@ plain_http_status() {
     printf 'GET %s HTTP/1.0\r\n\r\n' "$2" >&3
     IFS=' ' read -r -t 2 _ code _ <&3 && say "$code"
   ) 2>/dev/null || true
+}
+
+# ---- ports
+
+is_listening() { (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
+
+# Prints the variable and the value of every base port in use, a pair on each line.
+bases() {
+  say "HOLDFAST_HTTP_BASE $http_base"
+  say "HOLDFAST_PEER_BASE $peer_base"
+  [[ -z $redis_base ]] || printf '%s\n' "HOLDFAST_REDIS_BASE $redis_base" "HOLDFAST_SENTINEL_BASE $sentinel_base"
+}
+
+# Fails unless the base ports give every node valid ports of its own.
+check_bases() {
+  local variable base n ports=' '
+  while read -r variable base; do
+    [[ $base =~ ^[1-9][0-9]{0,4}$ ]] && ((base + size <= 65535)) ||
+      fail "$variable must be a number from 1 to $((65535 - size)), but is $base"
+    for n in $nodes; do
+      [[ $ports != *" $((base + n)) "* ]] || fail "the nodes would use port $((base + n)) twice. Set $variable to another value"
+      ports+="$((base + n)) "
+    done
+  done <<<"$(bases)"
+}
+
+# Fails if another program listens on a port of the given nodes. The message names every port, so that one change of the
+# variables is enough.
+check_ports() {
+  local variable base n taken conflicts=
+  while read -r variable base; do
+    taken=
+    for n; do ! is_listening $((base + n)) || taken+=${taken:+, }$((base + n)); done
+    [[ -z $taken ]] || conflicts+=$'\n'"  $taken (from $variable=$base)"
+  done <<<"$(bases)"
+  [[ -z $conflicts ]] || fail "these ports are in use by another program, so nothing was changed:$conflicts
+$(conflict_advice)"
+}
+
+conflict_advice() {
+  if [[ ! -f $dir/cluster ]]; then
+    say 'Stop that program, or set these variables to other base ports'
+    return
+  fi
+  say "Stop that program, or move this cluster to other ports:"
+  say '  HTTP and peer: run ./cluster.sh wipe, which deletes its data, and set HOLDFAST_HTTP_BASE and HOLDFAST_PEER_BASE'
+  [[ -z $redis_base ]] ||
+    say '  Redis: run ./cluster.sh down, set HOLDFAST_REDIS_BASE and HOLDFAST_SENTINEL_BASE, and run ./cluster.sh up --redis'
 }
 
 # ---- one node
@@ -220,7 +334,7 @@ start_node() {
     wait_healthy "$n" "$(pid_of "$n")"
     return
   fi
-  [[ -z $(http_status "$port" /healthz) ]] || fail "port $port is in use by another program (set HOLDFAST_HTTP_BASE to use other ports)"
+  need_http_port "$n"
   mkdir -p "$dir/n$n"
   [[ $scheme == http ]] || use_certificate "$n"
   local membership=(--members "$(members)")
@@ -238,7 +352,15 @@ start_node() {
   wait_healthy "$n" "$pid"
 }
 
+# The response of another program would be taken for that of node N. The node itself reports a conflict on its other ports.
+need_http_port() {
+  local port=$((http_base + $1))
+  [[ -z $(http_status "$port" /healthz) ]] || fail "port $port is in use by another program. $(conflict_advice)"
+}
+
 detached() {
+  # See is_log_locked. If the lock is taken, the node reports that its data directory is in use.
+  ! command -v flock >/dev/null || flock -n 1 || true
   if command -v setsid >/dev/null; then exec setsid "$@"; else exec "$@"; fi
 }
 
@@ -257,13 +379,24 @@ wait_healthy() {
 
 # Sends SIGNAL to node N and waits until it is gone.
 signal_node() {
-  local signal=$1 n=$2 pid deadline=$((SECONDS + 10))
-  if ! pid=$(pid_of "$n"); then
-    say "n$n is down"
-    return
-  fi
-  kill "-$signal" "$pid" 2>/dev/null || true
-  while is_running "$n"; do
+  local signal=$1 n=$2 pid deadline
+  if pid=$(pid_of "$n"); then end_process "$signal" "$pid" "$n"; fi
+  # A process closes its files a moment after it has lost its command line.
+  deadline=$((SECONDS + 5))
+  while is_log_locked "$n"; do
+    ((SECONDS < deadline)) || fail "n$n is still running, but its process is not visible here. Stop it where it was started"
+    sleep 0.05
+  done
+  rm -f "$dir/n$n.pid"
+  say "n$n is down"
+}
+
+end_process() {
+  local signal=$1 pid=$2 n=$3 command deadline=$((SECONDS + 10))
+  command=$(command_of "$pid")
+  kill "-$signal" "$pid" 2>/dev/null || [[ -z $(command_of "$pid") ]] ||
+    fail "n$n is still running, because this user may not signal its process $pid"
+  while [[ -n $command && $(command_of "$pid") == "$command" ]]; do
     if ((SECONDS >= deadline)); then
       say "n$n did not stop within 10 s; killing it"
       kill -KILL "$pid" 2>/dev/null || true
@@ -271,19 +404,19 @@ signal_node() {
     fi
     sleep 0.05
   done
-  rm -f "$dir/n$n.pid"
-  say "n$n is down"
 }
+
 stop_node() { signal_node TERM "$1"; }
 kill_node() { signal_node KILL "$1"; }
 
 # ---- all nodes
 
-# Runs `with_node` for all nodes at the same time; fails if one of them fails.
-for_all() {
-  local n job status=0 jobs=
-  for n in $nodes; do
-    with_node "$n" "$1" &
+# Runs a function with `with_node` for the given nodes at the same time; fails if one of them fails.
+for_each() {
+  local action=$1 n job status=0 jobs=
+  shift
+  for n; do
+    with_node "$n" "$action" &
     jobs+=" $!"
   done
   for job in $jobs; do wait "$job" || status=1; done
@@ -295,6 +428,8 @@ any_running() {
   for n in $nodes; do is_running "$n" && return 0; done
   return 1
 }
+
+need_running() { any_running || fail "no node of the cluster in $dir is running. Run ./cluster.sh up to start them"; }
 
 # Never builds while nodes run, so that they keep the build they were started with.
 build() {
@@ -312,14 +447,16 @@ up() {
   [[ -z $wants_secure || $size == 0 || $scheme == https ]] ||
     fail "the cluster in $dir was created without --secure. Run ./cluster.sh wipe to delete it"
   build
-  mkdir -p "$dir"
-  dir=$(canonical_path "$dir")
   size=$wanted
   read_nodes
+  [[ -z $wants_redis ]] || choose_redis_ports
+  check_new_ports
+  mkdir -p "$dir" && [[ -w $dir ]] || fail "cannot write to $dir. Set HOLDFAST_FOLDER to a writable directory"
+  dir=$(canonical_path "$dir")
   [[ -z $wants_secure || $scheme == https ]] || make_secure
-  [[ -z $wants_redis ]] || enable_redis
+  [[ -z $wants_redis ]] || say "$redis_base $sentinel_base" >"$dir/redis"
   say "$size $http_base $peer_base" >"$dir/cluster"
-  for_all start_node
+  for_each start_node $nodes
   for n in $nodes; do wait_ready "$n"; done
   local serve="$size nodes are ready; any node accepts any request"
   ((size > 1)) || serve='1 node is ready'
@@ -339,13 +476,22 @@ up() {
   ((http_base == 7100)) || suggest_cli "HOLDFAST_ENDPOINTS=$(url "${nodes:0:1}") holdfast run hello -- echo hello"
 }
 
-# Saves the Redis and Sentinel ports. Unlike the other ports, they can change whenever all nodes are down.
-enable_redis() {
-  local bases="${HOLDFAST_REDIS_BASE:-${redis_base:-7300}} ${HOLDFAST_SENTINEL_BASE:-${sentinel_base:-7400}}"
-  [[ $bases == "$redis_base $sentinel_base" ]] || ! any_running ||
+# Unlike the other ports, the Redis and Sentinel ports can change whenever all nodes are down.
+choose_redis_ports() {
+  local before="$redis_base $sentinel_base"
+  redis_base=${HOLDFAST_REDIS_BASE:-${redis_base:-7300}}
+  sentinel_base=${HOLDFAST_SENTINEL_BASE:-${sentinel_base:-7400}}
+  [[ "$redis_base $sentinel_base" == "$before" ]] || ! any_running ||
     fail 'the nodes are running without these Redis ports. Run ./cluster.sh down first, which keeps their data'
-  say "$bases" >"$dir/redis"
-  read -r redis_base sentinel_base <<<"$bases"
+}
+
+# Checks the ports that `up` is about to save. An existing cluster otherwise starts every node whose ports are free.
+check_new_ports() {
+  if [[ -f $dir/cluster ]]; then
+    [[ -n $wants_redis && "$redis_base $sentinel_base" != "$(cat "$dir/redis" 2>/dev/null)" ]] || return 0
+  fi
+  check_bases
+  check_ports $nodes
 }
 
 suggest_redis_cli() {
@@ -379,7 +525,7 @@ wait_ready() {
 }
 
 down() {
-  for_all stop_node
+  for_each stop_node $(known_nodes)
 }
 
 # Restarts one node after the other. The leader is last, so that the leadership moves only once.
@@ -433,7 +579,16 @@ exclusively() {
 
 # Prints the status table, and succeeds even if the cluster has no quorum.
 status() {
-  if ((size > 0)); then holdfast status || true; else say "no cluster in $dir. Run ./cluster.sh up to start one"; fi
+  local n
+  if ((size == 0)); then
+    say "no cluster in $dir. Run ./cluster.sh up to start one"
+  elif any_running; then
+    holdfast status || true
+  else
+    say 'NODE  ROLE  ADDRESS'
+    for n in $nodes; do say "n$n    down  $(url "$n")"; done
+    (need_running) || true
+  fi
 }
 
 # Formats log lines for a terminal. Piped output is left unchanged.
@@ -456,12 +611,10 @@ logs() {
 
 # Deletes only what this script and its nodes have created.
 wipe() {
-  local n
-  for_all stop_node
-  for n in $nodes; do
-    [[ -z $(http_status "$((http_base + n))" /healthz) ]] || fail "a process is still listening on $(url "$n"), so nothing was deleted"
-  done
-  for n in $nodes; do rm -rf "$dir/n$n" "$dir/n$n".{log,pid,lock}; done
+  local n known
+  known=$(known_nodes)
+  for_each stop_node $known || fail 'a node could not be stopped, so nothing was deleted'
+  for n in $known; do rm -rf "$dir/n$n" "$dir/n$n".{log,pid,lock}; done
   rm -f "$dir"/{cluster,members,redis,restart.lock}
   [[ $scheme == http ]] || rm -rf "$dir"/{env,tls,access.json,admin.key,demo.key,audit.log}
   rmdir "$dir" 2>/dev/null || true
@@ -482,7 +635,9 @@ add() {
     say "n$n is already a member"
     return
   fi
+  need_running
   holdfast members ls >/dev/null
+  is_running "$n" || check_ports "$n"
   with_node "$n" start_node
   # Record the member locally first, so that an interruption cannot leave a member that this script does not know.
   [[ ! -f $dir/members ]] || before=$nodes
@@ -501,6 +656,7 @@ add() {
 remove() {
   local n=$1
   is_member "$n" || { say "n$n is not a member"; return; }
+  need_running
   ! is_listed "$n" || holdfast members remove "n$n" || fail "n$n was not removed"
   grep -vx "$n" <<<"$nodes" >"$dir/members"
   members_changed
@@ -522,6 +678,7 @@ discard() {
 # registers that ID with the cluster and restarts the node.
 replace() {
   local n=$1 line deadline=$((SECONDS + 60))
+  is_running "$n" || need_http_port "$n"
   (with_node "$n" start_node) >/dev/null 2>&1 || true
   while is_running "$n"; do
     [[ $(http_status "$((http_base + n))" /readyz) != 200 ]] || { say "n$n is a healthy member; there is nothing to replace"; return; }
@@ -550,6 +707,7 @@ backup() {
   [[ -n $file ]] || fail 'missing file name. Usage: ./cluster.sh backup FILE'
   [[ ! -e $file ]] || fail "$file already exists"
   need_cluster
+  need_running
   holdfast backup -- "$file" || exit 1
 }
 
@@ -587,6 +745,11 @@ done
 verb=${1:-}
 [[ -z $wants_secure$wants_redis || $verb == up || $verb == restore ]] ||
   fail '--secure and --redis can be used only with up or restore'
+case $verb in
+  # These commands must also work with the variables that a user has set after a port conflict.
+  down | wipe | help | --help | -h) ;;
+  *) need_saved_ports ;;
+esac
 case $verb in
   up) up "${2:-}" ;;
   down) down ;;

@@ -79,6 +79,7 @@ t.test('restart restarts every node, and no lock is lost meanwhile', async (t) =
   t.equal(code, 0, err)
   t.match(out, /^n2 was down; starting it first\n(n[13] is ready again\n){2}$/)
   for (const [index, pid] of pids().entries()) t.not(pid, before[index])
+  for (const n of [1, 2, 3]) t.notMatch(readFileSync(join(folder, `n${n}.log`), 'utf8'), /\bMTU\b/)
   // This rejects if the lock was lost.
   for (const lock of locks) await lock.release()
 })

@@ -1,5 +1,7 @@
 // Runs `cluster.sh` as a user does: from another directory, with its own ports and data.
+import { once } from 'node:events'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Test } from 'tap'
@@ -13,6 +15,23 @@ interface Run {
   readonly code: number | null
   readonly out: string
   readonly err: string
+}
+
+interface RunOptions {
+  readonly variables?: Readonly<Record<string, string>>
+  readonly program?: string
+}
+
+/** Takes a port, as another program would, until the test ends. Responds to every request with 200, and records its path. */
+export async function occupy(t: Test, port: number): Promise<readonly string[]> {
+  const paths: string[] = []
+  const server = createServer(({ url = '' }, response) => {
+    paths.push(url)
+    response.setHeader('connection', 'close').end()
+  })
+  await once(server.listen(port, '127.0.0.1'), 'listening')
+  t.teardown(() => once(server.close(), 'close'))
+  return paths
 }
 
 /** Reserves ports and a directory for up to three nodes. The cluster is wiped when the test ends. */
@@ -33,15 +52,19 @@ export async function prepareScript(t: Test) {
   }
   const url = (n: number): string => `http://127.0.0.1:${httpBase + n}`
 
-  function run(...verb: string[]): Promise<Run> {
+  /** Runs the script with other variables, or the script of another checkout. */
+  function runWith({ variables = {}, program = script }: RunOptions, ...verb: string[]): Promise<Run> {
     return new Promise((resolve) => {
-      const child = spawnForTest('bash', [script, ...verb], { cwd: elsewhere, env: environment })
-      let [out, err] = ['', '']
+      const child = spawnForTest('bash', [program, ...verb], { cwd: elsewhere, env: { ...environment, ...variables } })
+      let out = ''
+      let err = ''
       child.stdout.on('data', (text: Buffer) => (out += text.toString()))
       child.stderr.on('data', (text: Buffer) => (err += text.toString()))
       child.on('close', (code) => resolve({ code, out, err }))
     })
   }
+
+  const run = (...verb: string[]): Promise<Run> => runWith({}, ...verb)
 
   /** The process ids of the nodes; null for one that is down. */
   function pids(): readonly (string | null)[] {
@@ -49,7 +72,7 @@ export async function prepareScript(t: Test) {
     return files.map((file) => (existsSync(file) ? readFileSync(file, 'utf8') : null))
   }
 
-  /** Parses the `status` table by node. Rows are identified by port, because they have no node ids when all are down. */
+  /** Parses the `status` table by node. Rows are identified by port, because a node that is down may have no ID. */
   async function status(): Promise<ReadonlyMap<string, Readonly<Record<string, string>>>> {
     const { code, out } = await run('status')
     if (code !== 0) throw new Error(`status ended with ${code}`)
@@ -71,5 +94,18 @@ export async function prepareScript(t: Test) {
     rmSync(elsewhere, { recursive: true, force: true })
   })
 
-  return { elsewhere, folder, environment, peerBase, redisBase, sentinelBase, url, run, pids, status }
+  return {
+    elsewhere,
+    folder,
+    environment,
+    httpBase,
+    peerBase,
+    redisBase,
+    sentinelBase,
+    url,
+    run,
+    runWith,
+    pids,
+    status,
+  }
 }

@@ -1,0 +1,135 @@
+// Tests that `cluster.sh` acts on all nodes of its data directory, and on no other process.
+import { spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import t from 'tap'
+import type { Test } from 'tap'
+import { root } from '../support/compiled.ts'
+import { isAlive } from '../support/processes/command-line.ts'
+import { call } from '../support/processes/http-client.ts'
+import { freePortRange } from '../support/processes/process-cluster.ts'
+import { occupy, prepareScript, script } from './cluster-script.ts'
+
+t.setTimeout(900_000)
+
+const canUnshare = spawnSync('unshare', ['--map-root-user', '--pid', '--fork', '--mount-proc', 'true']).status === 0
+const skip = canUnshare ? false : 'it needs Linux namespaces'
+
+async function startCluster(t: Test, size: number) {
+  const cluster = await prepareScript(t)
+  t.match(await cluster.run('up', String(size)), { code: 0 })
+  const pid = Number(cluster.pids()[0])
+  t.teardown(() => void (isAlive(pid) && process.kill(pid, 'SIGKILL')))
+  return { ...cluster, pid }
+}
+
+t.test('a conflict on any port saves nothing, and its advice works', async (t) => {
+  for (const kind of ['HTTP', 'PEER', 'REDIS', 'SENTINEL'] as const)
+    await t.test(kind, async (t) => {
+      const { folder, environment, run, runWith } = await prepareScript(t)
+      const variable = `HOLDFAST_${kind}_BASE` as const
+      const port = Number(environment[variable]) + 2
+      await occupy(t, port)
+      const err = new RegExp(`nothing was changed:\n  ${port} \\(from ${variable}=\\d+\\)\nStop that program, or set`)
+      t.match(await run('up', '--secure', '--redis'), { code: 1, err })
+      t.notOk(existsSync(folder))
+      const variables = { [variable]: String(await freePortRange(3)) }
+      t.match(await runWith({ variables }, 'up', '--redis'), { code: 0 })
+    })
+})
+
+t.test('base ports that are invalid or overlap are not saved', async (t) => {
+  const { folder, peerBase, runWith } = await prepareScript(t)
+  const up = (base: string) => runWith({ variables: { HOLDFAST_HTTP_BASE: base } }, 'up')
+  t.match(await up(String(peerBase + 1)), { code: 1, err: `would use port ${peerBase + 2} twice` })
+  for (const base of ['http', '65533']) t.match(await up(base), { code: 1, err: /HOLDFAST_HTTP_BASE must be a number/ })
+  t.notOk(existsSync(folder))
+})
+
+t.test('a conflict on a new Redis port does not change an existing cluster', async (t) => {
+  const { redisBase, run } = await startCluster(t, 1)
+  await run('down')
+  await occupy(t, redisBase + 1)
+  t.match(await run('up', '--redis'), { code: 1, err: /set HOLDFAST_REDIS_BASE/ })
+  t.match(await run('up'), { code: 0 })
+})
+
+t.test('commands work while another program has the port of a stopped node, and do not call it', async (t) => {
+  const { folder, httpBase, run, status } = await startCluster(t, 3)
+  await run('stop', '1')
+  const requests = await occupy(t, httpBase + 1)
+  t.match((await status()).get('n1'), { role: 'down' })
+  t.match(await run('backup', 'file'), { code: 0 })
+  t.match(await run('remove', '1'), { code: 0, out: 'removed n1' })
+  t.match(await run('add', '1'), { code: 1, err: /in use by another program/ })
+  t.notOk(existsSync(join(folder, 'n1.lock')))
+  t.same(requests, [])
+})
+
+t.test('commands tell their own nodes from a cluster that has the port of a stopped node', async (t) => {
+  const { url, run, status } = await startCluster(t, 3)
+  await run('stop', '1')
+  const other = await prepareScript(t)
+  const variables = { HOLDFAST_HTTP_BASE: String(Number(new URL(url(1)).port) - 1) }
+  t.match(await other.runWith({ variables }, 'up', '1'), { code: 0 })
+  t.match((await status()).get('n1'), { role: 'down' })
+  for (const verb of ['start', 'replace']) t.match(await run(verb, '1'), { code: 1, err: /in use by another program/ })
+  t.match(await run('remove', '1'), { code: 0, out: 'removed n1. Voters: n2, n3' })
+  t.match(await run('wipe'), { code: 0 })
+  t.match(await call(`${url(1)}/readyz`, { method: 'GET' }), { status: 200 })
+})
+
+t.test('down stops the node of a directory that was renamed, but not from a copy', async (t) => {
+  const { elsewhere, folder, pid, runWith } = await startCluster(t, 1)
+  const runIn = (directory: string, verb: string) => runWith({ variables: { HOLDFAST_FOLDER: directory } }, verb)
+  cpSync(folder, join(elsewhere, 'copy'), { recursive: true })
+  t.match(await runIn('copy', 'wipe'), { code: 0 })
+  t.ok(isAlive(pid))
+
+  renameSync(folder, join(elsewhere, 'renamed'))
+  cpSync(join(elsewhere, 'renamed'), join(elsewhere, 'copy'), { recursive: true })
+  t.match(await runIn('copy', 'wipe'), { code: 0 })
+  t.match(await runIn('renamed', 'down'), { code: 0, out: 'n1 is down\n' })
+  t.notOk(isAlive(pid))
+})
+
+t.test('down stops the node of a directory that was moved by copying and deleting it', async (t) => {
+  const { elsewhere, folder, pid, runWith } = await startCluster(t, 1)
+  cpSync(folder, join(elsewhere, 'moved'), { recursive: true })
+  rmSync(folder, { recursive: true })
+  t.match(await runWith({ variables: { HOLDFAST_FOLDER: 'moved' } }, 'down'), { code: 0 })
+  t.notOk(isAlive(pid))
+})
+
+t.test('another checkout with the same directory sees and stops the node', async (t) => {
+  const { elsewhere, pid, runWith } = await startCluster(t, 1)
+  const program = join(elsewhere, 'checkout/cluster.sh')
+  mkdirSync(join(elsewhere, 'checkout'))
+  cpSync(script, program, { dereference: true })
+  symlinkSync(join(root, 'build'), join(elsewhere, 'checkout/build'))
+  t.match(await runWith({ program }, 'status'), { code: 0, out: /n1 +leader/ })
+  t.match(await runWith({ program }, 'backup', 'file'), { code: 0 })
+  t.match(await runWith({ program }, 'down'), { code: 0 })
+  t.notOk(isAlive(pid))
+})
+
+t.test('wipe stops a node whose PID file is missing, and one that is not recorded as a member', async (t) => {
+  const { folder, pids, run } = await startCluster(t, 3)
+  const started = pids().map(Number)
+  rmSync(join(folder, 'n1.pid'))
+  writeFileSync(join(folder, 'members'), '1\n2\n')
+  t.match(await run('wipe'), { code: 0 })
+  t.same(started.filter(isAlive), [])
+  t.notOk(existsSync(folder))
+})
+
+t.test('down and wipe fail if a node runs in another PID namespace', { skip }, async (t) => {
+  const { elsewhere, folder, environment, pid } = await startCluster(t, 1)
+  for (const verb of ['down', 'wipe']) {
+    const args = ['--map-root-user', '--pid', '--fork', '--mount-proc', 'bash', script, verb]
+    const result = spawnSync('unshare', args, { cwd: elsewhere, env: environment, encoding: 'utf8' })
+    t.match(result, { status: 1, stdout: /^$/, stderr: /n1 is still running/ }, verb)
+  }
+  t.ok(isAlive(pid))
+  t.ok(existsSync(join(folder, 'n1/log')))
+})
