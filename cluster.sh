@@ -138,7 +138,7 @@ cli() { node "$root/build/src/cli/main.js" "$@"; }
 # from the cluster.
 holdfast() {
   local n stopped=
-  for n in $nodes; do is_running "$n" || stopped+=${stopped:+,}$(url "$n"); done
+  for n in $nodes; do is_up "$n" || stopped+=${stopped:+,}$(url "$n"); done
   HOLDFAST_ENDPOINTS=$(endpoints) HOLDFAST_STOPPED_ENDPOINTS=$stopped cli "$@"
 }
 
@@ -197,17 +197,24 @@ open_directory_of() {
   else lsof -b -n -P -Fn -p "$1" 2>/dev/null | sed -n 's|^n\(/.*\)/log/LOCK$|\1|p' || true; fi
 }
 
-# Prints the IDs of the processes whose command lines contain the text.
-processes_with() {
-  if [[ -d /proc/self ]]; then grep -lF "$1" /proc/[0-9]*/cmdline 2>/dev/null | cut -d / -f 3 || true
-  else pgrep -f "$1" 2>/dev/null || true; fi
+# Prints the IDs of the Holdfast nodes on this machine.
+node_processes() {
+  local process program
+  if [[ ! -d /proc/self ]]; then
+    pgrep -f /build/src/main.js || true
+    return
+  fi
+  for process in /proc/[0-9]*; do
+    { read -r -d '' _ && read -r -d '' program; } 2>/dev/null <"$process/cmdline" || continue
+    [[ $program != */build/src/main.js ]] || say "${process#/proc/}"
+  done
 }
 
 # Whether process PID is node N of this directory, whichever checkout has started it.
 is_node() {
   local pid=$1 n=$2 command opened
   command=$(command_of "$pid")
-  [[ $command == *"/build/src/main.js --id n$n "*" --data "* ]] || return 1
+  [[ $command == *"/build/src/main.js --id n$n "*" --http 127.0.0.1:$((http_base + n)) "*" --data "* ]] || return 1
   # The open files follow a directory that is renamed, and tell it from a copy.
   opened=$(open_directory_of "$pid")
   if [[ -d $opened ]]; then
@@ -219,7 +226,7 @@ is_node() {
   data=${data%/n$n*}
   [[ $data -ef $dir ]] && return
   # A move to another file system deletes the directory that the node was started in.
-  [[ ! -e $data && $pid == "$(recorded_pid "$n")" && $command == *" --http 127.0.0.1:$((http_base + n)) "* ]]
+  [[ ! -e $data && $pid == "$(recorded_pid "$n")" ]]
 }
 
 recorded_pid() { cat "$dir/n$1.pid" 2>/dev/null || true; }
@@ -232,7 +239,7 @@ pid_of() {
     say "$pid"
     return
   fi
-  for pid in $(processes_with "$(url "$n")"); do
+  for pid in $(node_processes); do
     is_node "$pid" "$n" || continue
     say "$pid"
     return
@@ -245,8 +252,11 @@ is_running() { pid_of "$1" >/dev/null; }
 # A node holds a lock on its log file for as long as it runs. This also reveals a node whose process is not visible, such
 # as one in a container that shares the directory.
 is_log_locked() {
-  [[ -f $dir/n$1.log ]] && command -v flock >/dev/null && ! flock -n 1 >>"$dir/n$1.log"
+  [[ -f $dir/n$1.log ]] && command -v flock >/dev/null && ! flock -s -n 0 <"$dir/n$1.log"
 }
+
+# Whether node N runs, even where this script cannot signal it.
+is_up() { is_running "$1" || is_log_locked "$1"; }
 
 # Prints the status code of GET PATH at PORT, or nothing if there is no response. Bash cannot speak TLS, and starting
 # Node.js is slow, so a secure port is first probed without TLS.
@@ -425,7 +435,7 @@ for_each() {
 
 any_running() {
   local n
-  for n in $nodes; do is_running "$n" && return 0; done
+  for n in $nodes; do is_up "$n" && return 0; done
   return 1
 }
 

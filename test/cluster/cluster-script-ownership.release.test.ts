@@ -123,13 +123,14 @@ t.test('wipe stops a node whose PID file is missing, and one that is not recorde
   t.notOk(existsSync(folder))
 })
 
-t.test('down and wipe fail if a node runs in another PID namespace', { skip }, async (t) => {
+t.test('if a node runs in another PID namespace, status shows it, and down and wipe fail', { skip }, async (t) => {
   const { elsewhere, folder, environment, pid } = await startCluster(t, 1)
-  for (const verb of ['down', 'wipe']) {
-    const args = ['--map-root-user', '--pid', '--fork', '--mount-proc', 'bash', script, verb]
-    const result = spawnSync('unshare', args, { cwd: elsewhere, env: environment, encoding: 'utf8' })
-    t.match(result, { status: 1, stdout: /^$/, stderr: /n1 is still running/ }, verb)
-  }
+  const args = ['--map-root-user', '--pid', '--fork', '--mount-proc', 'bash', script]
+  const run = (verb: string) =>
+    spawnSync('unshare', [...args, verb], { cwd: elsewhere, env: environment, encoding: 'utf8' })
+  t.match(run('status'), { status: 0, stdout: /n1 +leader/ })
+  for (const verb of ['down', 'wipe'])
+    t.match(run(verb), { status: 1, stdout: /^$/, stderr: /n1 is still running/ }, verb)
   t.ok(isAlive(pid))
   t.ok(existsSync(join(folder, 'n1/log')))
 })
