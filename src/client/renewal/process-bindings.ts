@@ -6,7 +6,7 @@ import tls from 'node:tls'
 import { isDeepStrictEqual } from 'node:util'
 import { setFlagsFromString } from 'node:v8'
 import { Script } from 'node:vm'
-import { systemClock, systemTimers } from '../shared/clock.ts'
+import { isBunOrDeno, systemClock, systemTimers } from '../shared/clock.ts'
 import type { Transports } from '../calls/transport.ts'
 import { sendBy } from './renewer.ts'
 import type { RenewerDeps } from './renewer.ts'
@@ -22,13 +22,29 @@ export function renewingProcess(exchanges: Transports): Omit<RenewerDeps, 'recei
 }
 
 /**
- * Kills this process at once, from any thread. PID 1 of a container is ended by a deliberate fault instead, because the
- * kernel drops every signal for which it has no handler, even SIGKILL (pid_namespaces(7)). Its exit code is then 133
- * instead of 137.
+ * Kills this process at once, from any thread. PID 1 of a container needs other means, because the kernel drops every
+ * signal for which it has no handler, even SIGKILL (pid_namespaces(7)). Node.js ends it by a deliberate fault, with the
+ * exit code 133 instead of 137.
  */
 export function endProcess(): void {
+  if (process.pid === 1 && isBunOrDeno) openLibc().symbols._exit(killedExitCode)
   if (process.pid === 1) causeFault()
   process.kill(process.pid, 'SIGKILL')
+}
+
+/** What a container reports for a process that SIGKILL has ended. */
+const killedExitCode = 137
+
+interface Libc {
+  readonly symbols: { _exit(code: number): void }
+}
+
+/** Bun and Deno lack the trap of `causeFault`, but can call the C library. `process.exit` would end only the thread. */
+function openLibc(): Libc {
+  const deno = Reflect.get(globalThis, 'Deno')
+  if (deno !== undefined) return deno.dlopen('libc.so.6', { _exit: { parameters: ['i32'], result: 'void' } })
+  const dlopen = Reflect.get(Object(process.getBuiltinModule('bun:ffi')), 'dlopen')
+  return dlopen('libc.so.6', { _exit: { args: ['i32'] } })
 }
 
 /** Triggers V8's breakpoint trap, which no debugger handles here. Worker threads cannot call `process.abort`. */

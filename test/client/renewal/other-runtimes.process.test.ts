@@ -1,4 +1,4 @@
-// The renewal thread on Node.js with the clocks of Bun and Deno. test/conformance/runtimes runs the real ones.
+// The renewal thread on a Node.js that imitates Bun and Deno. test/conformance/runtimes runs the real ones.
 import t from 'tap'
 import type { Test } from 'tap'
 import { execFile } from 'node:child_process'
@@ -137,3 +137,27 @@ t.test('the clock keeps running, and notices a suspension, if /proc/uptime can n
   t.ok(Math.abs(Number(awakeMs)) < 12, `${String(awakeMs)} ms without a suspension`)
   t.ok(Number(suspendedMs) > 3_598_000, `${String(suspendedMs)} ms after an hour`)
 })
+
+/** Stand-ins for each runtime's way to call the C library. */
+const foreignFunctions = {
+  bun: `process.getBuiltinModule = (name) => (name === 'bun:ffi' ? { dlopen } : undefined)`,
+  deno: 'globalThis.Deno = { dlopen }',
+}
+for (const [runtime, standIn] of Object.entries(foreignFunctions))
+  t.test(`PID 1 of a container ends itself through the C library on ${runtime}`, async (t) => {
+    const program = `
+      import { endProcess } from '${compiled('src/client/renewal/process-bindings.js')}'
+      function dlopen(library) {
+        const _exit = (code) => {
+          console.log(JSON.stringify({ library, code }))
+          process.exit()
+        }
+        return { symbols: { _exit } }
+      }
+      ${standIn}
+      Object.defineProperty(process, 'pid', { value: 1 })
+      // The real PID 1 must get no signal.
+      process.kill = () => {}
+      endProcess()`
+    t.same(await run(t, { runtime }, program), { library: 'libc.so.6', code: 137 })
+  })
