@@ -221,7 +221,7 @@ t.test('7 an entry that replaces a committed one is detected', async (t) => {
   const last = window.at(-1)
   assert(last !== undefined, 'it has the last entry in memory')
   window[window.length - 1] = { ...last, payload: last.payload.map((byte) => byte ^ 1) }
-  t.throws(() => fresh.afterTurn(b), new RegExp(`^7: committed entry ${last.index} is another at ${b.id}`))
+  t.throws(() => fresh.afterTurn(b), new RegExp(`^7: ${b.id} has committed a different entry ${last.index} `))
 })
 
 t.test('8 an entry of an earlier term that is committed by counting is detected', async (t) => {

@@ -56,7 +56,7 @@ export function checkLeaderHas(
 
 /** State machine safety (§5.4.3): the member's entry at its commit index is the one that was first committed there. */
 export function checkSameCommit(id: NodeId, index: number, isSame: boolean): void {
-  assert(isSame, () => `7: committed entry ${index} is another at ${id}`)
+  assert(isSame, () => `7: ${id} has committed a different entry ${index} than another node`)
 }
 
 /** A leader commits by counting only entries of its own term (§5.4.2). */
