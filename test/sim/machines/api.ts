@@ -36,7 +36,11 @@ interface Bodies {
   listSessions: { readonly sessions: readonly { readonly session: SessionId }[] }
   checkToken: { readonly valid: boolean }
   readLock: {
-    readonly holders: readonly { readonly token: Token; readonly metadata: { readonly revision?: number } | null }[]
+    readonly holders: readonly {
+      readonly token: Token
+      readonly session: SessionId | null
+      readonly metadata: { readonly revision?: number } | null
+    }[]
     readonly queueLength: number
   }
 }

@@ -70,6 +70,8 @@ export interface TrackedCall extends Exchange {
 export interface TrackedRead {
   /** The token of the holder; null if there is none. */
   readonly token: Token | null | 'failed' | 'waiting'
+  /** The session of the holder, if it has one. */
+  readonly session: SessionId | null
   readonly sentAt: number
   readonly repliedAt: number
 }
@@ -261,10 +263,11 @@ export class Script {
     return this.ask(node, { kind: 'release', lock, token, session: null })
   }
 
-  openSession(node: Machine, ttlMs: number): SessionOpened {
+  /** Opens a session, without waiting for the response. */
+  beginSession(node: Machine, ttlMs: number): TrackedCall {
     const requestId = this.requestId()
     const name = `opening ${++this.#count}`
-    const reply = this.ask(node, (submittedAt) => ({
+    return this.send(node, (submittedAt) => ({
       kind: 'openSession',
       supportsRevoke: false,
       requestId,
@@ -273,7 +276,13 @@ export class Script {
       metadata: null,
       submittedAt,
     }))
-    assert(reply.kind === 'outcome' && reply.result.kind === 'sessionOpened', 'the session is opened')
+  }
+
+  openSession(node: Machine, ttlMs: number): SessionOpened {
+    const call = this.beginSession(node, ttlMs)
+    this.until(() => call.reply !== null, 'an answer')
+    const { reply } = call
+    assert(reply?.kind === 'outcome' && reply.result.kind === 'sessionOpened', 'the session is opened')
     return reply.result
   }
 
@@ -283,7 +292,12 @@ export class Script {
 
   /** Reads the holder of `lock`, without waiting for the response. */
   beginRead(node: Machine, lock = someLock): TrackedRead {
-    const read = { token: 'waiting' as TrackedRead['token'], sentAt: this.now, repliedAt: Infinity }
+    const read = {
+      token: 'waiting' as TrackedRead['token'],
+      session: null as SessionId | null,
+      sentAt: this.now,
+      repliedAt: Infinity,
+    }
     const after = this.world.clientState.ackedIndex
     const reply = (response: ApiResponse<'readLock'>): void => {
       read.token = 'failed'
@@ -291,6 +305,7 @@ export class Script {
       if (response.kind !== 'ok') return
       const facts = summaryOfView(response.body)
       read.token = facts.token
+      read.session = response.body.holders[0]?.session ?? null
       this.world.lockChecks.reads.checkRead({ lock, index: response.index, after, facts })
     }
     this.world.frontend.call(node.id, { operation: 'readLock', params: { lock } }, { reply })
